@@ -18,7 +18,7 @@ use cairn_common::seam::{Clock, HttpTransport, OsRandom, Pool, Random, SystemClo
 use cairn_common::version::VersionSelector;
 use cairn_common::wire::DecodeError;
 use cairn_common::wire::chunk::ChunkService;
-use cairn_common::wire::command::{Command, CommandOutput, Refusal};
+use cairn_common::wire::command::{Command, CommandOutput, Origin, Refusal};
 use cairn_common::wire::master::{Actor, Caller, Master, MasterCall, MasterError, MasterReply, MasterRequest};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -45,8 +45,8 @@ pub struct Client {
     at: Option<Stamp>,
     /// If what is written takes changes back: to when.
     back_to: Option<Stamp>,
-    /// Whether what is written is taken over from the old store of a bucket.
-    importing: bool,
+    /// If what is written comes from another store: what it was there.
+    origin: Option<Origin>,
     /// Whether it is only asked what would come of changes.
     dry_run: bool,
 }
@@ -188,7 +188,7 @@ impl Client {
         });
         inner.tell_masters();
         tokio::spawn(keep_fresh(Arc::downgrade(&inner), inner.stop.clone()));
-        Ok(Client { inner, asker: Asker::default(), at: None, back_to: None, importing: false, dry_run: false })
+        Ok(Client { inner, asker: Asker::default(), at: None, back_to: None, origin: None, dry_run: false })
     }
 
     /// The same client asking in the name of `actor`. Only gateways may.
@@ -218,10 +218,10 @@ impl Client {
         Client { back_to: Some(to), ..self.clone() }
     }
 
-    /// The same client for what is taken over from the old store of a bucket ([`Client::set_old_store`]): files that it stores, and those that it removes one by
-    /// one, leave alone what an application has changed. Then their condition does not hold.
-    pub fn importing(&self) -> Client {
-        Client { importing: true, ..self.clone() }
+    /// The same client for a version that comes from another store: the file that it stores, or the delete marker, gets the time and the ETag of
+    /// `origin`, and no default lock. If the key has a later version, the condition does not hold. It takes the right to administer the bucket.
+    pub fn importing(&self, origin: Origin) -> Client {
+        Client { origin: Some(origin), ..self.clone() }
     }
 
     /// The same client for dry runs: whatever changes something is judged by the masters as if it were meant, and nothing is changed. An answer is
@@ -289,10 +289,10 @@ impl Client {
         if self.at.is_some() && !matches!(command, Command::CopyFile(_)) {
             return Err(MasterError::BadRequest("what was cannot be changed".to_owned()));
         }
-        let command = match self.back_to {
-            Some(to) => command.taking_back(to),
-            None if self.importing => command.importing(),
-            None => command,
+        let command = match (self.back_to, self.origin) {
+            (Some(to), _) => command.taking_back(to),
+            (None, Some(origin)) => command.importing(origin),
+            (None, None) => command,
         };
         if self.dry_run {
             return match self.ask(MasterRequest::Write { session: None, command }).await? {

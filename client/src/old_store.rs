@@ -2,8 +2,10 @@
 
 use crate::client::{Client, wrong_reply};
 use crate::error::Error;
+use cairn_common::import::ImportJob;
 use cairn_common::name::BucketName;
 use cairn_common::old_store::OldStore;
+use cairn_common::wire::command::{Command, Refusal};
 use cairn_common::wire::master::{MasterError, MasterReply, MasterRequest};
 
 impl Client {
@@ -25,6 +27,35 @@ impl Client {
             Err(MasterError::BadRequest(_)) => Ok((None, false)),
             Err(error) => Err(error.into()),
             Ok(_) => Err(wrong_reply().into()),
+        }
+    }
+
+    /// The last import that gateways made into a bucket, or make. For who administers the bucket.
+    pub async fn import_job(&self, bucket: &BucketName) -> Result<Option<ImportJob>, Error> {
+        Ok(self.import_jobs(MasterRequest::ImportJob { bucket: bucket.clone() }).await?.pop())
+    }
+
+    /// Gateways only: the first few imports that are theirs to make.
+    pub async fn running_import_jobs(&self) -> Result<Vec<ImportJob>, Error> {
+        self.import_jobs(MasterRequest::RunningImportJobs).await
+    }
+
+    async fn import_jobs(&self, request: MasterRequest) -> Result<Vec<ImportJob>, Error> {
+        match self.ask(request).await {
+            Ok(MasterReply::ImportJobs(jobs)) => Ok(jobs),
+            // Masters of an earlier release cannot read the question, and have none.
+            Err(MasterError::BadRequest(_)) => Ok(Vec::new()),
+            Err(error) => Err(error.into()),
+            Ok(_) => Err(wrong_reply().into()),
+        }
+    }
+
+    /// Gateways only: stores how far an import is, durably. `false`: it was changed since it was read, and nothing is stored.
+    pub async fn update_import_job(&self, job: ImportJob) -> Result<bool, Error> {
+        match self.write(Command::UpdateImportJob(Box::new(job))).await {
+            Ok(_) => Ok(true),
+            Err(MasterError::Refused(Refusal::Invalid(_))) => Ok(false),
+            Err(error) => Err(error.into()),
         }
     }
 

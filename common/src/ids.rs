@@ -30,6 +30,17 @@ impl Stamp {
         Stamp(Stamp::from_ms(ms).0.saturating_sub(1))
     }
 
+    /// The stamp of an imported version that was written in a millisecond since 1970: the last one of it.
+    pub fn imported(ms: u64) -> Stamp {
+        Stamp::before_ms(ms + 1)
+    }
+
+    /// Whether it is the last of its millisecond, as those of imported versions are. A command has such a stamp only if a million came before it while
+    /// the cluster's time stood still.
+    pub fn is_imported(self) -> bool {
+        self.0.trailing_ones() >= Self::COUNTER_BITS
+    }
+
     /// Milliseconds since 1970.
     pub fn ms(self) -> u64 {
         self.0 >> Self::COUNTER_BITS

@@ -17,6 +17,7 @@ pub mod file;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
 pub mod ids;
+pub mod import;
 pub mod lifecycle;
 pub mod limits;
 #[cfg(feature = "server")]

@@ -44,6 +44,8 @@ pub const APPENDED_MAX_BYTES: u64 = 1 << 40;
 pub const LIST_MAX_KEYS: u32 = 1000;
 /// Names of which masters say at once whether applications have changed them: those of a page from each of two stores.
 pub const CHANGED_NAMES_MAX: usize = 2 * LIST_MAX_KEYS as usize;
+/// Imports that gateways work on at once; others wait until one has ended.
+pub const IMPORT_JOBS_MAX: usize = 8;
 /// Changes of files that are made in one step.
 pub const CHANGES_MAX: usize = LIST_MAX_KEYS as usize;
 /// Bytes of all of them, as the log has them.

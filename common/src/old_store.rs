@@ -3,6 +3,7 @@
 //! An administrator of the cluster names it: gateways call it from inside the network, and a user who could say any address would have them
 //! call what only the inside can reach.
 
+use crate::import::{ImportOptions, ImportPass};
 use crate::limits::KEY_MAX_BYTES;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -30,13 +31,20 @@ pub struct OldStore {
     pub secret: Vec<u8>,
     /// Certificates to trust, in PEM; empty: those that the system trusts.
     pub certificates: String,
-    /// Whether what no application changed here goes when it is not there any more.
-    pub deletes: bool,
+    /// What comes along.
+    pub options: ImportOptions,
+    /// The pass that gateways make over it. `None`: the bucket is switched, and they fetch what is asked for.
+    pub pass: Option<ImportPass>,
     /// The access key of this cluster in whose name objects are stored that gateways fetch.
     pub writer: String,
 }
 
 impl OldStore {
+    /// Whether applications use the bucket here, and see in it what this store has.
+    pub fn is_switched(&self) -> bool {
+        self.pass.is_none()
+    }
+
     /// What is wrong with it, if anything.
     pub fn check(&self) -> Result<(), &'static str> {
         let address = self.endpoint.parse::<http::Uri>().ok();
@@ -90,7 +98,8 @@ mod tests {
             access: "old".to_owned(),
             secret: b"very secret".to_vec(),
             certificates: String::new(),
-            deletes: false,
+            options: ImportOptions::default(),
+            pass: None,
             writer: "AK1".to_owned(),
         }
     }

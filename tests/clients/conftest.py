@@ -14,6 +14,7 @@ import ssl
 import stat
 import subprocess
 import tempfile
+import time
 import urllib.request
 
 import pytest
@@ -277,6 +278,15 @@ def assert_same(expected, found):
     assert not missing and not extra, f"missing {missing[:5]} ({len(missing)}), extra {extra[:5]} ({len(extra)})"
     other = [name for name, digest in expected.items() if found[name] != digest]
     assert not other, f"other bytes in {other[:5]} ({len(other)})"
+
+
+def eventually(look, seconds=120):
+    """What `look` returns, as soon as that is true."""
+    deadline = time.monotonic() + seconds
+    while not (found := look()):
+        assert time.monotonic() < deadline, f"not within {seconds} s"
+        time.sleep(0.05)
+    return found
 
 
 def import_bucket(stores, *options, check=True):

@@ -30,6 +30,7 @@ class Request:
 
 class Handler(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
 
     def handle_any(self):
         request = Request(self)
@@ -64,6 +65,8 @@ class MockStore(ThreadingHTTPServer):
         self.objects, self.faults, self.admin = objects, [], {}
         # Whether keys in listings are encoded for who asks for it.
         self.encodes = True
+        # Whether parts can be asked for by their numbers.
+        self.tells_parts = True
         self.url = f"http://127.0.0.1:{self.server_port}"
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
@@ -97,13 +100,16 @@ class MockStore(ThreadingHTTPServer):
             return refusal(412, "PreconditionFailed")
         headers = {"ETag": f'"{found.etag}"', "Last-Modified": "Sun, 06 Nov 1994 08:49:37 GMT", **found.headers}
         body = b"".join(found.parts)
-        if "partNumber" in request.query:
+        if "partNumber" in request.query and self.tells_parts:
             body = found.parts[int(request.query["partNumber"]) - 1]
             headers["x-amz-mp-parts-count"] = len(found.parts)
+        if "Range" in request.headers:
+            first, last = map(int, request.headers["Range"].removeprefix("bytes=").split("-"))
+            return 206, headers, body[first : last + 1]
         return 200, headers, body
 
     def listing(self, query):
-        keys = sorted(key for key in self.objects if key.startswith(query["prefix"]) and key > query.get("continuation-token", ""))
+        keys = sorted(key for key in self.objects if key.startswith(query["prefix"]) and key > query.get("continuation-token", query.get("start-after", "")))
         encodes = self.encodes and "encoding-type" in query
         entries = ""
         for key in keys[:PAGE]:

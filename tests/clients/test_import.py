@@ -3,11 +3,12 @@
 import datetime
 import json
 import random
-import time
+import urllib.error
+import urllib.request
 
 import pytest
 
-from conftest import Cluster, import_bucket
+from conftest import Cluster, eventually, import_bucket
 
 PART = 5 << 20
 
@@ -26,11 +27,10 @@ def result(lines):
 
 
 def versions(s3, bucket):
-    """Versions and delete markers of each key, the newest first."""
-    page = s3.list_object_versions(Bucket=bucket)
-    found = [(entry["Key"], entry["LastModified"], entry.get("ETag", "marker")) for kind in ("Versions", "DeleteMarkers") for entry in page.get(kind, [])]
-    newest = {(entry["Key"], entry.get("ETag", "marker")) for kind in ("Versions", "DeleteMarkers") for entry in page.get(kind, []) if entry["IsLatest"]}
-    return sorted((key, etag) for key, _, etag in found), newest
+    """Versions and delete markers with their times, and which are the newest."""
+    pages = s3.get_paginator("list_object_versions").paginate(Bucket=bucket)
+    entries = [entry for page in pages for kind in ("Versions", "DeleteMarkers") for entry in page.get(kind, [])]
+    return sorted((entry["Key"], entry["LastModified"], entry.get("ETag", "marker"), entry["IsLatest"]) for entry in entries)
 
 
 def test_a_bucket_comes_along_with_all_that_it_has(stores):
@@ -71,7 +71,7 @@ def test_a_bucket_comes_along_with_all_that_it_has(stores):
     for key in ["a b+c/ü&<é>", "empty", "locked", "parts"]:
         there, here = (s3.get_object(Bucket=bucket, Key=key) for s3, bucket in ((old, "whole"), (new, "moved")))
         assert there["Body"].read() == here["Body"].read()
-        told = ["ETag", "ContentType", "Metadata", "ObjectLockMode", "ObjectLockRetainUntilDate", "ObjectLockLegalHoldStatus", "TagCount"]
+        told = ["ETag", "LastModified", "ContentType", "Metadata", "ObjectLockMode", "ObjectLockRetainUntilDate", "ObjectLockLegalHoldStatus", "TagCount"]
         assert [there.get(name) for name in told] == [here.get(name) for name in told], key
     first = [entry["VersionId"] for entry in new.list_object_versions(Bucket="moved", Prefix="a b")["Versions"]][-1]
     earlier = new.get_object(Bucket="moved", Key="a b+c/ü&<é>", VersionId=first)
@@ -98,10 +98,13 @@ def test_what_was_written_here_stays_and_what_was_removed_there_goes_if_asked(st
         old.put_object(Bucket="plain", Key=key, Body=key.encode())
     import_bucket(stores, f"{stores[0].s3}/plain")
     old.delete_object(Bucket="plain", Key="b")
+    for key in ["c", "own"]:
+        new.put_object(Bucket="plain", Key=key, Body=b"written here")
     _, lines = import_bucket(stores, f"{stores[0].s3}/plain")
-    assert result(lines)["only_here"] == 1
+    assert (result(lines)["only_here"], result(lines)["newer_here"]) == (2, 1)
     _, lines = import_bucket(stores, f"{stores[0].s3}/plain", "--delete")
-    assert [entry["Key"] for entry in new.list_objects_v2(Bucket="plain")["Contents"]] == ["a", "c"]
+    assert [entry["Key"] for entry in new.list_objects_v2(Bucket="plain")["Contents"]] == ["a", "c", "own"]
+    assert new.get_object(Bucket="plain", Key="c")["Body"].read() == b"written here"
 
 
 def test_a_version_that_was_removed_there_is_current_no_more(stores):
@@ -110,8 +113,6 @@ def test_a_version_that_was_removed_there_is_current_no_more(stores):
     old.put_bucket_versioning(Bucket="returned", VersioningConfiguration={"Status": "Enabled"})
     old.put_object(Bucket="returned", Key="a", Body=b"good")
     bad = old.put_object(Bucket="returned", Key="a", Body=b"bad")["VersionId"]
-    # Clocks may differ by two seconds, and say no more than whole ones.
-    time.sleep(4)
     import_bucket(stores, f"{stores[0].s3}/returned")
     old.delete_object(Bucket="returned", Key="a", VersionId=bad)
     _, lines = import_bucket(stores, f"{stores[0].s3}/returned")
@@ -119,6 +120,10 @@ def test_a_version_that_was_removed_there_is_current_no_more(stores):
     _, lines = import_bucket(stores, f"{stores[0].s3}/returned", "--delete")
     assert (result(lines)["newer_here"], result(lines)["same"]) == (0, 1)
     assert new.get_object(Bucket="returned", Key="a")["Body"].read() == b"good"
+    # The only key of a listing, whose marker stands behind its versions.
+    old.delete_object(Bucket="returned", Key="a")
+    import_bucket(stores, f"{stores[0].s3}/returned")
+    assert versions(new, "returned") == versions(old, "returned")
 
 
 def test_objects_without_a_lock_get_none_in_any_pass(stores):
@@ -167,3 +172,82 @@ def test_mistakes_are_told_at_once(stores):
         code, lines = import_bucket(stores, source, check=False)
         error = next(line for line in lines if line["type"] == "error")
         assert code not in (0, 101) and word in error["message"] + (error["advice"] or ""), error
+
+
+def test_what_was_public_encrypted_or_had_a_checksum_is_so_here(stores):
+    old, new = (store.boto3() for store in stores)
+    old.create_bucket(Bucket="shown", ObjectOwnership="ObjectWriter")
+    old.put_object(Bucket="shown", Key="public", Body=b"for all", ACL="public-read", ChecksumAlgorithm="SHA256")
+    old.put_object(Bucket="shown", Key="secret", Body=b"for me", ServerSideEncryption="AES256")
+    # As from a store that has no ownership controls.
+    import_bucket(stores, f"{stores[0].s3}/shown", "--without", "ownership-controls")
+    assert stores[1].urlopen(f"{stores[1].s3}/shown/public").read() == b"for all"
+    assert new.head_object(Bucket="shown", Key="secret")["ServerSideEncryption"] == "AES256"
+    assert len({s3.head_object(Bucket="shown", Key="public", ChecksumMode="ENABLED")["ChecksumSHA256"] for s3 in (old, new)}) == 1
+    old.put_object_acl(Bucket="shown", Key="public", ACL="private")
+    import_bucket(stores, f"{stores[0].s3}/shown", "--details")
+    for key in ["public", "secret"]:
+        with pytest.raises(urllib.error.HTTPError, match="403"):
+            stores[1].urlopen(f"{stores[1].s3}/shown/{key}")
+
+
+def test_details_of_earlier_versions_come_along(stores):
+    old, new = (store.boto3() for store in stores)
+    old.create_bucket(Bucket="held", ObjectLockEnabledForBucket=True)
+    named = {"Bucket": "held", "Key": "a"}
+    first = old.put_object(**named, Body=b"evidence")["VersionId"]
+    old.delete_object(**named)
+    import_bucket(stores, f"{stores[0].s3}/held")
+    old.put_object_legal_hold(**named, VersionId=first, LegalHold={"Status": "ON"})
+    import_bucket(stores, f"{stores[0].s3}/held", "--details")
+    copy = new.list_object_versions(Bucket="held")["Versions"][0]["VersionId"]
+    assert new.get_object_legal_hold(**named, VersionId=copy)["LegalHold"] == {"Status": "ON"}
+
+
+def test_only_who_administers_a_bucket_gives_objects_another_time(stores, tmp_path):
+    store, origin = stores[1], {"x-amz-cairn-origin": "86400000"}
+    store.cli("mb", "dated")
+    store.cli("admin", "key", "create", "writer", "--grant", "dated=read,write,list,delete", "--out", tmp_path / "key")
+    admin, writer = store.boto3(), store.boto3(key=(tmp_path / "key").read_text().split())
+    for version in ("s3", "s3v4"):
+        url = store.boto3(signature_version=version).generate_presigned_url("put_object", {"Bucket": "dated", "Key": "a"})
+        with pytest.raises(urllib.error.HTTPError, match="403"):
+            store.urlopen(urllib.request.Request(url, method="PUT", headers=origin))
+    for s3 in (admin, writer):
+        s3.meta.events.register("before-call.s3.PutObject", lambda params, **_: params["headers"].update(origin))
+    with pytest.raises(writer.exceptions.ClientError, match="AccessDenied"):
+        writer.put_object(Bucket="dated", Key="a", Body=b"")
+    admin.put_object(Bucket="dated", Key="a", Body=b"")
+    assert admin.head_object(Bucket="dated", Key="a")["LastModified"].timestamp() == 86400
+
+
+def test_gateways_share_an_import_and_go_on_without_one_of_them(stores, empty_cluster):
+    old, both = stores[0].boto3(), (stores[0], empty_cluster)
+    old.create_bucket(Bucket="shared")
+    old.put_bucket_versioning(Bucket="shared", VersioningConfiguration={"Status": "Enabled"})
+    rules = {"Rules": [{"ID": "logs", "Status": "Enabled", "Filter": {"Prefix": "logs/"}, "Expiration": {"Days": 9}}]}
+    old.put_bucket_lifecycle_configuration(Bucket="shared", LifecycleConfiguration=rules)
+    for number in range(2900):
+        old.put_object(Bucket="shared", Key=f"{number % 2700}", Body=b"%1000d" % number)
+
+    def progress():
+        code, lines = import_bucket(both, "status", "shared", check=False)
+        assert code != 0, lines
+        return lines[0]
+
+    source = f"{stores[0].s3}/shared"
+    hour = datetime.datetime.now().hour
+    import_bucket(both, source, "--in-cluster", "--hours", f"{(hour + 3) % 24}-{(hour + 4) % 24}")
+    assert "waits for the hours" in progress()["state"]
+    assert import_bucket(both, "switch", source, check=False)[0] not in (0, 101)
+    import_bucket(both, "stop", "shared")
+    assert import_bucket(both, "status", "shared", check=False)[0] == 5
+
+    import_bucket(both, source, "--in-cluster", "--limit-rate", "150K")
+    eventually(lambda: (now := progress())["gateways"] == 3 and now["copied"]["objects"] and now["eta_seconds"] is not None)
+    empty_cluster._script("kill", "node-3")
+    _, lines = import_bucket(both, "status", "--wait")
+    assert (result(lines)["same"], result(lines)["read"]) == (2700, 20)
+    new = empty_cluster.boto3()
+    assert versions(new, "shared") == versions(old, "shared")
+    assert new.get_bucket_lifecycle_configuration(Bucket="shared")["Rules"][0]["ID"] == "logs"

@@ -5,10 +5,12 @@ import json
 import os
 import random
 import stat
+import subprocess
+import threading
 
 import pytest
 
-from conftest import Cluster
+from conftest import TOP, Cluster, eventually
 from mock_store import MockStore, Object, refusal
 
 
@@ -112,6 +114,60 @@ def test_what_changes_meanwhile_comes_as_it_is_then(new):
     assert stored(new, "changed") == {"changed": b"".join(parts[1]), "small": b"afterwards"}
 
 
+def test_an_object_of_the_same_size_and_time_is_told_by_its_etag(new):
+    for tells_parts in (True, False):
+        # Smaller parts than S3 has, and of different sizes.
+        for parts in [(b"one", b"two!", b"."), (b"uno", b"dos!", b".")]:
+            with MockStore({"parts": Object(*parts)}) as old:
+                old.tells_parts = tells_parts
+                code, printed = import_from(old, new, "--to", "alike", "--sample", "0")
+            assert code == 0 and stored(new, "alike") == {"parts": b"".join(parts)}, printed
+            assert new.boto3().head_object(Bucket="alike", Key="parts")["ETag"] == f'"{Object(*parts).etag}"'
+
+
+@pytest.mark.parametrize("changes", [False, True])
+def test_a_large_object_goes_on_with_the_parts_that_it_has(new, changes):
+    bucket, s3 = f"resumed-{changes}".lower(), new.boto3()
+    s3.create_bucket(Bucket=bucket)
+    own = s3.create_multipart_upload(Bucket=bucket, Key="large")["UploadId"]
+    killed, asked = threading.Event(), []
+
+    def stall(request):
+        if request.method == "GET" and request.key:
+            asked.append(request.query["partNumber"])
+            if request.query["partNumber"] == "3":
+                killed.wait(60)
+
+    def uploads():
+        return [upload["UploadId"] for upload in s3.list_multipart_uploads(Bucket=bucket)["Uploads"]]
+
+    def parts():
+        return {part["PartNumber"] for upload in uploads() for part in s3.list_parts(Bucket=bucket, Key="large", UploadId=upload).get("Parts", [])}
+
+    with MockStore({"large": Object(b"one", b"two", b"three")}) as old:
+        old.faults = [stall]
+        command = [TOP / "scripts/cluster", "cli", new.folder, "import", f"{old.url}/odd", "--to", bucket, "--s3-endpoint", new.s3]
+        with subprocess.Popen(command, stdout=subprocess.DEVNULL) as first:
+            eventually(lambda: {1, 2} <= parts() and "3" in asked)
+            first.kill()
+        killed.set()
+        asked.clear()
+        if changes:
+            old.objects["large"] = Object(b"uno", b"dos", b"tres!")
+        code, printed = import_from(old, new, "--to", bucket, "--sample", "0")
+    assert code == 0 and sorted(asked) == (["1", "2", "3"] if changes else ["3"]), printed
+    assert stored(new, bucket) == {"large": b"".join(old.objects["large"].parts)}
+    assert uploads() == [own], "that of an application stays, and none of the import does"
+
+
+def test_gateways_name_what_fails_for_good(new):
+    with MockStore({"fine": Object(b"fine"), "liar": Object(b"short", listed={"Size": 500})}) as old:
+        assert import_from(old, new, "--to", "named", "--in-cluster")[0] == 0
+        done = new.cli("import", "status", "named", "--wait", check=False, text=True, timeout=120)
+    assert done.returncode == 8 and done.stderr.count("named/liar") == 1 and "500 bytes" in done.stderr, done
+    assert stored(new, "named") == {"fine": b"fine"}
+
+
 def test_a_listing_that_ends_early_or_never_is_noticed(new):
     objects = {f"{number:02}": Object(b"x") for number in range(10)}
     pages = []
@@ -128,9 +184,7 @@ def test_a_listing_that_ends_early_or_never_is_noticed(new):
     with MockStore(objects) as old:
         old.faults = [cut]
         code, printed = import_from(old, new, "--to", "cut")
-        assert code != 0 and printed["import_report"][0]["missing"] == 7, printed
-        code, _ = import_from(old, new, "--to", "cut")
-        assert code == 0 and len(stored(new, "cut")) == 10
+        assert code == 0 and len(stored(new, "cut")) == 10, printed
 
         def circle(request):
             if request.query.get("continuation-token") == "07":

@@ -55,7 +55,7 @@ def test_what_was_not_copied_is_there_with_all_that_belongs_to_it(stores):
     import_bucket(stores, "switch", f"{stores[0].s3}/whole")
     info = json.loads(stores[1].cli("--json", "bucket", "info", "whole").stdout.splitlines()[0])
     assert info["old_store"] == f"{stores[0].s3}/whole" and stores[0].secret not in json.dumps(info)
-    told = ["ETag", "ContentType", "ContentLength", "Metadata"]
+    told = ["ETag", "LastModified", "ContentType", "ContentLength", "Metadata"]
     for key in ["a b+c/ü&<é>", "large", "parts"]:
         there = old.head_object(Bucket="whole", Key=key)
         for _ in range(2):
@@ -85,6 +85,21 @@ def test_what_was_not_copied_is_there_with_all_that_belongs_to_it(stores):
         assert import_bucket(stores, *options[:-1], f"{stores[0].s3}/whole", options[-1], check=False)[0] not in (0, 101)
     import_bucket(stores, stores[0].s3, "--all", "--delete")
     assert "later" in keys(new, "whole") and "removed" not in keys(new, "whole")
+
+
+def test_what_is_fetched_brings_its_earlier_versions_and_its_acl(stores):
+    old, new = (store.boto3() for store in stores)
+    old.create_bucket(Bucket="versions", ObjectOwnership="ObjectWriter")
+    old.put_bucket_versioning(Bucket="versions", VersioningConfiguration={"Status": "Enabled"})
+    old.put_object(Bucket="versions", Key="a", Body=b"1")
+    import_bucket(stores, f"{stores[0].s3}/versions")
+    for body in (b"2", b"3"):
+        old.put_object(Bucket="versions", Key="a", Body=body, ACL="public-read")
+    import_bucket(stores, "switch", f"{stores[0].s3}/versions")
+    assert stores[1].urlopen(f"{stores[1].s3}/versions/a").read() == b"3"
+    there, here = ([(entry["ETag"], entry["LastModified"]) for entry in s3.list_object_versions(Bucket="versions")["Versions"]] for s3 in (old, new))
+    assert here == there
+    import_bucket(stores, "finish", "versions")
 
 
 def test_mistakes_are_told_and_leave_nothing_behind(stores):

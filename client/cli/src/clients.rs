@@ -39,7 +39,8 @@ impl Clients {
         self.get(None).await
     }
 
-    async fn get(&self, profile: Option<&str>) -> Result<Client, Failure> {
+    /// That of a profile; `None`: the current one.
+    pub(crate) async fn get(&self, profile: Option<&str>) -> Result<Client, Failure> {
         let profile = profile.map(str::to_owned);
         let mut connected = self.connected.lock().await;
         if let Some(client) = connected.get(&profile) {

@@ -6,7 +6,7 @@ use crate::gateway_client::GatewayClient;
 use crate::local::DiskFull;
 use crate::output::Output;
 use crate::profile::{ConnectionArgs, ConnectionSettings, Credential, KeySource};
-use crate::rate_limit::RateLimiter;
+use cairn_client::RateLimiter;
 use cairn_common::seam::Pool;
 use std::collections::BTreeMap;
 use std::sync::Arc;

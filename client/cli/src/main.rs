@@ -27,7 +27,6 @@ mod plaintext_checksum;
 mod probe;
 mod profile;
 mod progress;
-mod rate_limit;
 #[cfg(test)]
 mod reference;
 mod roles;

@@ -1,9 +1,7 @@
 //! Any store that speaks S3, as commands use it.
 
 use crate::failure::{Exit, Failure};
-pub(crate) use cairn_gateway::s3_client::{
-    Element, Headers, InvalidStore, S3Body, S3Call, S3Client, S3Failure, kept, length_of, md5_of, part_sizes,
-};
+pub(crate) use cairn_gateway::s3_client::{InvalidStore, S3Body, S3Call, S3Client, S3Failure};
 use std::fmt;
 
 /// A request that failed, for people.

@@ -201,6 +201,11 @@ impl GatewayContext {
         self.client.acting_as(actor)
     }
 
+    /// The client, asking as this gateway.
+    pub(crate) fn own_client(&self) -> &Client {
+        &self.client
+    }
+
     /// The old store that a bucket goes on with, if it does.
     pub(crate) async fn old_store(&self, bucket: &BucketName) -> Result<Option<Arc<OldBucket>>, OldStoreError> {
         self.old_stores.of(&self.client, bucket, self.clock.monotonic()).await

@@ -2,7 +2,7 @@
 
 use crate::context::GatewayContext;
 use crate::options::GatewayOptions;
-use crate::{bucket_log, native, s3, website};
+use crate::{bucket_log, import, native, s3, website};
 use axum::Router;
 use cairn_client::Client;
 use cairn_common::seam::{Clock, OsRandom, Random, SystemClock};
@@ -52,6 +52,11 @@ impl Gateway {
     /// after at most five seconds.
     pub async fn finish(&self) {
         bucket_log::finish(&self.front).await;
+    }
+
+    /// Takes part in the imports that run in the cluster, until it is dropped. That is safe at any time: another gateway goes on.
+    pub async fn run_imports(self) -> std::convert::Infallible {
+        import::worker::run(self.front).await
     }
 
     /// The native HTTP API under `/v1`, with `/livez`, `/readyz` and `/metrics`.

@@ -37,6 +37,7 @@ mod credentials;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
 mod gateway;
+pub mod import;
 mod kept;
 pub mod limits;
 mod native;

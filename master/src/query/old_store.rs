@@ -1,9 +1,11 @@
 //! Old stores of buckets.
 
-use super::QueryError;
-use crate::store::key::{BucketKey, ChangedNameKey, OldStoreKey};
+use super::{QueryError, bucket};
+use crate::store::key::{BucketKey, ChangedNameKey, ImportJobKey, OldStoreKey, decode_row};
 use crate::store::{KeyRange, MetaView, ScanDirection, Table};
 use cairn_common::ids::BucketId;
+use cairn_common::import::ImportJob;
+use cairn_common::limits::IMPORT_JOBS_MAX;
 use cairn_common::name::BucketName;
 use cairn_common::old_store::OldStore;
 
@@ -26,7 +28,7 @@ pub fn changed_names(
     bucket: &BucketName,
     names: &[(String, bool)],
 ) -> Result<Option<Vec<bool>>, QueryError> {
-    let Some((id, _)) = old_store(view, bucket)? else { return Ok(None) };
+    let Some((id, _)) = old_store(view, bucket)?.filter(|(_, store)| store.is_switched()) else { return Ok(None) };
     let is_changed = |(name, is_prefix): &(String, bool)| -> Result<bool, QueryError> {
         if *is_prefix {
             let below = KeyRange::prefix(ChangedNameKey::below(id, name));
@@ -35,4 +37,24 @@ pub fn changed_names(
         Ok(view.row(&ChangedNameKey { bucket: id, key: name.clone() })?.is_some())
     };
     names.iter().map(is_changed).collect::<Result<_, _>>().map(Some)
+}
+
+/// The last import that gateways made into a bucket, or make.
+pub fn import_job(view: &dyn MetaView, name: &BucketName) -> Result<Option<ImportJob>, QueryError> {
+    Ok(view.row(&ImportJobKey(bucket::find(view, name)?.id))?)
+}
+
+/// The first [`IMPORT_JOBS_MAX`] imports that gateways have to make.
+pub fn running_import_jobs(view: &dyn MetaView) -> Result<Vec<ImportJob>, QueryError> {
+    let mut stores = view.scan(Table::System, KeyRange::prefix(OldStoreKey::all()), ScanDirection::Forward)?;
+    let mut jobs = Vec::new();
+    while jobs.len() < IMPORT_JOBS_MAX
+        && let Some((OldStoreKey(id), store)) = decode_row(&*stores)?
+    {
+        if store.is_some_and(|store| !store.is_switched()) {
+            jobs.push(view.expect_row(&ImportJobKey(id))?);
+        }
+        stores.advance()?;
+    }
+    Ok(jobs)
 }

@@ -62,7 +62,7 @@ pub(super) fn create(
 /// its time.
 pub(super) fn delete(tx: &mut Tx<'_>, name: &BucketName) -> ApplyResult<CommandOutput> {
     let row = find(tx, name)?;
-    old_store::check_none(tx, name, row.id)?;
+    old_store::close(tx, name, row.id)?;
     let usage = tx.get(&UsageKey(row.id))?.unwrap_or_default();
     if usage.files > 0 || usage.versions > 0 || usage.uploads > 0 {
         return Err(Refusal::BucketNotEmpty(name.clone()).into());

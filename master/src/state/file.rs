@@ -259,15 +259,15 @@ impl<'a> CommitTarget<'a> {
             true => Cow::Borrowed(attributes),
             false => Cow::Owned(Attributes { lock, ..attributes.clone() }),
         };
-        let tags = ETags { root: stored.root, s3: tag };
+        let tags = ETags { root: stored.root, s3: tx.origin().map_or(tag, |origin| origin.etag_for(tag)) };
         let row = CurrentRow {
-            stamp: tx.stamp(),
+            stamp: tx.version_stamp(),
             length: stored.length,
             tags,
             body: stored.body,
             attributes: !attributes.is_empty(),
             versioned: self.bucket.versioning == Versioning::Enabled,
-            again: None,
+            again: tx.origin().map(|_| tx.stamp()),
         };
         tx.put(&self.key, &row);
         if row.attributes {

@@ -67,7 +67,11 @@ pub(super) fn check(tx: &Tx<'_>, bucket: &BucketRow, name: &BucketName, wanted: 
     }
 }
 
-/// The lock that a new version gets.
+/// The lock that a new version gets. An imported one has what it had: the default is for what is new.
 pub(super) fn of_new(tx: &Tx<'_>, bucket: &BucketRow, wanted: Lock) -> Lock {
-    bucket.lock.map_or_else(Lock::default, |lock| lock.of_new(wanted, tx.stamp()))
+    match bucket.lock {
+        None => Lock::default(),
+        Some(_) if tx.origin().is_some() => wanted,
+        Some(lock) => lock.of_new(wanted, tx.stamp()),
+    }
 }

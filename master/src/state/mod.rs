@@ -183,6 +183,7 @@ fn dispatch(tx: &mut Tx<'_>, command: &Command) -> ApplyResult<CommandOutput> {
         Command::SetOldStore { bucket, store } => old_store::set(tx, bucket, store),
         Command::EndOldStore { bucket } => old_store::end(tx, bucket),
         Command::ImportFile(import) => old_store::import(tx, import),
+        Command::UpdateImportJob(job) => old_store::update_job(tx, job),
         Command::MakeSnapshot { bucket, name } => snapshot::make(tx, bucket, name),
         Command::RemoveSnapshot { bucket, name } => snapshot::remove(tx, bucket, name),
         Command::ForkBucket { from, snapshot, name, tenant } => fork::make(tx, from, snapshot.as_ref(), name, *tenant),

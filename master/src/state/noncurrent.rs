@@ -14,6 +14,7 @@ use crate::store::key::{
 use crate::store::{KeyRange, LocatedFile, StoreError, VersionLookup, locate, noncurrent_key};
 use cairn_common::event::EventKind;
 use cairn_common::file::{Attributes, Condition, ConditionOutcome};
+use cairn_common::ids::Stamp;
 use cairn_common::limits::LIST_MAX_KEYS;
 use cairn_common::name::{BucketName, FilePath, Key};
 use cairn_common::version::{VersionId, VersionSelector, Versioning};
@@ -31,6 +32,15 @@ pub(super) fn find(
     let found = locate(tx.view(), &bucket, path.key.as_str(), which)?.file(path, which)?;
     file::judge(condition, Some(&found.row), path)?;
     Ok((bucket, found))
+}
+
+/// The stamp of the newest version of a key, which may be a delete marker.
+pub(super) fn newest_stamp(tx: &Tx<'_>, bucket: &BucketRow, key: &str) -> Result<Option<Stamp>, StoreError> {
+    Ok(match locate(tx.view(), bucket, key, None)? {
+        VersionLookup::File(found) => Some(found.row.stamp),
+        VersionLookup::DeleteMarker(id) => noncurrent_key(tx.view(), bucket, key, id)?.map(|marker| marker.stamp),
+        VersionLookup::NotFound | VersionLookup::Expired => None,
+    })
 }
 
 /// Stores other attributes with a version. Its stamp and tags stay.
@@ -152,7 +162,7 @@ pub(super) fn put_delete_marker(
         tx.delete(&place);
     }
     let versioned = bucket.versioning == Versioning::Enabled;
-    let mark = NoncurrentKey { bucket: bucket.id, key: place.key.to_owned(), stamp: tx.stamp() };
+    let mark = NoncurrentKey { bucket: bucket.id, key: place.key.to_owned(), stamp: tx.version_stamp() };
     let row = NoncurrentRow { versioned, file: None };
     // A batch may name a key twice: then its mark is there.
     if tx.get(&mark)?.is_none() {

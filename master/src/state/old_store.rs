@@ -3,22 +3,41 @@
 //! So one rule holds for every name: once an application has changed it here, what is here counts; until then, what the old store has. What gateways
 //! take over changes nothing about that, and is refused where an application was faster.
 
-use super::bucket;
 use super::tx::{ApplyResult, Tx};
-use crate::store::key::{BucketKey, ChangedNameKey, CurrentKey, OldStoreKey, Present};
+use super::{bucket, noncurrent};
+use crate::store::key::{BucketKey, ChangedNameKey, CurrentKey, ImportJobKey, OldStoreKey, Present};
 use crate::store::{KeyRange, StoreError};
 use cairn_common::ids::BucketId;
+use cairn_common::import::ImportJob;
 use cairn_common::limits::LIST_MAX_KEYS;
 use cairn_common::name::{BucketName, Key};
 use cairn_common::old_store::OldStore;
 use cairn_common::wire::command::{AclChange, Command, CommandOutput, DeleteOutcome, FileImport, Refusal};
 
 pub(super) fn set(tx: &mut Tx<'_>, name: &BucketName, store: &OldStore) -> ApplyResult<CommandOutput> {
-    let key = OldStoreKey(bucket::find(tx, name)?.id);
-    if tx.get(&key)? == Some(None) {
-        return Err(unfinished(name).into());
+    let id = bucket::find(tx, name)?.id;
+    let before = tx.get(&OldStoreKey(id))?;
+    // A pass takes the place of a pass, and a switch of a switch.
+    if let Some(before) = before.filter(|it| it.as_ref().map(OldStore::is_switched) != Some(store.is_switched())) {
+        return Err(unfinished(name, before.as_ref()).into());
     }
-    tx.put(&key, &Some(store.clone()));
+    tx.put(&OldStoreKey(id), &Some(store.clone()));
+    if !store.is_switched() {
+        tx.put(&ImportJobKey(id), &ImportJob::new(name.clone(), store.to_string(), tx.stamp()));
+    }
+    Ok(CommandOutput::Nothing)
+}
+
+/// Stores how far an import is, if it is as it was read. At its end the key of the old store is not needed any more.
+pub(super) fn update_job(tx: &mut Tx<'_>, job: &ImportJob) -> ApplyResult<CommandOutput> {
+    let id = bucket::find(tx, &job.bucket)?.id;
+    if tx.get(&ImportJobKey(id))?.is_none_or(|stored| stored.changed != job.changed || stored.report.is_some()) {
+        return Err(Refusal::Invalid("the import was changed since it was read".to_owned()).into());
+    }
+    tx.put(&ImportJobKey(id), &ImportJob { changed: tx.stamp(), ..job.clone() });
+    if job.report.is_some() {
+        tx.delete(&OldStoreKey(id));
+    }
     Ok(CommandOutput::Nothing)
 }
 
@@ -28,6 +47,7 @@ pub(super) fn end(tx: &mut Tx<'_>, name: &BucketName) -> ApplyResult<CommandOutp
     let key = OldStoreKey(id);
     let mut more = false;
     if tx.get(&key)?.is_some() {
+        tx.delete(&ImportJobKey(id));
         let limit = LIST_MAX_KEYS as usize;
         let changed = tx.list::<ChangedNameKey>(KeyRange::prefix(ChangedNameKey::below(id, "")), limit)?;
         changed.iter().for_each(|(name, _)| tx.delete(name));
@@ -37,28 +57,42 @@ pub(super) fn end(tx: &mut Tx<'_>, name: &BucketName) -> ApplyResult<CommandOutp
     Ok(CommandOutput::Purged { files: Vec::new(), more })
 }
 
-/// Refuses to remove a bucket that has an old store: what is there is in the bucket as well.
-pub(super) fn check_none(tx: &Tx<'_>, name: &BucketName, id: BucketId) -> ApplyResult<()> {
-    if tx.get(&OldStoreKey(id))?.is_some() { Err(unfinished(name).into()) } else { Ok(()) }
+/// Forgets the imports of a bucket that is removed. Refused while it has an old store: what is there is in the bucket as well.
+pub(super) fn close(tx: &mut Tx<'_>, name: &BucketName, id: BucketId) -> ApplyResult<()> {
+    if let Some(store) = tx.get(&OldStoreKey(id))? {
+        return Err(unfinished(name, store.as_ref()).into());
+    }
+    // Only if it is there: masters of every release must make the same changes of this command.
+    if tx.get(&ImportJobKey(id))?.is_some() {
+        tx.delete(&ImportJobKey(id));
+    }
+    Ok(())
 }
 
-fn unfinished(name: &BucketName) -> Refusal {
-    Refusal::Invalid(format!("the import into {name} is not finished: cairn import finish {name}"))
+fn unfinished(name: &BucketName, store: Option<&OldStore>) -> Refusal {
+    Refusal::Invalid(match store.is_none_or(OldStore::is_switched) {
+        true => format!("the import into {name} is not finished: cairn import finish {name}"),
+        false => format!("gateways import into {name}: wait for that, or end it with cairn import stop {name}"),
+    })
 }
 
-/// Does what a gateway takes over, if no application has changed the name.
+/// Makes an imported version, if it is the newest of its key and no application has changed the name since the switch.
 pub(super) fn import(tx: &mut Tx<'_>, import: &FileImport) -> ApplyResult<CommandOutput> {
     let path = import.path();
-    let id = bucket::find(tx, &path.bucket)?.id;
-    let changed = ChangedNameKey { bucket: id, key: path.key.as_str().to_owned() };
-    if of(tx, id)?.is_none() || tx.get(&changed)?.is_some() {
+    let bucket = bucket::find(tx, &path.bucket)?;
+    let is_open = match of(tx, bucket.id)? {
+        Some(_) => tx.get(&ChangedNameKey { bucket: bucket.id, key: path.key.as_str().to_owned() })?.is_none(),
+        None => !import.origin.is_fetched,
+    };
+    if !is_open || noncurrent::newest_stamp(tx, &bucket, path.key.as_str())? >= Some(tx.version_stamp()) {
         return Err(Refusal::ConditionFailed { path }.into());
     }
     super::dispatch(tx, &import.to_command())
 }
 
+/// The old store of a bucket that is switched.
 fn of(tx: &Tx<'_>, id: BucketId) -> Result<Option<OldStore>, StoreError> {
-    Ok(tx.get(&OldStoreKey(id))?.flatten())
+    Ok(tx.get(&OldStoreKey(id))?.flatten().filter(OldStore::is_switched))
 }
 
 /// Remembers the names that a command has changed, if their bucket has an old store.

@@ -10,7 +10,7 @@ use cairn_common::ids::{SessionId, Stamp};
 use cairn_common::manifest::ManifestError;
 use cairn_common::policy::PolicyError;
 use cairn_common::seam::seeded_bug;
-use cairn_common::wire::command::{Command, Envelope, Refusal};
+use cairn_common::wire::command::{Command, Envelope, Origin, Refusal};
 use std::sync::Arc;
 
 /// Why a command was aborted.
@@ -56,6 +56,8 @@ pub(super) struct Tx<'a> {
     members: Option<Arc<MembershipIndex>>,
     /// If the command takes changes back: to when.
     back_to: Option<Stamp>,
+    /// If the command is an import: what its version was.
+    origin: Option<Origin>,
     /// Whether the changes are thrown away.
     dry_run: bool,
     /// Room for encoding values.
@@ -65,7 +67,17 @@ pub(super) struct Tx<'a> {
 impl<'a> Tx<'a> {
     pub(super) fn new(view: &'a dyn MetaView, members: Option<Arc<MembershipIndex>>) -> Tx<'a> {
         let (rows, stamp) = (Overlay::new(view), Stamp::ZERO);
-        Tx { rows, stamp, session: None, judged: None, members, back_to: None, dry_run: false, scratch: Vec::new() }
+        Tx {
+            rows,
+            stamp,
+            session: None,
+            judged: None,
+            members,
+            back_to: None,
+            origin: None,
+            dry_run: false,
+            scratch: Vec::new(),
+        }
     }
 
     /// One whose changes are thrown away.
@@ -87,6 +99,21 @@ impl<'a> Tx<'a> {
             Command::TakeBack(back) => Some(back.to),
             _ => None,
         };
+        self.origin = match &envelope.command {
+            Command::ImportFile(import) => Some(import.origin),
+            _ => None,
+        };
+    }
+
+    /// What the version that the command makes was in another store, if it comes from one.
+    pub(super) fn origin(&self) -> Option<Origin> {
+        self.origin
+    }
+
+    /// The stamp of the version that the command makes: its own, or an earlier one if it is an import.
+    pub(super) fn version_stamp(&self) -> Stamp {
+        let latest_ms = self.stamp.ms().saturating_sub(1);
+        self.origin.map_or(self.stamp, |origin| Stamp::imported(origin.modified_ms.min(latest_ms)))
     }
 
     /// What the history says of a change that the command makes.

@@ -14,6 +14,7 @@ use cairn_common::ids::{
     BootCount, BucketId, ClusterId, Domain, Epoch, ManifestId, NodeId, SessionId, Slot, Stamp, TenantId, UploadId,
     VolumeId, WindowId,
 };
+use cairn_common::import::ImportJob;
 use cairn_common::lifecycle::DayLength;
 use cairn_common::manifest::RootHasher;
 use cairn_common::membership::Roles;
@@ -25,7 +26,7 @@ use cairn_common::policy::{Action, ObjectOwnership};
 use cairn_common::version::{LockChange, VersionId, VersionSelector};
 use cairn_common::wire::command::{
     AclChange, BatchItem, Command, CommitPart, CompleteMultipart, CopyFile, Grant, KeyRecord, MultipartRef, NewContent,
-    Rights, SecretChange, TakeBack, TakeBackStep,
+    Origin, Rights, SecretChange, TakeBack, TakeBackStep,
 };
 use cairn_common::wire::encode;
 use cairn_common::wire::frame::Service;
@@ -88,13 +89,14 @@ fn needs(request: &MasterRequest) -> Needs {
         | R::KeptHistory { .. }
         | R::CheckAccess { .. }
         | R::LocateChunks { .. } => Needs::Files,
-        R::BucketAccess { .. } | R::Logging { .. } | R::OldStore { .. } => Needs::Access,
+        R::BucketAccess { .. } | R::Logging { .. } | R::OldStore { .. } | R::ImportJob { .. } => Needs::Access,
         R::Credential { .. }
         | R::Cors { .. }
         | R::Lifecycle { .. }
         | R::Website { .. }
         | R::UploadOwners { .. }
         | R::ChangedNames { .. }
+        | R::RunningImportJobs
         | R::Encryption { .. } => Needs::Gateway,
         R::CreateKey { .. }
         | R::DeleteKey { .. }
@@ -176,6 +178,7 @@ fn command_needs(command: &Command) -> Needs {
         | C::SetCollection { .. }
         | C::DrainVolume { .. }
         | C::SetRebalance { .. } => Needs::Administrator,
+        C::UpdateImportJob(_) => Needs::Gateway,
         C::SetHold { .. } => Needs::Backup,
         C::SetLevel { .. }
         | C::SetLost { .. }
@@ -222,7 +225,18 @@ fn old_store() -> Box<OldStore> {
     let (endpoint, prefix, certificates) = ("http://old:9000".to_owned(), String::new(), String::new());
     let (bucket, region, access, writer) = (text(), text(), text(), text());
     let secret = b"secret".to_vec();
-    Box::new(OldStore { endpoint, bucket, prefix, region, access, secret, certificates, deletes: false, writer })
+    Box::new(OldStore {
+        endpoint,
+        bucket,
+        prefix,
+        region,
+        access,
+        secret,
+        certificates,
+        options: Default::default(),
+        pass: None,
+        writer,
+    })
 }
 
 fn roles() -> Roles {
@@ -335,7 +349,8 @@ fn commands(session: SessionId) -> Vec<Command> {
         Command::ForgetNode { node: THERE },
         Command::SetOldStore { bucket: photos(), store: old_store() },
         Command::EndOldStore { bucket: photos() },
-        commit(&path(), b"taken over").importing(),
+        commit(&path(), b"taken over").importing(Origin { modified_ms: 1, etag: None, is_fetched: false }),
+        Command::UpdateImportJob(Box::new(ImportJob::new(photos(), String::new(), Stamp::ZERO))),
         Command::Expire { bucket: photos(), keys: vec![key()], uploads: vec![], day: DayLength::default() },
         Command::SetPolicy { bucket: photos(), policy: None },
         Command::SetAcl { bucket: photos(), change: AclChange::Ownership(ObjectOwnership::ObjectWriter) },
@@ -460,6 +475,8 @@ fn requests(session: SessionId) -> Vec<MasterRequest> {
         MasterRequest::ChangedNames { bucket: photos(), names: vec![(text(), false)] },
         MasterRequest::SetOldStore { bucket: photos(), store: Some(old_store()) },
         MasterRequest::SetOldStore { bucket: photos(), store: None },
+        MasterRequest::ImportJob { bucket: photos() },
+        MasterRequest::RunningImportJobs,
     ];
     requests.extend(commands(session).into_iter().map(|command| MasterRequest::Write { session: None, command }));
     let changes = requests.iter().filter(|request| request.has_dry_run());

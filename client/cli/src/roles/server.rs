@@ -239,6 +239,14 @@ async fn run(
         if let Some(website) = ports.website {
             serving.spawn(website.serve(made.website_router(), shared.shutdown.clone(), GRACE));
         }
+        let (imports, shutdown) = (made.clone().run_imports(), shared.shutdown.clone());
+        serving.spawn(async move {
+            tokio::select! {
+                biased;
+                () = shutdown.begun() => {}
+                never = imports => match never {},
+            }
+        });
         gateway = Some((made, client));
     }
     if !shared.shutdown.has_begun() {

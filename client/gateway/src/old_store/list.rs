@@ -3,11 +3,11 @@
 //! A page asks both sides behind the same name. As far as both are known, they are merged; the next page begins behind that, so nothing but a name goes from
 //! page to page.
 
-use super::remote::tag;
-use super::{OldBucket, OldStoreError, is_newer_copy};
+use super::{OldBucket, OldStoreError, is_newer};
 use crate::context::{GatewayContext, Identity};
+use crate::import::StoredVersion;
 use crate::limits::OLD_STORE_PAGES_MAX;
-use crate::s3_client::{Element, S3Failure};
+use crate::s3_client::{Element, S3Failure, parse_etag};
 use cairn_client::Client;
 use cairn_common::bucket::covers;
 use cairn_common::file::ETags;
@@ -16,10 +16,7 @@ use cairn_common::limits::LIST_MAX_KEYS;
 use cairn_common::manifest::Root;
 use cairn_common::name::Key;
 use cairn_common::wire::master::{FilesPage, ListAfter, ListRequest, ListedFile};
-use percent_encoding::percent_decode_str;
 use std::cmp::Ordering;
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
 
 /// The root of an object that was not fetched yet: nobody knows it.
 pub(crate) const UNKNOWN_ROOT: Root = Root([0; 32]);
@@ -104,16 +101,18 @@ enum Chosen {
     Removed,
 }
 
-/// Chooses as [`super::find`] does. `changed`: by an application, here. `deletes`: what is missing there is removed here.
-fn choose(pair: Pair, changed: bool, deletes: bool) -> Chosen {
-    let facts = |file: &ListedFile| (file.length, file.tags.s3, file.stamp.ms());
+/// Chooses as [`super::find`] does. `changed`: by an application, here. `deletes`: what was imported and is missing there is removed here.
+fn choose(pair: Pair, changed: bool, deletes: bool, now_ms: u64) -> Chosen {
+    let facts = |file: &ListedFile| StoredVersion::current(file.length, &file.tags, file.stamp);
     match pair {
         (Some(Entry::File(here)), Some(Entry::File(there)))
-            if !changed && is_newer_copy(facts(&there), facts(&here)) =>
+            if !changed && is_newer(facts(&there), &facts(&here), now_ms) =>
         {
             Chosen::There(Entry::File(there))
         }
-        (Some(here @ Entry::File(_)), None) if !changed && deletes => Chosen::Gone(here),
+        (Some(Entry::File(here)), None) if !changed && deletes && here.stamp.is_imported() => {
+            Chosen::Gone(Entry::File(here))
+        }
         (Some(here), _) => Chosen::Here(here),
         (None, Some(there)) if !changed => Chosen::There(there),
         (None, _) => Chosen::Removed,
@@ -154,8 +153,8 @@ pub(crate) async fn list(
             let is_there_alone = matches!(&pair, (None, Some(Entry::Prefix(_))));
             let changed =
                 if is_there_alone && changed { !old.has_more(front, &request, &name).await? } else { changed };
-            let deletes = old.store.deletes && name.starts_with(&old.store.prefix);
-            let entry = match choose(pair, changed, deletes) {
+            let deletes = old.store.options.deletes && name.starts_with(&old.store.prefix);
+            let entry = match choose(pair, changed, deletes, front.clock.wall_ms()) {
                 Chosen::Here(entry) if !pending => entry,
                 Chosen::There(entry) => entry,
                 Chosen::Gone(entry) if pending => entry,
@@ -226,17 +225,14 @@ impl OldBucket {
 
     /// What a page names. Keys that cannot be here are left out.
     fn entries(&self, page: &Element) -> Vec<Entry> {
-        let is_encoded = page.text_of("EncodingType") == Some("url");
-        let plain = |text: &str| if is_encoded { decoded(text) } else { text.to_owned() };
+        let plain = |text: &str| page.listed_name(text);
         let file = |object: &Element| {
             let text = |name| object.text_of(name).unwrap_or_default().trim();
-            let modified = OffsetDateTime::parse(text("LastModified"), &Rfc3339).ok()?.unix_timestamp_nanos();
-            let modified_ms = self.by_our_clock(u64::try_from(modified / 1_000_000).unwrap_or_default());
             Some(Entry::File(ListedFile {
                 key: Key::new(plain(object.text_of("Key")?)).ok()?,
-                stamp: Stamp::from_ms(modified_ms),
+                stamp: Stamp::from_ms(object.modified_ms()),
                 length: text("Size").parse().unwrap_or_default(),
-                tags: ETags { root: UNKNOWN_ROOT, s3: tag(text("ETag")) },
+                tags: ETags { root: UNKNOWN_ROOT, s3: parse_etag(text("ETag")) },
             }))
         };
         let prefixes = page.all("CommonPrefixes").filter_map(|prefix| prefix.text_of("Prefix"));
@@ -266,11 +262,6 @@ impl OldBucket {
     }
 }
 
-/// A key as listings encode it: as in forms.
-fn decoded(text: &str) -> String {
-    percent_decode_str(&text.replace('+', " ")).decode_utf8_lossy().into_owned()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -279,7 +270,8 @@ mod tests {
     fn file(name: &str, tag: u8, seconds: u64) -> Entry {
         Entry::File(ListedFile {
             key: Key::new(name).unwrap(),
-            stamp: Stamp::from_ms(seconds * 1000),
+            // Those with the first tag were imported.
+            stamp: if tag == 1 { Stamp::imported(seconds * 1000) } else { Stamp::from_ms(seconds * 1000) },
             length: 1,
             tags: ETags { root: UNKNOWN_ROOT, s3: S3ETag::Md5([tag; 16]) },
         })
@@ -319,12 +311,13 @@ mod tests {
     #[test]
     fn a_name_counts_in_one_store() {
         let (old, new) = (|| Some(file("a", 1, 10)), || Some(file("a", 2, 90)));
-        let chosen = |pair, changed, deletes| choose(pair, changed, deletes);
+        let chosen = |pair, changed, deletes| choose(pair, changed, deletes, u64::MAX);
         assert_eq!(chosen((old(), new()), false, false), Chosen::There(new().unwrap()));
         assert_eq!(chosen((old(), new()), true, true), Chosen::Here(old().unwrap()));
         assert_eq!(chosen((new(), old()), false, true), Chosen::Here(new().unwrap()));
         assert_eq!(chosen((old(), None), false, false), Chosen::Here(old().unwrap()));
         assert_eq!(chosen((old(), None), false, true), Chosen::Gone(old().unwrap()));
+        assert_eq!(chosen((new(), None), false, true), Chosen::Here(new().unwrap()));
         assert_eq!(chosen((old(), None), true, true), Chosen::Here(old().unwrap()));
         assert_eq!(chosen((None, old()), false, false), Chosen::There(old().unwrap()));
         assert_eq!(chosen((None, old()), true, false), Chosen::Removed);

@@ -8,25 +8,24 @@ mod fetch;
 mod list;
 mod remote;
 
-pub(crate) use fetch::{Importing, begin, fetch};
+pub(crate) use fetch::{Fetched, begin, fetch, own_bucket};
 pub(crate) use list::{UNKNOWN_ROOT, list};
-pub(crate) use remote::{OldBucket, OldObject};
+pub(crate) use remote::{OldBucket, OldObject, source_bucket};
 
 use crate::context::GatewayContext;
+use crate::import::StoredVersion;
 use crate::limits::{LOGGED_REMEMBERED_MAX, OLD_STORE_FETCHES_MAX, REMEMBERED_MS};
 use cairn_client::{Client, Error};
 use cairn_common::error::ErrorKind;
-use cairn_common::file::{Condition, ETagCondition, FileInfo, S3ETag};
+use cairn_common::file::{Condition, FileInfo};
 use cairn_common::name::{BucketName, FilePath};
+use cairn_common::wire::command::Origin;
 use cairn_common::wire::master::{Actor, MasterError};
 use fetch::Running;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::Semaphore;
-
-/// By how much times of both stores may differ for the same moment, in milliseconds: HTTP writes whole seconds.
-const CLOCK_MS: u64 = 2_000;
 
 /// Why what the old store has cannot be had.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -97,7 +96,7 @@ impl OldStores {
             return Ok(None);
         }
         let before = before.and_then(|(_, known)| known);
-        let found = match (store, before) {
+        let found = match (store.filter(|store| store.is_switched()), before) {
             (None, _) => None,
             // Its connections are still good.
             (Some(store), Some(before)) if before.store == store => Some(before),
@@ -133,10 +132,10 @@ pub(crate) async fn find(front: &GatewayContext, path: &FilePath) -> Result<Opti
         Err(problem) => return Err(of_writer(&old, problem)),
     };
     match (here, there?) {
-        (Some(here), None) if old.store.deletes => {
-            let if_match = Some(ETagCondition::OneOf(vec![here.tags.s3()]));
-            let condition = Condition { if_match, ..Condition::default() };
-            let removed = writer.importing().delete(&path.bucket, vec![(path.key.clone(), condition)]).await;
+        (Some(here), None) if old.store.options.deletes && here.stamp.is_imported() => {
+            // With this time it is refused if anything has taken its place.
+            let writer = writer.importing(Origin { modified_ms: here.stamp.ms() + 1, etag: None, is_fetched: true });
+            let removed = writer.delete(&path.bucket, vec![(path.key.clone(), Condition::default())]).await;
             match removed {
                 // An application was faster.
                 Ok(_) | Err(Error::Master(MasterError::Refused(_))) => Ok(None),
@@ -144,7 +143,9 @@ pub(crate) async fn find(front: &GatewayContext, path: &FilePath) -> Result<Opti
             }
         }
         (_, None) => Ok(None),
-        (Some(here), Some(there)) if !is_newer(&there.info, &here) => Ok(None),
+        (Some(here), Some(there)) if !is_newer(version(&there.info), &version(&here), front.clock.wall_ms()) => {
+            Ok(None)
+        }
         (_, there) => Ok(there),
     }
 }
@@ -169,36 +170,12 @@ fn of_writer(old: &OldBucket, problem: Error) -> OldStoreError {
     }
 }
 
-/// Whether an object of the old store takes the place of a copy of it: the newer one counts. The same bytes with another time have other metadata.
-fn is_newer(there: &FileInfo, here: &FileInfo) -> bool {
-    is_newer_copy((there.length, there.tags.s3, there.stamp.ms()), (here.length, here.tags.s3, here.stamp.ms()))
+fn version(file: &FileInfo) -> StoredVersion {
+    StoredVersion::current(file.length, &file.tags, file.stamp)
 }
 
-/// The same, by length, tag and time in milliseconds.
-fn is_newer_copy(there: (u64, S3ETag, u64), here: (u64, S3ETag, u64)) -> bool {
-    match (there.0, there.1) == (here.0, here.1) {
-        true => there.2 > here.2 + CLOCK_MS,
-        false => there.2 + CLOCK_MS >= here.2,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_copy_is_replaced_by_what_was_written_there_since() {
-        let object = |tag: u8, seconds: u64| (5, S3ETag::Md5([tag; 16]), seconds * 1000);
-        let here = object(1, 100);
-        for (there, newer, why) in [
-            (object(1, 99), false, "it is the one that was copied"),
-            (object(1, 101), false, "clocks differ"),
-            (object(1, 500), true, "it has other metadata"),
-            (object(2, 500), true, "it was written anew"),
-            (object(2, 99), true, "it was written anew while it was copied"),
-            (object(2, 10), false, "what is here was there later"),
-        ] {
-            assert_eq!(is_newer_copy(there, here), newer, "{why}");
-        }
-    }
+/// Whether an object of the old store takes the place of what is here, as in a pass. Its time counts in seconds: a listing and a HEAD must agree.
+fn is_newer(mut there: StoredVersion, here: &StoredVersion, now_ms: u64) -> bool {
+    there.modified_ms -= there.modified_ms % 1000;
+    !(there.is_like(here) && there.is_as_old_as(here, now_ms)) && there.replaces(here)
 }

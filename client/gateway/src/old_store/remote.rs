@@ -1,20 +1,21 @@
 //! The bucket of an old store, as gateways read it: over S3, a bounded number of requests at a time, each bounded in time.
 
 use super::{OldStoreError, UNKNOWN_ROOT};
+use crate::import::{Learnt, S3Bucket};
 use crate::limits::{OLD_STORE_PATIENCE_MS, OLD_STORE_REQUESTS_MAX};
 use crate::s3::stored_attributes;
 use crate::s3_client::{
-    Element, Endpoint, Headers, InvalidStore, S3Body, S3Call, S3Client, S3Failure, Signer, kept, length_of,
+    Element, Endpoint, Headers, InvalidStore, S3Body, S3Call, S3Client, S3Failure, Signer, etag_of, is_tagged, kept,
+    length_of, parse_etag,
 };
 use cairn_common::bucket::Tags;
-use cairn_common::file::{ETags, FileInfo, S3ETag};
+use cairn_common::file::{ETags, FileInfo};
 use cairn_common::ids::Stamp;
 use cairn_common::name::FilePath;
 use cairn_common::old_store::OldStore;
 use cairn_common::seam::{BodyStream, TlsTrust};
 use futures::StreamExt as _;
 use http::{HeaderMap, HeaderName, HeaderValue, header};
-use ring::digest::{SHA256, digest};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, UNIX_EPOCH};
@@ -23,7 +24,8 @@ use tokio::sync::Semaphore;
 /// The bucket that a bucket goes on with.
 pub(crate) struct OldBucket {
     pub(super) store: OldStore,
-    client: S3Client,
+    pub(super) bucket: Arc<S3Bucket>,
+    pub(super) learnt: Arc<Learnt>,
     places: Arc<Semaphore>,
     /// Whether the last request failed: the log says when that begins, and when it ends.
     is_away: AtomicBool,
@@ -36,9 +38,7 @@ pub(crate) struct OldObject {
     pub(super) path: FilePath,
     /// What is known of it. Its native tag is not.
     pub(crate) info: FileInfo,
-    /// Its headers, to be stored with it.
-    pub(super) headers: Headers,
-    /// Its tag as the old store writes it.
+    /// Its tag as the old store writes it, without quotes.
     pub(super) etag: String,
 }
 
@@ -49,22 +49,28 @@ impl From<InvalidStore> for OldStoreError {
     }
 }
 
+/// The bucket of an old store. `patience`: how long it may take to answer, if not as long as usual.
+pub(crate) fn source_bucket(store: &OldStore, patience: Option<Duration>) -> Result<Arc<S3Bucket>, InvalidStore> {
+    let trust = match store.certificates.as_str() {
+        "" => TlsTrust::System,
+        pem => TlsTrust::Pem(pem.as_bytes().to_vec()),
+    };
+    let signer = (!store.access.is_empty()).then(|| Signer {
+        access: store.access.clone(),
+        secret: String::from_utf8_lossy(&store.secret).into_owned(),
+        region: store.region.clone(),
+        token: None,
+    });
+    let client = S3Client::new(&trust, Endpoint::parse(&store.endpoint)?, signer, "the old store")?;
+    let client = Arc::new(patience.into_iter().fold(client, S3Client::with_patience));
+    Ok(Arc::new(S3Bucket { client, name: store.bucket.clone(), address: store.to_string() }))
+}
+
 impl OldBucket {
     pub(super) fn new(store: OldStore) -> Result<OldBucket, OldStoreError> {
-        let trust = match store.certificates.as_str() {
-            "" => TlsTrust::System,
-            pem => TlsTrust::Pem(pem.as_bytes().to_vec()),
-        };
-        let signer = (!store.access.is_empty()).then(|| Signer {
-            access: store.access.clone(),
-            secret: String::from_utf8_lossy(&store.secret).into_owned(),
-            region: store.region.clone(),
-            token: None,
-        });
-        let client = S3Client::new(&trust, Endpoint::parse(&store.endpoint)?, signer, "it")?;
-        let client = client.with_patience(Duration::from_millis(OLD_STORE_PATIENCE_MS));
+        let bucket = source_bucket(&store, Some(Duration::from_millis(OLD_STORE_PATIENCE_MS)))?;
         let places = Arc::new(Semaphore::new(OLD_STORE_REQUESTS_MAX));
-        Ok(OldBucket { store, client, places, is_away: AtomicBool::new(false) })
+        Ok(OldBucket { store, bucket, learnt: Arc::default(), places, is_away: AtomicBool::new(false) })
     }
 
     pub(super) fn away(&self, failure: &S3Failure) -> OldStoreError {
@@ -91,7 +97,7 @@ impl OldBucket {
         // Nobody closes it.
         let place = Arc::clone(&self.places).acquire_owned().await.ok();
         let call = S3Call { method, bucket: &self.store.bucket, key, query, headers };
-        match self.client.send(&call, S3Body::none()).await {
+        match self.bucket.client.send(&call, S3Body::none()).await {
             Ok(answer) => {
                 self.note_answer();
                 let hold = move |piece| {
@@ -109,14 +115,9 @@ impl OldBucket {
     pub(super) async fn xml(&self, key: &str, query: &[(&str, &str)]) -> Result<Element, OldStoreError> {
         let _place = self.places.acquire().await;
         let call = S3Call { method: "GET", bucket: &self.store.bucket, key, query, headers: &[] };
-        let document = self.client.xml(&call, S3Body::none()).await.map_err(|failure| self.away(&failure))?;
+        let document = self.bucket.client.xml(&call, S3Body::none()).await.map_err(|failure| self.away(&failure))?;
         self.note_answer();
         Ok(document)
-    }
-
-    /// A moment by its clock, by ours. Both in milliseconds since 1970.
-    pub(super) fn by_our_clock(&self, its_ms: u64) -> u64 {
-        self.client.by_our_clock(its_ms)
     }
 
     /// The object under a name, without its bytes. `now_ms`: the time, in milliseconds since 1970.
@@ -135,50 +136,33 @@ impl OldBucket {
         let text = |name: HeaderName| answer.get(name).and_then(|value| value.to_str().ok());
         let modified = text(header::LAST_MODIFIED).and_then(|date| httpdate::parse_http_date(date).ok());
         let modified = modified.and_then(|at| at.duration_since(UNIX_EPOCH).ok()).unwrap_or_default();
-        let modified_ms = self.by_our_clock(u64::try_from(modified.as_millis()).unwrap_or_default());
-        let etag = text(header::ETAG).unwrap_or_default().to_owned();
+        let modified_ms = u64::try_from(modified.as_millis()).unwrap_or_default();
+        let etag = etag_of(answer).to_owned();
         let length = length_of(answer).map_err(|failure| self.away(&failure))?;
         let headers = kept(answer, now_ms);
-        let is_tagged = answer.get("x-amz-tagging-count").is_some_and(|count| count != "0");
-        let tags = if is_tagged { self.tags(key).await? } else { Tags::default() };
+        let tags = if is_tagged(answer) { self.xml(key, &[("tagging", "")]).await?.tags() } else { Tags::default() };
         let mut attributes = stored_attributes(&as_map(&headers));
         attributes.tags = tags;
         let info = FileInfo {
             stamp: Stamp::from_ms(modified_ms),
             version: None,
             length,
-            tags: ETags { root: UNKNOWN_ROOT, s3: tag(&etag) },
+            tags: ETags { root: UNKNOWN_ROOT, s3: parse_etag(&etag) },
             attributes,
             damaged: false,
         };
-        Ok(Some(OldObject { old: Arc::clone(self), path: path.clone(), info, headers, etag }))
-    }
-
-    async fn tags(&self, key: &str) -> Result<Tags, OldStoreError> {
-        let document = self.xml(key, &[("tagging", "")]).await?;
-        let text = |tag: &Element, name| tag.text_of(name).unwrap_or_default().to_owned();
-        let tags = document.get("TagSet").into_iter().flat_map(|set| set.all("Tag"));
-        Ok(tags.map(|tag| (text(tag, "Key"), text(tag, "Value"))).collect())
+        Ok(Some(OldObject { old: Arc::clone(self), path: path.clone(), info, etag }))
     }
 }
 
 impl OldObject {
     /// Its bytes from the first to before the second, as long as it is this object.
     pub(crate) async fn read(&self, (start, end): (u64, u64)) -> Result<BodyStream, OldStoreError> {
-        let mut headers = vec![("if-match".to_owned(), self.etag.clone())];
+        let mut headers = vec![("if-match".to_owned(), format!("\"{}\"", self.etag))];
         if (start, end) != (0, self.info.length) {
             headers.push(("range".to_owned(), format!("bytes={start}-{}", end.saturating_sub(1))));
         }
-        Ok(self.get(&[], &headers).await?.into_body())
-    }
-
-    /// An answer with bytes of it; an error if it is not there any more.
-    pub(super) async fn get(
-        &self,
-        query: &[(&str, &str)],
-        headers: &[(String, String)],
-    ) -> Result<http::Response<BodyStream>, OldStoreError> {
-        let answer = self.old.ask("GET", self.path.key.as_str(), query, headers).await?;
+        let answer = self.old.ask("GET", self.path.key.as_str(), &[], &headers).await?.map(http::Response::into_body);
         answer.ok_or_else(|| self.old.away(&S3Failure::local(format!("{} was removed there", self.path.key))))
     }
 }
@@ -188,30 +172,4 @@ fn as_map(headers: &Headers) -> HeaderMap {
         Some((HeaderName::from_bytes(name.as_bytes()).ok()?, HeaderValue::from_bytes(value.as_bytes()).ok()?))
     };
     headers.iter().filter_map(pair).collect()
-}
-
-/// A tag of another store. One that is neither an MD5 nor made of those of parts becomes one that is as different.
-pub(super) fn tag(text: &str) -> S3ETag {
-    let text = text.trim().trim_start_matches("W/").trim_matches('"');
-    let md5 = |digits: &str| hex::decode(digits).ok().and_then(|bytes| <[u8; 16]>::try_from(bytes).ok());
-    let parts = text.split_once('-').and_then(|(digits, parts)| Some((md5(digits)?, parts.parse().ok()?)));
-    match (md5(text), parts) {
-        (Some(md5), _) => S3ETag::Md5(md5),
-        (None, Some((md5, parts))) => S3ETag::Multipart(md5, parts),
-        (None, None) => S3ETag::Md5(*digest(&SHA256, text.as_bytes()).as_ref().first_chunk().expect("it is longer")),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn tags_of_other_stores_stay_what_they_are() {
-        let md5 = "900150983cd24fb0d6963f7d28e17f72";
-        let shown = |text: &str| ETags { root: UNKNOWN_ROOT, s3: tag(text) }.s3();
-        assert_eq!(shown(&format!("\"{md5}\"")), md5);
-        assert_eq!(shown(&format!("\"{md5}-12\"")), format!("{md5}-12"));
-        assert_ne!(shown("\"0x8D\""), shown("\"0x8E\""));
-    }
 }

@@ -10,7 +10,7 @@ use super::operation::{OPERATIONS, Operation};
 use super::signed::SignedRequest;
 use crate::access_log::RequestLog;
 use crate::context::{GatewayContext, Identity};
-use crate::old_store::{self, Importing};
+use crate::old_store::{self, Fetched};
 use async_trait::async_trait;
 use cairn_common::ids::TenantId;
 use cairn_common::name::BucketName;
@@ -80,7 +80,7 @@ impl S3Access for Access {
             _ if identity.is_nobody() => return Err(denied()),
             _ => {}
         }
-        let is_import = context.extensions_mut().get::<Importing>().is_some();
+        let is_import = context.extensions_mut().get::<Fetched>().is_some();
         if !is_import && operation.looks_at_object(&SignedRequest::of(context)?.headers) {
             let path = context.s3_path().as_object().map(|(bucket, key)| dto::path(bucket, key)).transpose()?;
             if let Some(path) = path {

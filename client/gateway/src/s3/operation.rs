@@ -117,6 +117,8 @@ const DIRECTIVES: &[&str] = &[
 
 const ACL: &[&str] = &["x-amz-acl", "x-amz-grant-*"];
 const BYPASS: &[&str] = &["x-amz-bypass-governance-retention"];
+/// Cairn's own: what an imported version was.
+const ORIGIN: &[&str] = &[crate::import::origin::HEADER];
 const MFA: &[&str] = &["x-amz-mfa"];
 const LOCK_TOKEN: &[&str] = &["x-amz-bucket-object-lock-token"];
 
@@ -360,17 +362,17 @@ pub(crate) const OPERATIONS: &[Operation] = {
         change("UploadPart", "PUT", "partNumber uploadId", A::PutObject)
             .with(&[&["x-amz-checksum-algorithm", "x-amz-checksum-type"], SEALED]).of(Content),
         change("CopyObject", "PUT", "x-amz-copy-source", A::PutObject).with(&[OBJECT, ANSWERED, SEALED, SOURCE, DIRECTIVES]).of(Recipe),
-        PUT_OBJECT,
+        PUT_OBJECT.with(&[OBJECT, SEALED, ORIGIN]),
         change("CreateMultipartUpload", "POST", "uploads", A::PutObject).with(&[OBJECT, ANSWERED, SEALED, DIRECTIVES]),
         // Some clients say once more here what they said when the upload began.
         change("CompleteMultipartUpload", "POST", "uploadId", A::PutObject)
-            .with(&[OBJECT, SEALED, &["x-amz-mp-object-size"]]).of(Recipe),
+            .with(&[OBJECT, SEALED, ORIGIN, &["x-amz-mp-object-size"]]).of(Recipe),
         change("RestoreObject", "POST", "restore versionId?", A::RestoreObject),
         change("SelectObjectContent", "POST", "select select-type=2", A::GetObject).with(&[SEALED]),
         change("DeleteObjectTagging", "DELETE", "tagging versionId?", A::DeleteObjectTagging),
         change("AbortMultipartUpload", "DELETE", "uploadId", A::AbortMultipartUpload).with(&[&["x-amz-if-match-initiated-time"]]),
         change("DeleteObject", "DELETE", "versionId?", A::DeleteObject)
-            .with(&[BYPASS, MFA, &["x-amz-if-match-last-modified-time", "x-amz-if-match-size"]]),
+            .with(&[BYPASS, MFA, ORIGIN, &["x-amz-if-match-last-modified-time", "x-amz-if-match-size"]]),
 
         // Buckets. Of a feature that is not here, reading says that it is not configured.
         get("GetBucketAnalyticsConfiguration", Bucket, "analytics id", Some(A::GetAnalyticsConfiguration)),

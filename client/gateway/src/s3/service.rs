@@ -13,7 +13,8 @@ use super::{
 use crate::access_log::RequestLog;
 use crate::bucket_log::{OtherObject, RequestNotes};
 use crate::context::{GatewayContext, Identity};
-use crate::old_store::{self, Importing};
+use crate::import::origin;
+use crate::old_store::{self, Fetched};
 use async_trait::async_trait;
 use cairn_client::Client;
 use cairn_common::bucket::BucketChange;
@@ -159,10 +160,16 @@ impl Service {
         // Put there by the check of the rights, without which no operation is called.
         let identity = request.extensions.remove::<Identity>().ok_or_else(denied)?;
         let signed = request.extensions.remove::<Arc<SignedRequest>>().and_then(Arc::into_inner).ok_or_else(denied)?;
-        let client = self.front.client_of(&identity);
-        let is_import = request.extensions.get::<Importing>().is_some();
+        let mut client = self.front.client_of(&identity);
+        if let Some(header) = signed.headers.get(origin::HEADER) {
+            let invalid = || {
+                error(S3ErrorCode::InvalidArgument, format!("{} begins with milliseconds since 1970", origin::HEADER))
+            };
+            client = client
+                .importing(origin::parse(header, request.extensions.get::<Fetched>().is_some()).ok_or_else(invalid)?);
+        }
         let caller = Caller {
-            client: if is_import { client.importing() } else { client },
+            client,
             headers: signed.headers,
             is_secure: request.extensions.get::<Peer>().is_some_and(|peer| peer.tls),
             front: Arc::clone(&self.front),

@@ -9,6 +9,7 @@ use super::error::{self, error, unsupported};
 use super::get::signed;
 use super::list::{Encoding, limit, prefixes, shown_delimiter, shown_limit};
 use super::service::{Answer, Caller};
+use crate::import::origin;
 use cairn_common::bucket::BucketChange;
 use cairn_common::file::ETags;
 use cairn_common::version::{VersionId, Versioning};
@@ -100,9 +101,12 @@ fn entries(
     encoding: Encoding,
 ) -> S3Result<(Vec<ObjectVersion>, Vec<DeleteMarkerEntry>)> {
     let owner = dto::owner(caller.tenant());
+    let is_for_import = caller.headers.contains_key(origin::HEADER);
+    let import = s3s::dto::Owner { display_name: Some(origin::OWNER.to_owned()), ..owner.clone() };
     let (mut versions, mut marks) = (Vec::new(), Vec::new());
     for Version { key, id, stamp, latest, file } in page.versions {
         let (key, id) = (Some(encoding.name(key.as_str())), Some(id.to_string()));
+        let owner = if is_for_import && stamp.is_imported() { &import } else { &owner };
         let (is_latest, last_modified, owner) = (Some(latest), Some(dto::time(stamp)), Some(owner.clone()));
         match file {
             None => marks.push(DeleteMarkerEntry { is_latest, key, last_modified, owner, version_id: id }),

@@ -6,18 +6,21 @@ mod stored;
 mod xml;
 
 pub use sigv4::{EXPIRES_MAX_SECONDS, Endpoint, Request, Signer, encoded_path, encoded_query};
-pub use stored::{Headers, kept, length_of, md5_of, part_sizes};
+pub use stored::Headers;
+pub(crate) use stored::{etag_of, is_tagged, kept, length_of, md5_of, parse_etag, part_sizes};
 pub use xml::Element;
 
+use axum::Router;
+use axum::body::Body;
 use bytes::Bytes;
-use cairn_common::seam::{BodyStream, CallError, Clock as _, HttpTransport, SystemClock, TlsTrust};
-use futures::StreamExt as _;
-use http::{HeaderMap, HeaderName, HeaderValue};
+use cairn_common::seam::{BodyStream, CallError, Clock as _, HttpTransport, SystemClock, TlsTrust, Transport as _};
+use futures::{StreamExt as _, TryStreamExt as _};
+use http::{HeaderName, HeaderValue, header};
 use serde_json::Value;
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
+use tower::ServiceExt as _;
 
 /// How long a signed URL is good for, in seconds.
 const EXPIRES: u64 = 900;
@@ -32,6 +35,9 @@ const SHOWN_MAX: usize = 300;
 /// The code of failures that no answer had, and that stay.
 const WRONG: &str = "wrong";
 
+/// What the gateway of this process is called in messages.
+const OWN: &str = "Cairn";
+
 /// What is no store: an address or certificates that cannot be.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
@@ -39,7 +45,7 @@ pub struct InvalidStore(String);
 
 /// An S3 API.
 pub struct S3Client {
-    transport: HttpTransport,
+    route: Route,
     clock: Arc<SystemClock>,
     endpoint: Endpoint,
     /// `None`: requests are not signed.
@@ -48,8 +54,13 @@ pub struct S3Client {
     name: &'static str,
     /// How long an answer may take, besides the sending of the request's body, and how long its own body may stand still.
     patience: Duration,
-    /// How far its clock is ahead of ours, in milliseconds, by its last answer.
-    ahead_ms: AtomicI64,
+}
+
+/// How requests get to a store.
+enum Route {
+    Network(HttpTransport),
+    /// It is the gateway of this process.
+    Own(Router),
 }
 
 /// What is asked of it. Nothing is encoded.
@@ -116,6 +127,8 @@ impl fmt::Display for S3Failure {
     }
 }
 
+impl std::error::Error for S3Failure {}
+
 impl S3Failure {
     /// Something that no answer said.
     pub fn local(message: impl Into<String>) -> S3Failure {
@@ -133,6 +146,31 @@ impl S3Failure {
         S3Failure { status: 412, code: "PreconditionFailed".to_owned(), message, name: "" }
     }
 
+    /// The bytes of an object are not those that its store says.
+    pub(crate) fn damaged() -> S3Failure {
+        S3Failure::wrong("its bytes do not match its ETag or its checksum in the old store")
+    }
+
+    /// Its length is not.
+    pub(crate) fn other_length(listed: u64, sent: u64) -> S3Failure {
+        S3Failure::wrong(format!("the old store lists it with {listed} bytes, and sends {sent}"))
+    }
+
+    /// An object was read on both sides, and differs.
+    pub fn other_bytes() -> S3Failure {
+        S3Failure::wrong("it has other bytes here than in the old store: remove the wrong one, and import again")
+    }
+
+    /// The same, with a remark behind its message.
+    pub(crate) fn noting(self, remark: &str) -> S3Failure {
+        S3Failure { message: format!("{} ({remark})", self.message), ..self }
+    }
+
+    /// Whether the gateway of this process has answered it.
+    pub(crate) fn is_own(&self) -> bool {
+        self.name == OWN
+    }
+
     /// Whether an answer was wrong ([`S3Failure::wrong`]).
     pub fn is_wrong(&self) -> bool {
         self.code == WRONG
@@ -141,7 +179,7 @@ impl S3Failure {
     /// Whether the same request may succeed later.
     pub fn passes(&self) -> bool {
         matches!(self.status, 408 | 429 | 500 | 502..=504)
-            || matches!(self.code.as_str(), "RequestTimeout" | "SlowDown")
+            || matches!(self.code.as_str(), "IncompleteBody" | "RequestTimeout" | "SlowDown")
             || self.status == 0 && !self.is_wrong()
     }
 
@@ -167,16 +205,15 @@ impl S3Client {
         signer: Option<Signer>,
         name: &'static str,
     ) -> Result<S3Client, InvalidStore> {
-        let transport = HttpTransport::new(trust).map_err(InvalidStore)?;
-        Ok(S3Client {
-            transport,
-            clock: Arc::new(SystemClock::new()),
-            endpoint,
-            signer,
-            name,
-            patience: PATIENCE,
-            ahead_ms: AtomicI64::new(0),
-        })
+        let route = Route::Network(HttpTransport::new(trust).map_err(InvalidStore)?);
+        Ok(S3Client { route, clock: Arc::new(SystemClock::new()), endpoint, signer, name, patience: PATIENCE })
+    }
+
+    /// The S3 API of this process, reached without a connection.
+    pub(crate) fn own(router: Router, signer: Signer) -> S3Client {
+        let endpoint = Endpoint::parse("http://127.0.0.1").expect("a constant that is an address");
+        let (route, clock) = (Route::Own(router), Arc::new(SystemClock::new()));
+        S3Client { route, clock, endpoint, signer: Some(signer), name: OWN, patience: PATIENCE }
     }
 
     /// The same for who waits no longer than this for an answer, and for each piece of its body.
@@ -187,11 +224,6 @@ impl S3Client {
     /// The secret that requests are signed with.
     pub fn secret(&self) -> Option<&str> {
         self.signer.as_ref().map(|signer| signer.secret.as_str())
-    }
-
-    /// A moment by its clock, by ours. Both in milliseconds since 1970.
-    pub fn by_our_clock(&self, its_ms: u64) -> u64 {
-        its_ms.saturating_add_signed(-self.ahead_ms.load(Ordering::Relaxed))
     }
 
     /// Sends a request. `Ok`: it succeeded, and the body of its answer is still arriving; one that stands still ends with an error.
@@ -257,22 +289,25 @@ impl S3Client {
         let patience = self.patience + Duration::from_secs(body.length() / PACE_BYTES);
         let sending = async {
             let wrong = |error: http::Error| S3Failure::local(error.to_string());
-            match body {
-                S3Body::Whole(bytes) => {
-                    use cairn_common::seam::Transport as _;
-                    Ok(self.transport.http(&address, request.body(bytes).map_err(wrong)?).await?)
+            Ok::<_, S3Failure>(match (&self.route, body) {
+                (Route::Network(transport), S3Body::Whole(bytes)) => {
+                    transport.http(&address, request.body(bytes).map_err(wrong)?).await?
                 }
-                S3Body::Stream(stream, length) => Ok::<_, S3Failure>(
-                    self.transport.http_stream(&address, request.body(stream).map_err(wrong)?, length).await?,
-                ),
-            }
+                (Route::Network(transport), S3Body::Stream(stream, length)) => {
+                    transport.http_stream(&address, request.body(stream).map_err(wrong)?, length).await?
+                }
+                (Route::Own(router), body) => {
+                    ask_own(router.clone(), request.header(header::HOST, &self.endpoint.host), body)
+                        .await
+                        .map_err(wrong)?
+                }
+            })
         };
         let answer = tokio::select! {
             biased;
             answer = sending => answer?,
             () = self.clock.sleep(patience) => return Err(S3Failure::local(format!("{address} does not answer"))),
         };
-        self.note_time(answer.headers());
         let succeeded = answer.status().is_success();
         let answer = answer.map(|body| steady(body, Arc::clone(&self.clock), address, self.patience));
         if succeeded { Ok(answer) } else { Err(S3Failure { name: self.name, ..refused(answer).await }) }
@@ -294,15 +329,20 @@ impl S3Client {
         }
         Ok(document)
     }
+}
 
-    fn note_time(&self, headers: &HeaderMap) {
-        let date = headers.get(http::header::DATE).and_then(|date| httpdate::parse_http_date(date.to_str().ok()?).ok());
-        let Some(since) = date.and_then(|date: SystemTime| date.duration_since(UNIX_EPOCH).ok()) else { return };
-        let (theirs, ours) = (since.as_millis() as i64, self.clock.wall_ms() as i64);
-        // Dates are in whole seconds.
-        let ahead = if (theirs - ours).abs() <= 2000 { 0 } else { theirs - ours };
-        self.ahead_ms.store(ahead, Ordering::Relaxed);
-    }
+async fn ask_own(
+    router: Router,
+    request: http::request::Builder,
+    body: S3Body,
+) -> Result<http::Response<BodyStream>, http::Error> {
+    let request = request.header(header::CONTENT_LENGTH, body.length()).body(match body {
+        S3Body::Whole(bytes) => Body::from(bytes),
+        S3Body::Stream(stream, _) => Body::from_stream(stream),
+    })?;
+    let Ok(answer) = router.oneshot(request).await;
+    let lost = |error: axum::Error| CallError::Lost { address: OWN.to_owned(), reason: error.to_string() };
+    Ok(answer.map(|body| body.into_data_stream().map_err(lost).boxed()))
 }
 
 /// A body that ends with an error when nothing of it comes any more. It can be asked again behind its end, as servers do.

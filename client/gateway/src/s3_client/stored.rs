@@ -3,7 +3,9 @@
 use super::S3Failure;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use cairn_common::file::S3ETag;
 use http::HeaderMap;
+use ring::digest::{SHA256, digest};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
@@ -20,24 +22,46 @@ const PARTS_MAX: u64 = 10_000;
 const USUAL_MIB: [u64; 14] = [8, 5, 16, 64, 10, 15, 32, 50, 100, 128, 20, 25, 256, 512];
 
 /// What is stored with an object beside metadata, and goes along as it is.
-const KEPT_HEADERS: [&str; 7] = [
+const KEPT_HEADERS: [&str; 6] = [
     "content-type",
     "content-language",
     "content-disposition",
     "cache-control",
     "expires",
     "x-amz-website-redirect-location",
-    "x-amz-storage-class",
 ];
 
 /// How long it is, in bytes.
-pub fn length_of(headers: &HeaderMap) -> Result<u64, S3Failure> {
+pub(crate) fn length_of(headers: &HeaderMap) -> Result<u64, S3Failure> {
     let length = headers.get(http::header::CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse().ok());
     length.ok_or_else(|| S3Failure::local("the old store does not say how long the object is"))
 }
 
+/// Its ETag without quotes; empty: there is none.
+pub(crate) fn etag_of(headers: &HeaderMap) -> &str {
+    let etag = headers.get(http::header::ETAG).and_then(|etag| etag.to_str().ok());
+    etag.unwrap_or_default().trim_start_matches("W/").trim_matches('"')
+}
+
+/// An ETag of another store. One that is neither an MD5 nor made of those of parts becomes one that is as different.
+pub(crate) fn parse_etag(text: &str) -> S3ETag {
+    let text = text.trim().trim_start_matches("W/").trim_matches('"');
+    let md5 = |digits: &str| hex::decode(digits).ok().and_then(|bytes| <[u8; 16]>::try_from(bytes).ok());
+    let parts = text.split_once('-').and_then(|(digits, parts)| Some((md5(digits)?, parts.parse().ok()?)));
+    match (md5(text), parts) {
+        (Some(md5), _) => S3ETag::Md5(md5),
+        (None, Some((md5, parts))) => S3ETag::Multipart(md5, parts),
+        (None, None) => S3ETag::Md5(*digest(&SHA256, text.as_bytes()).as_ref().first_chunk().expect("it is longer")),
+    }
+}
+
+/// Whether it has tags.
+pub(crate) fn is_tagged(headers: &HeaderMap) -> bool {
+    headers.get("x-amz-tagging-count").is_some_and(|count| count != "0")
+}
+
 /// The sizes of parts with which an object of so many bytes has so many parts, the most likely first; at least one. `None`: it had no parts.
-pub fn part_sizes(length: u64, parts: Option<u64>) -> Vec<u64> {
+pub(crate) fn part_sizes(length: u64, parts: Option<u64>) -> Vec<u64> {
     let count = parts.unwrap_or_else(|| length.div_ceil(PART_BYTES).min(PARTS_MAX)).max(1);
     let least = length.div_ceil(count).max(1);
     if count == 1 {
@@ -46,19 +70,19 @@ pub fn part_sizes(length: u64, parts: Option<u64>) -> Vec<u64> {
     let fits = |bytes: &u64| length.div_ceil(*bytes) == count;
     // Programs take round sizes.
     let roundest = (0..=10).rev().map(|power| MIB << power).map(|unit| least.div_ceil(unit) * unit).find(fits);
-    let roundest = roundest.unwrap_or(least).max(PART_MIN_BYTES);
+    let roundest = roundest.unwrap_or(least);
     if parts.is_none() {
         return vec![roundest];
     }
     let mut sizes: Vec<u64> = USUAL_MIB.iter().map(|mib| mib * MIB).filter(fits).collect();
-    if !sizes.contains(&roundest) {
+    if sizes.is_empty() || (roundest >= PART_MIN_BYTES && !sizes.contains(&roundest)) {
         sizes.push(roundest);
     }
     sizes
 }
 
 /// `Content-MD5` of an object whose ETag is its MD5: not where it is encrypted with keys of its own.
-pub fn md5_of(headers: &HeaderMap) -> Option<String> {
+pub(crate) fn md5_of(headers: &HeaderMap) -> Option<String> {
     let text = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
     let encrypted = text("x-amz-server-side-encryption").is_some_and(|kind| kind != "AES256")
         || text("x-amz-server-side-encryption-customer-algorithm").is_some();
@@ -67,7 +91,7 @@ pub fn md5_of(headers: &HeaderMap) -> Option<String> {
 }
 
 /// What an answer says that is stored with an object. Locks that have ended are left behind: they cannot be set.
-pub fn kept(answer: &HeaderMap, now_ms: u64) -> Headers {
+pub(crate) fn kept(answer: &HeaderMap, now_ms: u64) -> Headers {
     let mut headers = Headers::new();
     for (name, value) in answer {
         let name = name.as_str();
@@ -75,6 +99,9 @@ pub fn kept(answer: &HeaderMap, now_ms: u64) -> Headers {
         let text = String::from_utf8(value.as_bytes().to_vec());
         let text = text.unwrap_or_else(|_| value.as_bytes().iter().map(|byte| char::from(*byte)).collect());
         if KEPT_HEADERS.contains(&name) || name.starts_with("x-amz-meta-") || name == "x-amz-object-lock-legal-hold" {
+            headers.push((name.to_owned(), text));
+        } else if name == crate::kept::CLASS && crate::kept::is_class(&text) {
+            // Others are tiers of the old store, or archives that the object was restored from.
             headers.push((name.to_owned(), text));
         } else if name == "content-encoding" {
             let encodings = text.split(',').map(str::trim).filter(|encoding| *encoding != "aws-chunked");
@@ -112,7 +139,7 @@ mod tests {
         assert_eq!(first(24 * MIB * 50, Some(50)), 24 * MIB);
         assert_eq!(
             (part_sizes(5, Some(1)), part_sizes(0, Some(1)), part_sizes(10, Some(4))),
-            (vec![5], vec![1], vec![5 * MIB])
+            (vec![5], vec![1], vec![3])
         );
         // The largest object there is.
         let largest: u64 = 5 << 40;
@@ -136,6 +163,14 @@ mod tests {
         assert_eq!(names(0), [&plain[..], &locked].concat());
         assert_eq!(names(2_000_000_000_000), plain);
         assert_eq!(kept(&answer, 0)[1].1, "gzip");
+    }
+
+    #[test]
+    fn etags_of_other_stores_stay_what_they_are() {
+        let md5 = "07".repeat(16);
+        assert_eq!(parse_etag(&format!("\"{md5}\"")), S3ETag::Md5([7; 16]));
+        assert_eq!(parse_etag(&format!("{md5}-12")), S3ETag::Multipart([7; 16], 12));
+        assert_ne!(parse_etag("\"0x8D\""), parse_etag("\"0x8E\""));
     }
 
     #[test]

@@ -1,7 +1,11 @@
 //! Documents of S3 as trees of elements: enough to read what a store answers.
 
+use cairn_common::bucket::Tags;
+use percent_encoding::percent_decode_str;
 use quick_xml::Reader;
 use quick_xml::events::Event;
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
 
 /// How deep elements may lie in each other. Those of S3 lie six deep.
 const DEPTH_MAX: usize = 32;
@@ -56,6 +60,28 @@ impl Element {
         }
     }
 
+    /// Of a listing: a name as it stands in it, decoded if the listing is encoded. That is done as in forms.
+    pub fn listed_name(&self, text: &str) -> String {
+        // Most names have nothing to decode, and the page has a thousand elements to look through.
+        if !text.contains(['%', '+']) || self.text_of("EncodingType") != Some("url") {
+            return text.to_owned();
+        }
+        percent_decode_str(&text.replace('+', " ")).decode_utf8_lossy().into_owned()
+    }
+
+    /// Of an entry of a listing: its time, in milliseconds since 1970; 0 if it has none.
+    pub(crate) fn modified_ms(&self) -> u64 {
+        let time = OffsetDateTime::parse(self.text_of("LastModified").unwrap_or_default().trim(), &Rfc3339);
+        time.ok().and_then(|time| u64::try_from(time.unix_timestamp_nanos() / 1_000_000).ok()).unwrap_or(0)
+    }
+
+    /// Of a document of tags: these.
+    pub(crate) fn tags(&self) -> Tags {
+        let text = |tag: &Element, name| tag.text_of(name).unwrap_or_default().to_owned();
+        let tags = self.get("TagSet").into_iter().flat_map(|set| set.all("Tag"));
+        tags.map(|tag| (text(tag, "Key"), text(tag, "Value"))).collect()
+    }
+
     fn named(name: &[u8]) -> Element {
         Element { name: String::from_utf8_lossy(name).into_owned(), ..Element::default() }
     }
@@ -84,6 +110,13 @@ impl Element {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn names_are_decoded_as_forms_are_where_the_listing_says_so() {
+        let name = |page: &str| Element::parse(page.as_bytes()).unwrap().listed_name("a+b%2Bc/%C3%BC%01");
+        assert_eq!(name("<List><EncodingType>url</EncodingType></List>"), "a b+c/ü\u{1}");
+        assert_eq!(name("<List/>"), "a+b%2Bc/%C3%BC%01");
+    }
 
     #[test]
     fn documents_are_read_with_whatever_names_are_in_them() {

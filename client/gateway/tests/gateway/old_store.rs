@@ -3,6 +3,7 @@
 use crate::support::http::{Answer, Request};
 use crate::support::sign::{Signer, sha256};
 use crate::support::{ACCESS, SECRET, TestGateway, noise};
+use cairn_common::import::ImportOptions;
 use cairn_common::old_store::OldStore;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -72,7 +73,8 @@ fn store(address: SocketAddr, deletes: bool) -> OldStore {
         access: ACCESS.to_owned(),
         secret: SECRET.as_bytes().to_vec(),
         certificates: String::new(),
-        deletes,
+        options: ImportOptions { deletes, ..ImportOptions::default() },
+        pass: None,
         writer: ACCESS.to_owned(),
     }
 }
@@ -88,8 +90,7 @@ async fn what_was_not_copied_is_fetched_once_and_kept_as_it_was() {
     for _ in 0..2 {
         let answer = both.get("a%20b/%C3%BC%2B").await;
         assert_eq!((answer.status, answer.text().as_str()), (200, "hello"));
-        assert_eq!(answer.header("etag"), there.header("etag"));
-        assert_eq!(answer.header("x-amz-meta-from"), "old");
+        assert_eq!(shown.map(|name| answer.header(name)), shown.map(|name| there.header(name)));
         assert!(both.new.stored("a b/ü+").is_some());
     }
     assert_eq!(both.get("nowhere").await.code(), "NoSuchKey");

@@ -1,18 +1,39 @@
-//! What gateways take over from the old store of a bucket: each is what a command of its own would do, unless an application was there first.
+//! What an import brings from another store: each is what a command of its own would do, but with the time and the ETag that it had there.
 
 use super::{Command, CommitFile, CompleteMultipart};
-use crate::file::Condition;
+use crate::file::{Condition, S3ETag};
 use crate::name::{BucketName, FilePath, Key};
 use serde::{Deserialize, Serialize};
 
-/// A file that becomes what it is in the old store.
+/// What a version was in the store that it comes from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Origin {
+    /// When it was written there, in milliseconds since 1970. It has to be later than every version that its key has here: so nothing is
+    /// imported twice, and nothing over what was written here since. A time in the future counts as now.
+    pub modified_ms: u64,
+    /// Its ETag there. It is kept if it names as many parts as the version has here.
+    pub etag: Option<S3ETag>,
+    /// Whether a gateway fetched it for a bucket that was switched. Then it is refused once the import is finished.
+    pub is_fetched: bool,
+}
+
+/// A version that comes from another store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum FileImport {
+pub struct FileImport {
+    /// What it was there.
+    pub origin: Origin,
+    /// What makes it here.
+    pub change: ImportedChange,
+}
+
+/// The commands that an import can be.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ImportedChange {
     /// As [`Command::CommitFile`].
     Commit(Box<CommitFile>),
-    /// As [`Command::CompleteMultipart`].
+    /// As [`Command::CompleteMultipart`]; parts may be of any size.
     Complete(Box<CompleteMultipart>),
-    /// As [`Command::DeleteFiles`] of one file: it is not there any more.
+    /// As [`Command::DeleteFiles`] of one file.
     Delete {
         /// Where.
         bucket: BucketName,
@@ -24,28 +45,39 @@ pub enum FileImport {
 }
 
 impl Command {
-    /// The same as something that is taken over from an old store, if there is one for it; otherwise as it is.
-    pub fn importing(self) -> Command {
-        let import = match self {
-            Command::CommitFile(commit) => FileImport::Commit(commit),
-            Command::CompleteMultipart(complete) => FileImport::Complete(complete),
+    /// The same as an import, if it can be one; otherwise as it is.
+    pub fn importing(self, origin: Origin) -> Command {
+        let change = match self {
+            Command::CommitFile(commit) => ImportedChange::Commit(commit),
+            Command::CompleteMultipart(complete) => ImportedChange::Complete(complete),
             Command::DeleteFiles { bucket, mut files } if files.len() == 1 => {
                 let (key, condition) = files.remove(0);
-                FileImport::Delete { bucket, key, condition }
+                ImportedChange::Delete { bucket, key, condition }
             }
             other => return other,
         };
-        Command::ImportFile(Box::new(import))
+        Command::ImportFile(Box::new(FileImport { origin, change }))
+    }
+}
+
+impl Origin {
+    /// The ETag of a version that would have `own` without an origin.
+    pub fn etag_for(&self, own: S3ETag) -> S3ETag {
+        match (self.etag, own) {
+            (Some(kept @ S3ETag::Md5(_)), S3ETag::Md5(_)) => kept,
+            (Some(kept @ S3ETag::Multipart(_, there)), S3ETag::Multipart(_, here)) if there == here => kept,
+            _ => own,
+        }
     }
 }
 
 impl FileImport {
-    /// The command that does the same by itself. What it is to be allowed and what it does is said there alone.
+    /// The command that does the same by itself.
     pub fn to_command(&self) -> Command {
-        match self {
-            FileImport::Commit(commit) => Command::CommitFile(commit.clone()),
-            FileImport::Complete(complete) => Command::CompleteMultipart(complete.clone()),
-            FileImport::Delete { bucket, key, condition } => {
+        match &self.change {
+            ImportedChange::Commit(commit) => Command::CommitFile(commit.clone()),
+            ImportedChange::Complete(complete) => Command::CompleteMultipart(complete.clone()),
+            ImportedChange::Delete { bucket, key, condition } => {
                 Command::DeleteFiles { bucket: bucket.clone(), files: vec![(key.clone(), condition.clone())] }
             }
         }
@@ -53,10 +85,10 @@ impl FileImport {
 
     /// Which file.
     pub fn path(&self) -> FilePath {
-        match self {
-            FileImport::Commit(commit) => commit.path.clone(),
-            FileImport::Complete(complete) => complete.upload.path.clone(),
-            FileImport::Delete { bucket, key, .. } => FilePath { bucket: bucket.clone(), key: key.clone() },
+        match &self.change {
+            ImportedChange::Commit(commit) => commit.path.clone(),
+            ImportedChange::Complete(complete) => complete.upload.path.clone(),
+            ImportedChange::Delete { bucket, key, .. } => FilePath { bucket: bucket.clone(), key: key.clone() },
         }
     }
 }

@@ -16,7 +16,7 @@ pub use content::{
     ChunkReceipts, CommitFile, CommitPart, CompleteMultipart, CopyFile, Grant, KeyRecord, MultipartRef, NewChunks,
     NewContent, Rights,
 };
-pub use file_import::FileImport;
+pub use file_import::{FileImport, ImportedChange, Origin};
 pub use outcome::{CommandOutput, CommandResult, Committed, DeleteOutcome, Refusal};
 pub use secret::{CertificateName, ResealedSecret, SealedClusterKeys, SecretChange, SecretPlace};
 pub use take_back::{TakeBack, TakeBackStep};
@@ -26,6 +26,7 @@ use crate::chunk::{ChunkAddress, Chunking};
 use crate::event::EventPosition;
 use crate::file::{Attributes, Condition};
 use crate::ids::{BootCount, BucketId, Epoch, NodeId, SessionId, Stamp, TenantId, UploadId, VolumeId, WindowId};
+use crate::import::ImportJob;
 use crate::lifecycle::DayLength;
 use crate::logging::BucketLogging;
 use crate::manifest::Entry;
@@ -519,7 +520,8 @@ pub enum Command {
         /// Which.
         node: NodeId,
     },
-    /// Has a bucket go on with what another S3 store has. From here on it is remembered which names applications change. Answer:
+    /// Has a bucket go on with what another S3 store has. Either gateways begin a pass over it, or from here on it is remembered which
+    /// names applications change. Answer:
     /// [`CommandOutput::Nothing`].
     SetOldStore {
         /// Which bucket.
@@ -532,9 +534,12 @@ pub enum Command {
         /// Which bucket.
         bucket: BucketName,
     },
-    /// Takes a file over from the old store of its bucket, unless an application has changed it here: then the condition does not hold. Answer:
-    /// that of [`FileImport::to_command`].
+    /// Takes a version over from another store. If its key has a later one, or an application has changed it since the bucket was switched, the
+    /// condition does not hold. Answer: that of [`FileImport::to_command`].
     ImportFile(Box<FileImport>),
+    /// Stores how far an import is, unless that was changed since it was read: [`Refusal::Invalid`]. With its report the old store is forgotten. Answer:
+    /// [`CommandOutput::Nothing`].
+    UpdateImportJob(Box<ImportJob>),
 }
 
 impl Command {
@@ -554,7 +559,8 @@ impl Command {
             | Command::ForgetNode { .. }
             | Command::SetOldStore { .. }
             | Command::EndOldStore { .. }
-            | Command::ImportFile(_) => 3,
+            | Command::ImportFile(_)
+            | Command::UpdateImportJob(_) => 3,
             _ => 1,
         }
     }

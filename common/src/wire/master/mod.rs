@@ -535,6 +535,13 @@ pub enum MasterRequest {
         /// The store with its secret as it is; `None`: no more.
         store: Option<Box<OldStore>>,
     },
+    /// The last import that gateways made into a bucket, or make. Answer: [`MasterReply::ImportJobs`], with one at most.
+    ImportJob {
+        /// Which bucket.
+        bucket: BucketName,
+    },
+    /// Gateways only: the first few imports that are theirs to make. Answer: [`MasterReply::ImportJobs`].
+    RunningImportJobs,
 }
 
 /// A right on files.

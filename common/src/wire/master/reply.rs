@@ -13,6 +13,7 @@ use crate::encryption::{Encryption, GatewayKey, StreamSalt};
 use crate::event::{EventKind, EventPosition};
 use crate::file::{Attributes, Checksum, ETags, FileInfo, PartChecksums};
 use crate::ids::{BucketId, ManifestId, NodeId, Stamp, TenantId, UploadId};
+use crate::import::ImportJob;
 use crate::lifecycle::LifecycleRule;
 use crate::logging::LoggedBucket;
 use crate::manifest::{Entry, ManifestHead};
@@ -174,6 +175,8 @@ pub enum MasterReply {
     },
     /// Of each name, in the order asked for, whether an application has changed it here; `None`: the bucket goes on with no old store.
     ChangedNames(Option<Vec<bool>>),
+    /// Imports that run in the cluster, or have.
+    ImportJobs(Vec<ImportJob>),
 }
 
 /// How far the history of a bucket goes back.

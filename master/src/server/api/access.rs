@@ -254,8 +254,11 @@ pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Need<'_> 
         | MasterRequest::Website { .. }
         | MasterRequest::UploadOwners { .. }
         | MasterRequest::ChangedNames { .. }
+        | MasterRequest::RunningImportJobs
         | MasterRequest::Encryption { .. } => return Need::Gateway,
-        MasterRequest::OldStore { bucket } => return Need::GatewayOr(Demand::configure(bucket, ADMIN)),
+        MasterRequest::OldStore { bucket } | MasterRequest::ImportJob { bucket } => {
+            return Need::GatewayOr(Demand::configure(bucket, ADMIN));
+        }
         // Who administers the cluster is asked for with the request itself: gateways call what is named here.
         MasterRequest::SetOldStore { bucket, .. } => Demand::configure(bucket, TAKE_OVER),
         MasterRequest::BucketAccess { bucket } => {
@@ -426,7 +429,12 @@ fn need_of_command(command: &Command, stated: Option<Action>) -> Need<'_> {
             return Need::Each(changes.iter().take(CHANGES_MAX).map(|change| change.to_command(bucket)).collect());
         }
         Command::TakeBack(back) => return Need::Each(vec![back.to_command()]),
-        Command::ImportFile(import) => return Need::Each(vec![import.to_command()]),
+        // To give a version another time and no default lock is to rewrite the past, as purging is.
+        Command::ImportFile(import) => {
+            let rewrite = Command::Purge { bucket: import.path().bucket, keys: Vec::new() };
+            return Need::Each(vec![import.to_command(), rewrite]);
+        }
+        Command::UpdateImportJob(_) => return Need::Gateway,
         Command::BeginStaging { bucket, .. } => {
             vec![Demand::new(bucket, Scope::Any, &[Action::PutObject])]
         }

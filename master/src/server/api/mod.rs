@@ -305,6 +305,10 @@ impl MasterServer {
                 }
                 Ok(MasterReply::ChangedNames(self.read(|view| query::changed_names(view, &bucket, &names))?))
             }
+            MasterRequest::ImportJob { bucket } => {
+                Ok(MasterReply::ImportJobs(Vec::from_iter(self.read(|view| query::import_job(view, &bucket))?)))
+            }
+            MasterRequest::RunningImportJobs => Ok(MasterReply::ImportJobs(self.read(query::running_import_jobs)?)),
             MasterRequest::Running { version } => self.note_running(caller, version),
             MasterRequest::Upgrade(order) => self.upgrade(authorization, order).await,
             MasterRequest::ReplaceNode { node } => self.replace_node(authorization, node).await,

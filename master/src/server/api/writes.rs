@@ -14,7 +14,7 @@ use cairn_common::policy::Principal;
 use cairn_common::wire;
 use cairn_common::wire::chunk::ChunkService as _;
 use cairn_common::wire::command::{
-    ChunkReceipts, Command, CommandOutput, FileImport, NewContent, Refusal, SessionSequence,
+    ChunkReceipts, Command, CommandOutput, ImportedChange, NewContent, Refusal, SessionSequence,
 };
 use cairn_common::wire::master::{Caller, MasterError, RequestContext};
 use std::sync::{Arc, PoisonError};
@@ -73,7 +73,7 @@ impl MasterServer {
             Command::SetBucket { name, change } => self.check_settings(who, name, change)?,
             Command::CommitFile(commit) => self.check_content(caller, (who, asking), &commit.content)?,
             Command::ImportFile(import) => {
-                if let FileImport::Commit(commit) = &**import {
+                if let ImportedChange::Commit(commit) = &import.change {
                     self.check_content(caller, (who, asking), &commit.content)?;
                 }
             }

@@ -29,7 +29,9 @@ pub(in crate::state) fn complete(tx: &mut Tx<'_>, complete: &CompleteMultipart) 
         parts(tx, upload)?.into_iter().map(|(key, part)| (key.number, part)).collect();
     let numbers: Vec<u32> = uploaded.keys().copied().collect();
     let pending: u64 = uploaded.values().map(|part| part.length).sum();
-    let chosen = choose(&mut uploaded, &complete.parts, row.length)?;
+    // Other stores take smaller parts than S3, and appends are of any size.
+    let part_min = if row.length.is_some() || tx.origin().is_some() { 0 } else { PART_MIN_BYTES };
+    let chosen = choose(&mut uploaded, &complete.parts, row.length, part_min)?;
     let place = CommitTarget::of(tx, &bucket, &complete.upload.path)?;
     for condition in [&row.condition, &complete.condition] {
         file::judge(condition, place.current.as_ref(), &complete.upload.path)?;
@@ -62,11 +64,12 @@ pub(in crate::state) fn complete(tx: &mut Tx<'_>, complete: &CompleteMultipart) 
 }
 
 /// Takes the parts that the client names out of those that were uploaded. `whole`: the length that they must come to, of an
-/// upload that is appended to; its parts may be small.
+/// upload that is appended to. `part_min`: bytes that each but the last must have.
 fn choose(
     uploaded: &mut BTreeMap<u32, PartRow>,
     named: &[(u32, String)],
     whole: Option<u64>,
+    part_min: u64,
 ) -> ApplyResult<Vec<PartRow>> {
     check_order(named)?;
     let mut chosen = Vec::with_capacity(named.len());
@@ -74,7 +77,7 @@ fn choose(
     for (position, (number, tag)) in named.iter().enumerate() {
         let matches = |part: &PartRow| hex::encode(part.md5).eq_ignore_ascii_case(tag);
         let part = uploaded.remove(number).filter(matches).ok_or(Refusal::InvalidPart(*number))?;
-        if whole.is_none() && part.length < PART_MIN_BYTES && position + 1 < named.len() {
+        if part.length < part_min && position + 1 < named.len() {
             return Err(Refusal::PartTooSmall { number: *number, length: part.length }.into());
         }
         length += part.length;

@@ -1,9 +1,12 @@
 //! Buckets that go on with an old store: what an application has changed is never taken over.
 
 use super::*;
-use crate::query::{changed_names, old_store};
+use crate::query::{changed_names, import_job, old_store, running_import_jobs};
+use cairn_common::file::FileInfo;
+use cairn_common::import::{ImportJob, ImportPass, ImportReport};
 use cairn_common::old_store::OldStore;
-use cairn_common::wire::command::BatchItem;
+use cairn_common::version::{DefaultRetention, Lock, ObjectLock, Period, RetentionMode, VersionSelector, Versioning};
+use cairn_common::wire::command::{BatchItem, Origin};
 
 fn store(prefix: &str) -> Box<OldStore> {
     Box::new(OldStore {
@@ -14,7 +17,8 @@ fn store(prefix: &str) -> Box<OldStore> {
         access: String::new(),
         secret: Vec::new(),
         certificates: String::new(),
-        deletes: false,
+        options: Default::default(),
+        pass: None,
         writer: "AK".to_owned(),
     })
 }
@@ -27,7 +31,28 @@ fn world(prefix: &str) -> World {
 }
 
 fn import(world: &mut World, key: &str, body: &'static [u8]) -> CommandResult {
-    world.run(Command::CommitFile(Box::new(inline(key, body))).importing())
+    let origin = fetched(world);
+    world.run(Command::CommitFile(Box::new(inline(key, body))).importing(origin))
+}
+
+/// Of something that is later than all that is here.
+fn fetched(world: &mut World) -> Origin {
+    world.wait_ms(5);
+    Origin { modified_ms: u64::MAX, etag: None, is_fetched: true }
+}
+
+/// Of something that a pass brings.
+fn of_time(modified_ms: u64) -> Origin {
+    Origin { modified_ms, etag: Some(S3ETag::Md5([7; 16])), is_fetched: false }
+}
+
+fn copy(world: &mut World, modified_ms: u64) -> CommandResult {
+    let commit = CommitFile { tag: S3ETag::Md5([1; 16]), ..inline("k", b"1") };
+    world.run(Command::CommitFile(Box::new(commit)).importing(of_time(modified_ms)))
+}
+
+fn stat(world: &World, which: VersionSelector) -> Option<FileInfo> {
+    crate::query::stat(world.view(), &path("k"), which, &Condition::default()).ok().map(|found| found.into_info())
 }
 
 fn changed(world: &World, names: &[(&str, bool)]) -> Vec<bool> {
@@ -48,7 +73,8 @@ fn what_nobody_changed_here_is_taken_over_again_and_again() {
     }
     assert_eq!(changed(&world, &[("copied", false), ("new", false), ("", true)]), [false; 3]);
     let gone = vec![(Key::new("new").unwrap(), Condition::default())];
-    world.run(Command::DeleteFiles { bucket: name("one"), files: gone }.importing()).unwrap();
+    let origin = fetched(&mut world);
+    world.run(Command::DeleteFiles { bucket: name("one"), files: gone }.importing(origin)).unwrap();
     import(&mut world, "new", b"4").unwrap();
 }
 
@@ -113,4 +139,61 @@ fn the_end_forgets_all_in_steps_and_nothing_is_taken_over_meanwhile() {
     assert_eq!(changed(&world, &[("", true)]), [false]);
     world.run(end()).unwrap();
     world.run(Command::DeleteBucket { name: name("one") }).unwrap();
+}
+
+#[test]
+fn an_imported_version_has_its_old_time_and_is_seen_from_its_import_on() {
+    let mut world = World::new();
+    world.set_history("one", 60_000);
+    let before = world.put_inline("other", b"").stamp;
+    copy(&mut world, 1_000).unwrap();
+    let between = world.put_inline("other", b"").stamp;
+    copy(&mut world, 2_000).unwrap();
+    let seen = |which| stat(&world, which).map(|info| (info.stamp, info.tags.s3));
+    assert_eq!(seen(VersionSelector::AsOf(before)), None);
+    assert_eq!(seen(VersionSelector::AsOf(between)), Some((Stamp::imported(1_000), S3ETag::Md5([7; 16]))));
+    assert_eq!(seen(VersionSelector::Current), Some((Stamp::imported(2_000), S3ETag::Md5([7; 16]))));
+}
+
+#[test]
+fn nothing_is_imported_twice_or_over_what_is_later_and_nothing_gets_the_default_lock() {
+    let mut world = World::new();
+    let default = Some(DefaultRetention { mode: RetentionMode::Compliance, period: Period::Days(1) });
+    for change in [
+        BucketChange { versioning: Some(Versioning::Enabled), ..BucketChange::default() },
+        BucketChange { lock: Some(ObjectLock { default }), ..BucketChange::default() },
+    ] {
+        world.run(Command::SetBucket { name: name("one"), change }).unwrap();
+    }
+    copy(&mut world, 1_000).unwrap();
+    assert_eq!(stat(&world, VersionSelector::Current).unwrap().attributes.lock, Lock::default());
+    assert!(is_refused(&copy(&mut world, 1_000)));
+    let files = vec![(Key::new("k").unwrap(), Condition::default())];
+    let marker = Command::DeleteFiles { bucket: name("one"), files }.importing(of_time(2_000));
+    world.run(marker.clone()).unwrap();
+    assert!(is_refused(&world.run(marker)) && is_refused(&copy(&mut world, 1_999)));
+    copy(&mut world, 2_001).unwrap();
+    let written = world.put_inline("k", b"2").stamp;
+    assert!(is_refused(&copy(&mut world, written.ms() - 1)));
+    assert_eq!((world.usage().files, world.usage().versions), (1, 3));
+}
+
+#[test]
+fn a_pass_of_the_gateways_is_no_switch_and_forgets_its_store_at_the_end() {
+    let mut world = World::new();
+    let set = |pass| Command::SetOldStore { bucket: name("one"), store: Box::new(OldStore { pass, ..*store("") }) };
+    world.bare(set(Some(ImportPass::default()))).unwrap();
+    assert_eq!(changed_names(world.view(), &name("one"), &[]).unwrap(), None);
+    assert!(world.bare(set(None)).is_err() && world.run(Command::DeleteBucket { name: name("one") }).is_err());
+    let update = |job: &ImportJob| Command::UpdateImportJob(Box::new(job.clone()));
+    let job = running_import_jobs(world.view()).unwrap().remove(0);
+    world.run(update(&job)).unwrap();
+    assert!(world.run(update(&job)).is_err(), "it was changed since");
+    let job = running_import_jobs(world.view()).unwrap().remove(0);
+    world.run(update(&ImportJob { report: Some(ImportReport::default()), ..job })).unwrap();
+    assert!(old_store(world.view(), &name("one")).unwrap().is_none());
+    world.bare(set(None)).unwrap();
+    let ended = import_job(world.view(), &name("one")).unwrap().unwrap();
+    assert!(world.run(update(&ended)).is_err(), "it would end the switch");
+    assert!(world.bare(set(Some(ImportPass::default()))).is_err());
 }

@@ -38,7 +38,7 @@ pub struct CurrentKey<'a> {
 /// little.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CurrentRow {
-    /// When it was committed.
+    /// When it was committed; of an imported version, when it was written in the store that it came from.
     pub stamp: Stamp,
     /// Its length, in bytes.
     pub length: u64,
@@ -50,7 +50,7 @@ pub struct CurrentRow {
     pub attributes: bool,
     /// Whether its stamp is its id; else it is the `null` version of its key.
     pub versioned: bool,
-    /// When it became the current version, if that was not its commit: others had taken its place, and were removed.
+    /// When it became the current version, if that was later: it was imported, or others had taken its place and were removed.
     pub again: Option<Stamp>,
 }
 

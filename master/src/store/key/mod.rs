@@ -38,7 +38,7 @@ pub use manifest::{
     ReferenceRow, ReleasedKey, SegmentKey, SegmentRow,
 };
 pub use noncurrent::{NoncurrentKey, NoncurrentRow, NullVersionKey, VersionData};
-pub use old_store::{ChangedNameKey, OldStoreKey};
+pub use old_store::{ChangedNameKey, ImportJobKey, OldStoreKey};
 pub use past::{
     ChangeCause, ChangeKey, ForkKey, ForkOwnKey, ForkRow, HistoryHorizon, PastKey, PastRow, ShortenedKey, SnapshotKey,
     SnapshotRow,
@@ -177,6 +177,7 @@ pub(crate) enum SystemKind {
     RaftMembers = 50,
     OldStore = 51,
     ChangedName = 52,
+    ImportJob = 53,
 }
 
 /// First byte of the keys of [`Table::Sessions`]. Numbers are never reused.

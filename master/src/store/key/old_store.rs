@@ -3,6 +3,7 @@
 use super::{KeyBytes, KeyReader, KeyWriter, Present, RowKey, ScannedKey, SystemKind, postcard_records};
 use crate::store::Table;
 use cairn_common::ids::BucketId;
+use cairn_common::import::ImportJob;
 use cairn_common::old_store::OldStore;
 
 /// With which old store a bucket goes on: its number. No row: with none. A row without one: that is over, and the changed names are being forgotten.
@@ -66,4 +67,17 @@ impl ScannedKey for ChangedNameKey {
     }
 }
 
-postcard_records!(Option<OldStore>);
+/// The last import that gateways made into a bucket, or make: its number.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ImportJobKey(pub BucketId);
+
+impl RowKey for ImportJobKey {
+    const TABLE: Table = Table::System;
+    type Row = ImportJob;
+
+    fn encode(&self) -> KeyBytes {
+        KeyWriter::system(SystemKind::ImportJob).u64(self.0.0).finish()
+    }
+}
+
+postcard_records!(Option<OldStore>, ImportJob);

@@ -1,29 +1,27 @@
 //! `import switch` and `import finish`: from the one to the other applications work with Cairn, and gateways fetch what was not copied yet.
 
-use super::details::tags;
-use super::settings::lacks_lock;
-use super::{ImportArgs, OldStoreArgs, S3Bucket, old_store, source_signer, split};
+use super::settings;
+use super::stores::{self, OldStoreArgs};
 use crate::address::Remote;
 use crate::commands::records::ActionRecord;
 use crate::context::{CommandContext, DryRun};
 use crate::failure::{AtPath as _, Exit, Failure};
-use crate::s3_client::{S3Body, S3Client, S3Failure, S3FailureAt as _};
-use crate::sigv4::{RegionArgs, endpoint, signer};
+use crate::s3_client::{S3Body, S3Failure, S3FailureAt as _};
+use crate::sigv4::RegionArgs;
 use crate::transfer::{ItemOutcome, Tally, each};
 use cairn_common::bucket::BucketChange;
+use cairn_common::import::ImportOptions;
 use cairn_common::old_store::OldStore;
-use cairn_common::seam::{Clock as _, SystemClock, TlsTrust};
-use cairn_common::text::read_text;
-use clap::{Args, Subcommand};
+use cairn_common::seam::{Clock as _, SystemClock};
+use cairn_common::version::Versioning;
+use cairn_gateway::import::{S3Bucket, Setting};
+use clap::Args;
 use futures::StreamExt as _;
-use percent_encoding::percent_decode_str;
 use std::sync::Arc;
 use std::time::Duration;
 
 /// After this time all gateways know that a bucket goes on with an old store.
 const GATEWAYS_KNOW: Duration = Duration::from_secs(2);
-/// How long it is tried to find out whether the old bucket locks new objects.
-const LOOK_AT_LOCKS: Duration = Duration::from_secs(5);
 /// Pause before it is asked again whether a large object is there.
 const FETCHING: Duration = Duration::from_secs(1);
 /// Walks over the bucket, if applications still write to the old store.
@@ -35,28 +33,9 @@ const SWITCHED: &str = "x-cairn-switched";
 /// Tag of a bucket whose import was finished, and its value.
 const FINISHED: (&str, &str) = ("cairn-import", "finished");
 
-/// `import`: copies, unless a verb says something else.
-#[derive(Args, Debug)]
-#[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
-pub(crate) struct ImportCommand {
-    #[command(subcommand)]
-    verb: Option<ImportVerb>,
-    #[command(flatten)]
-    copy: ImportArgs,
-}
-
-/// Verbs of `import`.
-#[derive(Subcommand, Debug)]
-enum ImportVerb {
-    /// Let applications use the bucket here: what was not copied yet is fetched from the old store when it is asked for
-    Switch(SwitchArgs),
-    /// Fetch all that is left, and forget the old store
-    Finish(FinishArgs),
-}
-
 /// Arguments of `import switch`.
 #[derive(Args, Debug)]
-struct SwitchArgs {
+pub(super) struct SwitchArgs {
     /// The bucket of the old store: http://HOST:PORT/BUCKET[/PREFIX], as gateways reach it. Its key is in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or
     /// in --source-profile, and has to stay until `cairn import finish`
     #[arg(value_name = "URL")]
@@ -64,9 +43,12 @@ struct SwitchArgs {
     /// Bucket that it was copied to; without it one of the same name
     #[arg(long, value_name = "BUCKET")]
     to: Option<String>,
-    /// Also remove here what is not there any more. Only if everything in the bucket (below PREFIX) came from there
+    /// Also remove the objects that an import has brought, and that are deleted there
     #[arg(long)]
     delete: bool,
+    /// What stays behind of objects that are fetched: earlier versions (versioning), acl, encryption
+    #[arg(long, value_parser = settings::parser(), hide_possible_values = true, value_delimiter = ',', value_name = "SETTING,…")]
+    without: Vec<Setting>,
     #[command(flatten)]
     old: OldStoreArgs,
     #[command(flatten)]
@@ -77,7 +59,7 @@ struct SwitchArgs {
 
 /// Arguments of `import finish`.
 #[derive(Args, Debug)]
-struct FinishArgs {
+pub(super) struct FinishArgs {
     /// The bucket here
     #[arg(value_name = "BUCKET")]
     bucket: String,
@@ -90,54 +72,19 @@ struct FinishArgs {
     dry: DryRun,
 }
 
-/// Runs `import`.
-pub(crate) async fn run(session: &CommandContext, command: ImportCommand) -> Result<Tally, Failure> {
-    match command.verb {
-        Some(ImportVerb::Switch(args)) => switch(session, args).await,
-        Some(ImportVerb::Finish(args)) => finish(session, args).await,
-        None => super::copy(session, command.copy).await,
-    }
-}
-
-async fn switch(session: &CommandContext, args: SwitchArgs) -> Result<Tally, Failure> {
-    let (endpoint_text, name, prefix) = split(&args.source)?;
+pub(super) async fn switch(session: &CommandContext, args: SwitchArgs) -> Result<Tally, Failure> {
+    let (endpoint_text, name, prefix) = stores::split(&args.source)?;
     let missing = || Failure::new(Exit::Usage, "it is not said which bucket").at(&args.source);
     let name = name.ok_or_else(|| missing().advise("write http://HOST:PORT/BUCKET"))?;
     let to = Remote::parse_bucket(args.to.as_deref().unwrap_or(name))?;
-    let (region, key) = source_signer(&args.old)?;
-    if key.as_ref().is_some_and(|key| key.token.is_some()) {
-        let failure = Failure::new(Exit::Usage, "the key of the old store is good for a time only");
-        return Err(failure.advise("use one that stays until the import is finished"));
-    }
-    let (access, secret) = key.map(|key| (key.access, key.secret)).unwrap_or_default();
-    let certificates =
-        args.old.source_ca_file.as_ref().map(|file| {
-            read_text(file).map_err(|error| Failure::local(file, "read the certificates to trust", &error))
-        });
-    let store = OldStore {
-        endpoint: endpoint_text.to_owned(),
-        bucket: name.to_owned(),
-        prefix: prefix.to_owned(),
-        region,
-        access,
-        secret: secret.into_bytes(),
-        certificates: certificates.transpose()?.unwrap_or_default(),
-        deletes: args.delete,
-        writer: String::new(),
-    };
-    store.check().map_err(|problem| Failure::new(Exit::Usage, problem).at(&args.source))?;
     let here = here(session, &to, &args.region)?;
     refuse_finished(&here).await?;
-    let client_there = Arc::new(old_store(&args.old, endpoint_text)?);
-    let there = S3Bucket { client: client_there, address: args.source.clone(), name: name.to_owned() };
-    tokio::select! {
-        // Gateways may reach it where this command does not.
-        () = SystemClock::new().sleep(LOOK_AT_LOCKS) => {}
-        lacks = lacks_lock(&there, &here) => if lacks.unwrap_or(false) {
-            session.out.note(&format!("{to} has no default lock, and {} has: was the last import interrupted?", args.source));
-        }
-    }
     let client = session.clients.of(&to).await?;
+    let [versions, acls, encryption] =
+        [Setting::Versioning, Setting::Acl, Setting::Encryption].map(|setting| !args.without.contains(&setting));
+    let versions = versions && client.bucket(&to.bucket).await.at(&to)?.settings.versioning == Versioning::Enabled;
+    let options = ImportOptions { versions, deletes: args.delete, details: false, acls, encryption };
+    let store = stores::for_gateways(&args.old, (endpoint_text, name, prefix), options)?;
     let (before, _) = client.old_store(&to.bucket).await.at(&to)?;
     client.set_old_store(&to.bucket, Some(store)).await.at(&to)?;
     if !session.dry_run {
@@ -156,10 +103,17 @@ async fn switch(session: &CommandContext, args: SwitchArgs) -> Result<Tally, Fai
     Ok(Tally::one(0))
 }
 
-async fn finish(session: &CommandContext, args: FinishArgs) -> Result<Tally, Failure> {
+pub(super) async fn finish(session: &CommandContext, args: FinishArgs) -> Result<Tally, Failure> {
     let remote = Remote::parse_bucket(&args.bucket)?;
     let client = session.clients.of(&remote).await?;
     let (store, _) = client.old_store(&remote.bucket).await.at(&remote)?;
+    if store.as_ref().is_some_and(|store| !store.is_switched()) {
+        let advice = format!(
+            "wait for them (cairn import status {0} --wait), or end that: cairn import stop {0}",
+            remote.bucket
+        );
+        return Err(Failure::new(Exit::Conflict, "the gateways still copy").at(&remote).advise(advice));
+    }
     let mut tally = Tally::default();
     if let Some(store) = store.filter(|_| !args.force) {
         let here = here(session, &remote, &args.region)?;
@@ -202,7 +156,8 @@ async fn finish(session: &CommandContext, args: FinishArgs) -> Result<Tally, Fai
 async fn fetch_all(session: &CommandContext, here: &Arc<S3Bucket>, store: &OldStore) -> Result<Tally, Failure> {
     let pages = futures::stream::try_unfold(Some(None), |after: Option<Option<String>>| async move {
         let Some(after) = after else { return Ok::<_, Failure>(None) };
-        let (keys, next) = pending(here, None, after).await.map_err(|failure| failure.at(here))?;
+        let (keys, next) =
+            super::patiently(|| pending(here, None, after.clone())).await.map_err(|failure| failure.at(here))?;
         Ok(Some((keys, next.map(Some))))
     });
     let keys = pages.flat_map(|page| {
@@ -242,9 +197,9 @@ async fn pending(here: &S3Bucket, limit: Option<&str>, after: Option<String>) ->
     query.extend(after.as_deref().map(|after| ("continuation-token", after)));
     let headers = [(PENDING.to_owned(), "true".to_owned())];
     let call = here.call("GET", "", &query, &headers);
-    let page = super::patiently(|| here.client.xml(&call, S3Body::none())).await?;
+    let page = here.client.xml(&call, S3Body::none()).await?;
     let objects = page.all("Contents").map(|object| {
-        let key = percent_decode_str(object.text_of("Key").unwrap_or_default()).decode_utf8_lossy().into_owned();
+        let key = page.listed_name(object.text_of("Key").unwrap_or_default());
         (key, object.text_of("Size").and_then(|size| size.parse().ok()).unwrap_or_default())
     });
     let next = page.text_of("NextContinuationToken").filter(|token| !token.is_empty()).map(str::to_owned);
@@ -253,16 +208,12 @@ async fn pending(here: &S3Bucket, limit: Option<&str>, after: Option<String>) ->
 
 /// The bucket here, as S3 has it.
 fn here(session: &CommandContext, remote: &Remote, region: &RegionArgs) -> Result<Arc<S3Bucket>, Failure> {
-    let settings = session.clients.settings(remote.profile.as_deref())?;
-    let trust = settings.ca_file.clone().map_or(TlsTrust::System, TlsTrust::File);
-    let client = S3Client::new(&trust, endpoint(&settings)?, Some(signer(&settings, &region.region)?), "Cairn")?;
-    let name = remote.bucket.to_string();
-    Ok(Arc::new(S3Bucket { client: Arc::new(client), address: format!("cairn://{name}"), name }))
+    Ok(stores::in_cairn(&stores::cairn(session, remote.profile.as_deref(), region)?, remote.bucket.as_str()))
 }
 
 /// Whether the import of a bucket was finished: what is in it is what applications made of it since.
 pub(super) async fn is_finished(target: &S3Bucket) -> Result<bool, Failure> {
-    match tags(target, "", &[]).await {
+    match target.tags("", &[]).await {
         Ok(tags) => Ok(tags.iter().any(|(name, value)| (name.as_str(), value.as_str()) == FINISHED)),
         Err(failure) if failure.is_absent() => Ok(false),
         Err(failure) => Err(failure.at(target)),

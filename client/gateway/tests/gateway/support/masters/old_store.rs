@@ -1,6 +1,7 @@
 //! Old stores of buckets, and what applications have changed in them since.
 
 use super::{MastersState, MemoryMasters};
+use cairn_common::ids::Stamp;
 use cairn_common::name::{BucketName, FilePath, Key};
 use cairn_common::old_store::OldStore;
 use cairn_common::wire::command::{Command, CommandOutput, Refusal};
@@ -17,10 +18,14 @@ impl MastersState {
     pub(super) fn write_noted(&mut self, command: Command) -> Result<CommandOutput, Refusal> {
         if let Command::ImportFile(import) = command {
             let path = import.path();
-            return match self.changed.contains(&path) {
-                true => Err(Refusal::ConditionFailed { path }),
-                false => self.write(import.to_command()),
-            };
+            if self.changed.contains(&path) {
+                return Err(Refusal::ConditionFailed { path });
+            }
+            let done = self.write(import.to_command())?;
+            if let Some(file) = self.bucket(&path.bucket)?.files.get_mut(&path.key) {
+                file.info.stamp = Stamp::imported(import.origin.modified_ms);
+            }
+            return Ok(done);
         }
         let path = |bucket: &BucketName, key: &Key| FilePath { bucket: bucket.clone(), key: key.clone() };
         let changed = match &command {

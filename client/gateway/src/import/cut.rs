@@ -1,4 +1,4 @@
-//! Where an object was cut that came in parts: only who cuts it in the same places gets the same ETag.
+//! Where an object was cut that came in parts: cut in the same places, its bytes can be checked against its ETag.
 
 use md5::{Digest as _, Md5};
 
@@ -7,14 +7,21 @@ use md5::{Digest as _, Md5};
 pub(super) enum Cut {
     /// Into these parts, which the source can be asked for.
     AsItWas(u64),
-    /// After so many bytes each.
-    Every(u64),
+    /// After so many bytes each, into so many parts. The last ones may be shorter, or empty.
+    Every { bytes: u64, count: u64 },
+}
+
+impl Cut {
+    pub(super) fn count(self) -> u64 {
+        let (Cut::AsItWas(count) | Cut::Every { count, .. }) = self;
+        count
+    }
 }
 
 /// Computes the ETag that an object has if it is cut after so many bytes each.
 pub(super) struct CutETag {
     /// Size of a part.
-    pub(super) bytes: u64,
+    bytes: u64,
     part: Md5,
     in_part: u64,
     parts: Vec<[u8; 16]>,

@@ -1,11 +1,11 @@
-//! `--limit-rate`: how fast bytes of files may flow, all files of a command together.
+//! How fast bytes of files may flow, several files together.
 //!
 //! Files are slowed where they are read and where they are written, not on the wire: a transfer to a chunkserver that was begun goes at full
 //! speed, so that no time limit of the network mistakes patience for a fault. The price: bytes flow in bursts of a chunk, and what the copies
 //! of a chunk cost on the wire is not counted.
 
+use crate::ByteSource;
 use bytes::Bytes;
-use cairn_client::ByteSource;
 use cairn_common::seam::{Clock, SystemClock};
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -13,7 +13,7 @@ use std::time::Duration;
 
 /// Gives bytes their turn. Clones share one rate.
 #[derive(Clone)]
-pub(crate) struct RateLimiter(Option<Arc<Limit>>);
+pub struct RateLimiter(Option<Arc<Limit>>);
 
 struct Limit {
     clock: Box<dyn Clock>,
@@ -24,19 +24,24 @@ struct Limit {
 
 impl RateLimiter {
     /// At most so many bytes each second; `None`: as fast as it goes.
-    pub(crate) fn new(bytes_per_second: Option<u64>) -> RateLimiter {
+    pub fn new(bytes_per_second: Option<u64>) -> RateLimiter {
         RateLimiter(bytes_per_second.map(|rate| Arc::new(Limit::new(Box::new(SystemClock::new()), rate))))
     }
 
+    /// The limit, if there is one.
+    pub fn bytes_per_second(&self) -> Option<u64> {
+        self.0.as_ref().map(|limit| limit.bytes_per_second)
+    }
+
     /// Waits until `bytes` more may have flowed. Not cancel-safe: their time has been taken then.
-    pub(crate) async fn flow(&self, bytes: usize) {
+    pub async fn flow(&self, bytes: usize) {
         if let Some(limit) = &self.0 {
             limit.clock.sleep(limit.reserve(bytes as u64)).await;
         }
     }
 
     /// A source that is read no faster.
-    pub(crate) fn source<S: ByteSource>(&self, inner: S) -> Paced<S> {
+    pub fn source<S: ByteSource>(&self, inner: S) -> Paced<S> {
         Paced { pace: self.clone(), inner }
     }
 }
@@ -58,7 +63,7 @@ impl Limit {
 }
 
 /// See [`RateLimiter::source`].
-pub(crate) struct Paced<S> {
+pub struct Paced<S> {
     pace: RateLimiter,
     inner: S,
 }

@@ -1,0 +1,242 @@
+//! One pass over a bucket: its settings, its objects, and the report.
+
+use super::minio::MinioAdmin;
+use super::report::{self, ImportRecord};
+use super::{ImportArgs, of_key, settings, stores, switch};
+use crate::address::Remote;
+use crate::commands::records::ActionRecord;
+use crate::context::CommandContext;
+use crate::failure::{AtPath as _, Exit, Failure};
+use crate::s3_client::{S3Failure, S3FailureAt as _};
+use crate::transfer::{ItemOutcome, Tally, each};
+use cairn_common::import::{Hours, ImportOptions, ImportPass};
+use cairn_common::old_store::OldStore;
+use cairn_common::seam::{Clock as _, SystemClock};
+use cairn_gateway::import::{Applied, Difference, Flow, Importer, KeyState, S3Bucket, Setting, SettingState};
+use chrono::{Local, TimeZone as _};
+use futures::{FutureExt as _, TryStreamExt as _};
+use std::sync::Arc;
+
+/// What to look at when a store lets its key do nothing.
+const OLD_KEY: &str =
+    "check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or --source-profile: the key has to read and list the bucket";
+const CAIRN_KEY: &str = "check --key-file, and that CAIRN_S3_ENDPOINT is the address of the S3 API";
+
+/// What all buckets of a command have in common.
+pub(super) struct Pass<'a> {
+    pub(super) session: &'a CommandContext,
+    pub(super) args: &'a ImportArgs,
+    pub(super) minio: Option<&'a MinioAdmin>,
+    /// The address of the old store.
+    pub(super) endpoint: &'a str,
+    pub(super) prefix: &'a str,
+}
+
+impl Pass<'_> {
+    /// Imports a bucket, says what that would do, or has the gateways do it.
+    pub(super) async fn run(&self, source: Arc<S3Bucket>, target: Arc<S3Bucket>) -> Result<Tally, Failure> {
+        let Pass { session, args, .. } = self;
+        self.refuse_mistakes(&source, &target).await?;
+        let versions = !args.current
+            && self.wants(Setting::Versioning)
+            && Setting::Versioning.read(&source).await.map_err(|failure| failure.at(&source))?.is_some();
+        let (acls, encryption) = (self.wants(Setting::Acl), self.wants(Setting::Encryption));
+        let options = ImportOptions { versions, deletes: args.delete, details: args.details, acls, encryption };
+        let exists = prepare(session, (&source, &target)).await?;
+        let importer = Importer::new(source, target, self.prefix, options).with_flow(flow(session));
+        let mut tally = Tally::default();
+        for setting in Setting::ALL.into_iter().filter(|setting| self.wants(*setting) && !setting.follows_objects()) {
+            if versions || setting != Setting::Versioning {
+                let outcome = importer.copy_setting(setting, session.dry_run).await;
+                settings::tell(session, &importer, setting, outcome, &mut tally)?;
+            }
+        }
+        let quota = self.quota(&importer, &mut tally).await?;
+        if session.dry_run {
+            self.last_settings(&importer, quota, exists, &mut tally).await?;
+            report::expected(session, &importer, exists).await?.print(session)?;
+        } else if args.in_cluster {
+            self.start(&importer, options, quota).await?;
+            tally.add(Tally::one(0));
+        } else {
+            tally.add(self.copy(&importer).await?);
+            self.last_settings(&importer, quota, exists, &mut tally).await?;
+            self.report(&importer, &mut tally).await?;
+        }
+        Ok(tally)
+    }
+
+    fn wants(&self, setting: Setting) -> bool {
+        !self.args.without.contains(&setting)
+    }
+
+    /// `--hours`, in the time zone that this machine has now.
+    fn hours(&self) -> Option<Hours> {
+        let hours = self.args.hours?;
+        let now = Local.timestamp_millis_opt(SystemClock::new().wall_ms().cast_signed()).earliest();
+        Some(hours.in_zone(now.map_or(0, |now| now.offset().local_minus_utc())))
+    }
+
+    async fn refuse_mistakes(&self, source: &S3Bucket, target: &S3Bucket) -> Result<(), Failure> {
+        let Pass { session, args, prefix, .. } = self;
+        switch::refuse_switched(target).await?;
+        let is_empty = source.is_empty(prefix).await.map_err(|failure| of_key(failure.at(source), OLD_KEY))?;
+        if is_empty && !prefix.is_empty() {
+            return Err(
+                Failure::new(Exit::NotFound, "there is nothing below that prefix").at(format!("{source}/{prefix}"))
+            );
+        }
+        let removes_all = is_empty && args.delete && !args.yes && !session.dry_run;
+        // A bucket that does not exist has nothing to remove.
+        if removes_all && !target.is_empty(prefix).await.unwrap_or(true) {
+            let failure =
+                Failure::new(Exit::Usage, "the old store has no objects: --delete would remove everything here");
+            return Err(failure.at(target).advise("if that is meant: --yes"));
+        }
+        Ok(())
+    }
+
+    /// The quota that the bucket has in MinIO, in bytes.
+    async fn quota(&self, importer: &Importer, tally: &mut Tally) -> Result<Option<u64>, Failure> {
+        let Some(minio) = self.minio.filter(|_| self.wants(Setting::Quota)) else { return Ok(None) };
+        let tell = |failure| settings::tell(self.session, importer, Setting::Quota, Err(failure), tally).map(|()| None);
+        minio.quota(&importer.source.name).await.or_else(tell)
+    }
+
+    /// Those that follow the objects. `exists`: whether the bucket does, which it need not in a dry run.
+    async fn last_settings(
+        &self,
+        importer: &Importer,
+        quota: Option<u64>,
+        exists: bool,
+        tally: &mut Tally,
+    ) -> Result<(), Failure> {
+        let session = self.session;
+        if self.wants(Setting::Lifecycle) {
+            let outcome = importer.copy_setting(Setting::Lifecycle, session.dry_run).await;
+            settings::tell(session, importer, Setting::Lifecycle, outcome, tally)?;
+        }
+        let Some(bytes) = quota else { return Ok(()) };
+        let to = Remote::parse_bucket(&importer.target.name)?;
+        let state = match exists {
+            true => Importer::copy_quota(&session.clients.of(&to).await?, &to.bucket, bytes).await.at(&to)?,
+            false => SettingState::Copied,
+        };
+        settings::tell(session, importer, Setting::Quota, Ok(Some(state)), tally)
+    }
+
+    /// Leaves the rest to the gateways.
+    async fn start(
+        &self,
+        importer: &Importer,
+        options: ImportOptions,
+        quota_bytes: Option<u64>,
+    ) -> Result<(), Failure> {
+        let Pass { session, args, .. } = self;
+        let pass = ImportPass {
+            jobs: u16::try_from(session.jobs).unwrap_or(u16::MAX),
+            bytes_per_second: session.pace.bytes_per_second(),
+            hours: self.hours(),
+            sample: args.sample,
+            lifecycle: self.wants(Setting::Lifecycle),
+            quota_bytes,
+        };
+        let store = stores::for_gateways(&args.old, (self.endpoint, &importer.source.name, self.prefix), options)?;
+        let (from, to) = (store.to_string(), Remote::parse_bucket(&importer.target.name)?);
+        let store = OldStore { pass: Some(pass), ..store };
+        session.clients.of(&to).await?.set_old_store(&to.bucket, Some(store)).await.at(&to)?;
+        session.out.flush()?;
+        session.out.note(&format!("the gateways copy {from}: cairn import status {} --wait", to.bucket));
+        ActionRecord::from("import_start", from, to.to_string(), None).print(session)
+    }
+
+    async fn copy(&self, importer: &Importer) -> Result<Tally, Failure> {
+        let session = self.session;
+        if let Some(hours) = self.hours() {
+            session.out.note(&format!("objects are begun at the hours {hours} alone (--hours)"));
+        }
+        session.out.start_progress();
+        let differences = importer.compare().into_stream().map_err(|failure| failure.at(report::COMPARING));
+        // Who watches wants to know when it ends, so what is missing is summed up meanwhile. Where that fails, the copy does too and says so.
+        let summing = async {
+            let mut comparison = importer.compare();
+            while session.out.is_progress_shown()
+                && let Ok(Some(difference)) = comparison.next().await
+            {
+                session.out.bar().inc_length(difference.missing_bytes());
+            }
+            std::future::pending().await
+        };
+        tokio::select! {
+            copied = each(session, differences, |difference| self.apply(importer, difference)) => copied,
+            never = summing => never,
+        }
+    }
+
+    async fn apply(&self, importer: &Importer, difference: Difference) -> Result<ItemOutcome, Failure> {
+        if let Some(hours) = self.hours() {
+            hours.wait(&SystemClock::new()).await;
+        }
+        let out = &self.session.out;
+        let [from, to] = [&importer.source, &importer.target].map(|side| format!("{side}/{}", difference.key));
+        let applied = importer.apply(&difference).await.map_err(|failure| failure.at(&from))?;
+        let Applied { copied, removed, amended, lost_grants } = applied;
+        if lost_grants {
+            out.note(&format!("{from}: of its ACL, only what it lets everybody read or write comes along"));
+        }
+        if removed {
+            out.action(&ActionRecord::of("rm", &to), false)?;
+        } else if difference.state == KeyState::NewerHere {
+            out.note(&format!("{to} is newer than all that {} has of it, and stays", importer.source));
+        }
+        if copied.is_some() {
+            out.action(&ActionRecord::from("import", from, to, copied), false)?;
+        }
+        Ok(copied.or((removed || amended).then_some(0)).map_or(ItemOutcome::Skipped, ItemOutcome::Done))
+    }
+
+    async fn report(&self, importer: &Importer, tally: &mut Tally) -> Result<(), Failure> {
+        let Importer { source, target, .. } = importer;
+        let compared = importer.report(self.args.sample.into(), self.session.jobs).await;
+        let (report, different) = compared.map_err(|failure| failure.at(report::COMPARING))?;
+        for key in different {
+            tally.tell(self.session, S3Failure::other_bytes().at(format!("{target}/{key}")))?;
+        }
+        match report.is_complete() {
+            true => importer.suspend_versioning().await.map_err(|failure| failure.at(target))?,
+            false => tally.differs(),
+        }
+        ImportRecord::new(source, target, report).print(self.session)
+    }
+}
+
+/// Lets bytes flow no faster than the command may go, and shows them.
+fn flow(session: &CommandContext) -> Flow {
+    let (pace, bar) = (session.pace.clone(), session.out.bar().clone());
+    Arc::new(move |bytes| {
+        let (pace, bar) = (pace.clone(), bar.clone());
+        async move {
+            pace.flow(bytes).await;
+            bar.inc(bytes as u64);
+        }
+        .boxed()
+    })
+}
+
+/// Makes the bucket here, unless it exists; returns whether it exists now, as it may not in a dry run.
+async fn prepare(session: &CommandContext, (source, target): (&S3Bucket, &S3Bucket)) -> Result<bool, Failure> {
+    match target.is_empty("").await {
+        Ok(_) => return Ok(true),
+        Err(failure) if failure.status != 404 => return Err(of_key(failure.at(target), CAIRN_KEY)),
+        Err(_) if session.dry_run => return Ok(false),
+        Err(_) => {}
+    }
+    let locks = match source.xml("", &[("object-lock", "")]).await {
+        Err(failure) if failure.is_absent() => false,
+        locks => locks.map_err(|failure| failure.at(source))?.text_of("ObjectLockEnabled") == Some("Enabled"),
+    };
+    let headers = [("x-amz-bucket-object-lock-enabled".to_owned(), "true".to_owned())];
+    let headers = if locks { &headers[..] } else { &[] };
+    let made = target.ask("PUT", "", &[], headers).await;
+    made.map(|_| true).map_err(|failure| failure.at(target))
+}

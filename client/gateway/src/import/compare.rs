@@ -1,0 +1,81 @@
+//! The listings of both sides, walked side by side. Memory: a page of each.
+
+use super::listing::{Listing, StoredKey};
+use super::{Difference, S3Bucket};
+use crate::s3_client::S3Failure;
+use cairn_common::seam::{Clock as _, SystemClock};
+use futures::Stream;
+use std::sync::Arc;
+
+/// Two listings, side by side.
+pub struct Comparison {
+    source: Listing,
+    target: Listing,
+    /// `None`: it does not exist.
+    target_side: Option<Arc<S3Bucket>>,
+    versions: bool,
+    next: (Option<StoredKey>, Option<StoredKey>),
+    /// The highest key of the source so far.
+    last: Option<String>,
+}
+
+impl Comparison {
+    pub(super) fn new((source, target): (&Arc<S3Bucket>, &Arc<S3Bucket>), prefix: &str, versions: bool) -> Comparison {
+        Comparison {
+            source: Listing::new(source, prefix, versions).doubting_its_end(),
+            target: Listing::of_target(target, prefix),
+            target_side: Some(Arc::clone(target)),
+            versions,
+            next: (None, None),
+            last: None,
+        }
+    }
+
+    /// The same with a bucket that does not exist yet: everything is missing.
+    pub fn without_target(mut self) -> Comparison {
+        self.target.end();
+        Comparison { target_side: None, ..self }
+    }
+
+    /// The same for the keys behind one, up to and with another.
+    pub(super) fn between(self, after: &str, until: &str) -> Comparison {
+        let (source, target) = (self.source.after(after).until(until), self.target.after(after).until(until));
+        Comparison { source, target, last: Some(after.to_owned()), ..self }
+    }
+
+    /// The next key of either side. Not cancel-safe, and not to be called again after an error.
+    pub async fn next(&mut self) -> Result<Option<Difference>, S3Failure> {
+        if self.next.0.is_none() {
+            self.next.0 = self.source.next().await?;
+        }
+        if self.next.1.is_none() {
+            self.next.1 = self.target.next().await?;
+        }
+        let (versions, now_ms) = (self.versions, SystemClock::new().wall_ms());
+        // Some stores list folder by folder, in an order of their own: such a key is looked up.
+        if let Some(there) = self.next.0.take_if(|there| Some(&there.key) <= self.last.as_ref()) {
+            let here = match &self.target_side {
+                Some(target) => Listing::of_target(target, &there.key).find(&there.key).await?,
+                None => Vec::new(),
+            };
+            let was_only_here = here.first().is_some_and(|newest| !newest.is_marker);
+            let mut difference = Difference::of(there, here, versions, now_ms);
+            difference.was_only_here = was_only_here;
+            return Ok(Some(difference));
+        }
+        let Some(key) = self.next.0.iter().chain(&self.next.1).map(|found| &found.key).min().cloned() else {
+            return Ok(None);
+        };
+        let [there, here] = [&mut self.next.0, &mut self.next.1]
+            .map(|side| side.take_if(|found| found.key == key).map(|found| found.versions).unwrap_or_default());
+        if !there.is_empty() {
+            self.last = Some(key.clone());
+        }
+        Ok(Some(Difference::of(StoredKey { key, versions: there }, here, versions, now_ms)))
+    }
+
+    /// All keys; it ends behind an error.
+    pub fn into_stream(self) -> impl Stream<Item = Result<Difference, S3Failure>> + Send {
+        futures::stream::try_unfold(self, |mut all| async move { Ok(all.next().await?.map(|next| (next, all))) })
+    }
+}

@@ -1,0 +1,77 @@
+//! What can be changed about a version without its bytes, so that no listing shows it: tags, locks, access control lists.
+
+use super::acl::KeptAcl;
+use super::{Applied, Importer, StoredVersion};
+use crate::s3_client::{S3Failure, is_tagged, kept};
+use cairn_common::bucket::Tags;
+use cairn_common::seam::{Clock as _, SystemClock};
+use http::HeaderMap;
+use quick_xml::escape::escape;
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
+
+impl Importer {
+    /// Brings them to what they are in the old store. A retention that was shortened there stays as it is.
+    pub(super) async fn amend(
+        &self,
+        key: &str,
+        (there, here): (&StoredVersion, &StoredVersion),
+        applied: &mut Applied,
+    ) -> Result<(), S3Failure> {
+        let (source_id, id) = (there.query(), here.query());
+        let there = match self.source.ask("HEAD", key, &source_id, &[there.if_match()]).await {
+            // The next pass finds what became of it.
+            Err(failure) if matches!(failure.status, 404 | 412) => return Ok(()),
+            answer => answer?.into_parts().0.headers,
+        };
+        let here = self.target.ask("HEAD", key, &id, &[]).await?.into_parts().0.headers;
+        let mut changes = lock_changes(&there, &here, SystemClock::new().wall_ms());
+        if is_tagged(&there) || is_tagged(&here) {
+            let wanted = self.source.tags(key, &source_id).await?;
+            if wanted != self.target.tags(key, &id).await? {
+                changes.push(("tagging", tagging(&wanted)));
+            }
+        }
+        for (what, document) in changes {
+            self.target.put(key, &[&id[..], &[(what, "")]].concat(), document.into()).await?;
+            applied.amended = true;
+        }
+        let acl = self.acl_to_set(key, &source_id, applied).await?;
+        if self.copies_acls().await? && acl != KeptAcl::read(&self.target, key, &id).await?.canned {
+            self.set_acl(key, &id, acl.unwrap_or("private")).await?;
+            applied.amended = true;
+        }
+        Ok(())
+    }
+}
+
+/// Sub-resources and documents that lock a version as it is there.
+fn lock_changes(there: &HeaderMap, here: &HeaderMap, now_ms: u64) -> Vec<(&'static str, String)> {
+    let [(hold, retention), (hold_here, retention_here)] = [there, here].map(|answer| {
+        let kept = kept(answer, now_ms);
+        let text = |end| kept.iter().find(|(name, _)| name.strip_prefix("x-amz-object-lock-") == Some(end));
+        let text = |end| text(end).map(|(_, value)| escape(value).into_owned());
+        (text("legal-hold"), text("mode").zip(text("retain-until-date")))
+    });
+    let mut changes = Vec::new();
+    if let Some(status) = hold.filter(|hold| Some(hold) != hold_here.as_ref()) {
+        changes.push(("legal-hold", format!("<LegalHold><Status>{status}</Status></LegalHold>")));
+    }
+    // Stores write the same time with more or fewer digits.
+    let strength = |(mode, until): &(String, String)| {
+        (OffsetDateTime::parse(until, &Rfc3339).map(OffsetDateTime::unix_timestamp).ok(), mode == "COMPLIANCE")
+    };
+    if let Some((mode, until)) = retention.filter(|there| Some(strength(there)) > retention_here.as_ref().map(strength))
+    {
+        let document = format!("<Retention><Mode>{mode}</Mode><RetainUntilDate>{until}</RetainUntilDate></Retention>");
+        changes.push(("retention", document));
+    }
+    changes
+}
+
+fn tagging(tags: &Tags) -> String {
+    let tag = |(key, value): (&String, &String)| {
+        format!("<Tag><Key>{}</Key><Value>{}</Value></Tag>", escape(key), escape(value))
+    };
+    format!("<Tagging><TagSet>{}</TagSet></Tagging>", tags.iter().map(tag).collect::<String>())
+}

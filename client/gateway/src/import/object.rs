@@ -1,0 +1,154 @@
+//! Copies a version from one S3 store to another, with everything that is stored with it.
+
+use super::listing::{Listing, StoredVersion};
+use super::{Applied, Importer, Setting, origin, patiently};
+use crate::checksum::Algorithm;
+use crate::s3_client::{Headers, S3Body, S3Failure, encoded_query, etag_of, is_tagged, kept, length_of, md5_of};
+use cairn_common::limits::PART_MAX_BYTES;
+use cairn_common::seam::{BodyStream, Clock as _, SystemClock};
+use futures::StreamExt as _;
+use http::HeaderMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How often an object is fetched anew whose bytes did not match its ETag, or that was changed meanwhile.
+const AGAIN_MAX: usize = 2;
+/// A time that is at most so many milliseconds in the future is waited for, so that the copy can have it.
+const AHEAD_MAX_MS: u64 = 5_000;
+const ENCRYPTION: &str = "x-amz-server-side-encryption";
+
+/// A version on its way.
+pub(super) struct Transfer<'a> {
+    pub(super) key: &'a str,
+    pub(super) version: StoredVersion,
+    /// The time that it gets here, in milliseconds since 1970.
+    pub(super) time_ms: u64,
+    /// Its canned access control list; `None`: it is private.
+    acl: Option<&'static str>,
+}
+
+impl Transfer<'_> {
+    /// The header that gives it its time and its ETag.
+    pub(super) fn origin(&self) -> (String, String) {
+        origin::header(self.time_ms, if self.version.is_marker { "" } else { &self.version.etag })
+    }
+
+    /// Refuses an answer that is about other bytes than were listed. Not every store looks at conditions.
+    pub(super) fn check(&self, answer: &HeaderMap) -> Result<(), S3Failure> {
+        if etag_of(answer) == self.version.etag { Ok(()) } else { Err(S3Failure::changed()) }
+    }
+}
+
+impl Importer {
+    /// Copies a version, or what is in its place by now, behind one of the time `after_ms`. Returns the time that it has got.
+    pub(super) async fn copy(
+        &self,
+        key: &str,
+        version: &StoredVersion,
+        after_ms: u64,
+        applied: &mut Applied,
+    ) -> Result<u64, S3Failure> {
+        let (mut version, mut again) = (version.clone(), 0);
+        loop {
+            let failure = match self.copy_once(key, version.clone(), after_ms, applied).await {
+                Err(failure) if failure.code == "BadDigest" || matches!(failure.status, 404 | 412) => failure,
+                copied => return copied,
+            };
+            let listed = Listing::new(&self.source, key, version.id.is_some()).find(key).await?;
+            match listed.into_iter().find(|found| found.id == version.id) {
+                // It stands for characters that XML cannot hold.
+                None if key.contains('\u{fffd}') => {
+                    return Err(S3Failure::wrong("the old store cannot say its whole name: copy it by hand"));
+                }
+                None => return Ok(after_ms),
+                Some(found) if again < AGAIN_MAX => (version, again) = (found, again + 1),
+                Some(_) if failure.code == "BadDigest" => return Err(S3Failure::damaged()),
+                Some(found) if found == version && failure.status == 412 => {
+                    return Err(S3Failure::wrong("the old store lists it with another ETag than it sends"));
+                }
+                Some(_) => return Err(failure),
+            }
+        }
+    }
+
+    async fn copy_once(
+        &self,
+        key: &str,
+        version: StoredVersion,
+        after_ms: u64,
+        applied: &mut Applied,
+    ) -> Result<u64, S3Failure> {
+        let clock = SystemClock::new();
+        if let ahead_ms @ 1..=AHEAD_MAX_MS = (version.modified_ms + 1).saturating_sub(clock.wall_ms()) {
+            clock.sleep(Duration::from_millis(ahead_ms)).await;
+        }
+        let acl = if version.is_marker { None } else { self.acl_to_set(key, &version.query(), applied).await? };
+        let transfer = Transfer { key, time_ms: version.time_here(after_ms, clock.wall_ms()), version, acl };
+        let is_stored = if transfer.version.is_marker {
+            origin::unless_overtaken(self.target.ask("DELETE", key, &[], &[transfer.origin()]).await)?
+        } else if transfer.version.parts().is_some() || transfer.version.size > PART_MAX_BYTES {
+            self.copy_parts(&transfer).await?
+        } else {
+            patiently(|| self.copy_whole(&transfer)).await?
+        };
+        *applied.copied.get_or_insert(0) += if is_stored { transfer.version.size } else { 0 };
+        Ok(transfer.time_ms)
+    }
+
+    async fn copy_whole(&self, transfer: &Transfer<'_>) -> Result<bool, S3Failure> {
+        let Transfer { key, version, .. } = transfer;
+        let (query, sums) = (version.query(), [("x-amz-checksum-mode".to_owned(), "ENABLED".to_owned())]);
+        let answer = self.source.client.send(&self.source.call("GET", key, &query, &sums), S3Body::none()).await?;
+        let (answer, body) = answer.into_parts();
+        transfer.check(&answer.headers)?;
+        let length = length_of(&answer.headers)?;
+        if length != version.size {
+            return Err(S3Failure::other_length(version.size, length));
+        }
+        let mut headers = self.described(transfer, &answer.headers).await?;
+        headers.push(transfer.origin());
+        headers.extend(md5_of(&answer.headers).map(|md5| ("content-md5".to_owned(), md5)));
+        headers.extend(checksum(&answer.headers));
+        let body = S3Body::Stream(self.flowing(body), length);
+        origin::unless_overtaken(self.target.client.send(&self.target.call("PUT", key, &[], &headers), body).await)
+    }
+
+    /// The headers that store an object as it was, out of those that it was answered with.
+    pub(super) async fn described(&self, transfer: &Transfer<'_>, answer: &HeaderMap) -> Result<Headers, S3Failure> {
+        let mut headers = kept(answer, SystemClock::new().wall_ms());
+        if is_tagged(answer) {
+            let tags = self.source.tags(transfer.key, &transfer.version.query()).await?;
+            let tags: Vec<_> = tags.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
+            headers.push(("x-amz-tagging".to_owned(), encoded_query(&tags)));
+        }
+        headers.extend(transfer.acl.map(|acl| ("x-amz-acl".to_owned(), acl.to_owned())));
+        if self.options.encryption && answer.contains_key(ENCRYPTION) {
+            let look = || async { Setting::Encryption.read(&self.target).await.map(|rules| rules.is_some()) };
+            if !*self.learnt.encrypts_all.get_or_try_init(look).await? {
+                headers.push((ENCRYPTION.to_owned(), "AES256".to_owned()));
+            }
+        }
+        Ok(headers)
+    }
+
+    /// A body that is counted as it flows, and no faster than the import may go.
+    pub(super) fn flowing(&self, body: BodyStream) -> BodyStream {
+        let flow = Arc::clone(&self.flow);
+        let pass = move |piece: Result<bytes::Bytes, _>| {
+            let passed = flow(piece.as_ref().map_or(0, bytes::Bytes::len));
+            async move {
+                passed.await;
+                piece
+            }
+        };
+        body.then(pass).boxed()
+    }
+}
+
+/// The checksum of the whole object that an answer has, which Cairn verifies and keeps.
+fn checksum(answer: &HeaderMap) -> Option<(String, String)> {
+    Algorithm::ALL.into_iter().find_map(|algorithm| {
+        let value = answer.get(algorithm.header())?.to_str().ok()?;
+        algorithm.decode(value).map(|_| (algorithm.header().to_string(), value.to_owned()))
+    })
+}
