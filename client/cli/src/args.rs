@@ -254,6 +254,7 @@ mod tests {
         "du",
         "find",
         "head",
+        "import status",
         "log",
         "ls",
         "presign",
