@@ -67,8 +67,7 @@ impl ChunkReader {
 
     /// The same, if the page cache has all of them.
     pub(crate) fn read_cached(&self, start: u32, end: u32) -> Option<Bytes> {
-        let mut bytes = vec![0; (end - start) as usize];
-        self.file.read_cached_at(&mut bytes, self.offset(start, end)).then(|| bytes.into())
+        self.file.read_cached((end - start) as usize, self.offset(start, end))
     }
 
     /// Where in its pack a range of the chunk begins.

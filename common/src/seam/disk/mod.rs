@@ -14,10 +14,10 @@ pub(crate) use shortage::begin_counting;
 pub use shortage::{Shortage, patiently, raise_open_files, share_of_open_files};
 
 use bytes::Bytes;
-use rustix::io::ReadWriteFlags;
 use std::fs::{File, OpenOptions};
-use std::io::{self, IoSliceMut};
+use std::io;
 use std::num::NonZeroU64;
+use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
@@ -99,9 +99,9 @@ pub trait Disk: Send + Sync {
 pub trait DiskFile: Send + Sync {
     /// Fills `bytes` from `offset` on; an error if the file ends before.
     fn read_exact_at(&self, bytes: &mut [u8], offset: u64) -> io::Result<()>;
-    /// Fills `bytes` from `offset` on if that takes no waiting for the disk. `false`: it does, or did not work; `bytes` may be changed.
-    fn read_cached_at(&self, _bytes: &mut [u8], _offset: u64) -> bool {
-        false
+    /// Reads `length` bytes from `offset` on if that takes no waiting for the disk. `None`: it does, or did not work.
+    fn read_cached(&self, _length: usize, _offset: u64) -> Option<Bytes> {
+        None
     }
     /// Reads `length` bytes from `offset` on as they are on the disk, whatever its cache says; an error if the file ends before.
     fn read_from_disk(&self, length: usize, offset: u64) -> io::Result<Bytes> {
@@ -293,10 +293,20 @@ impl DiskFile for RealFile {
         self.file.read_exact_at(bytes, offset)
     }
 
-    fn read_cached_at(&self, bytes: &mut [u8], offset: u64) -> bool {
-        let length = bytes.len();
-        let read = rustix::io::preadv2(&self.file, &mut [IoSliceMut::new(bytes)], offset, ReadWriteFlags::NOWAIT);
-        read == Ok(length)
+    /// Into memory that is not cleared first, which no safe call of `preadv2` can do: that took a sixteenth of a GET.
+    #[allow(unsafe_code)]
+    fn read_cached(&self, length: usize, offset: u64) -> Option<Bytes> {
+        let mut bytes = Vec::<u8>::with_capacity(length);
+        let (room, offset) =
+            (libc::iovec { iov_base: bytes.as_mut_ptr().cast(), iov_len: length }, offset.try_into().ok()?);
+        // SAFETY: the file is open, and `room` is the `length` bytes that `bytes` has allocated and nothing else refers to.
+        let read = unsafe { libc::preadv2(self.file.as_raw_fd(), &room, 1, offset, libc::RWF_NOWAIT) };
+        if usize::try_from(read) != Ok(length) {
+            return None;
+        }
+        // SAFETY: the kernel has written all of them.
+        unsafe { bytes.set_len(length) };
+        Some(bytes.into())
     }
 
     fn read_from_disk(&self, length: usize, offset: u64) -> io::Result<Bytes> {

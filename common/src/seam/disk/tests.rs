@@ -43,10 +43,9 @@ fn a_range_in_the_middle_of_a_large_file_is_really_dropped() {
         assert!(!is_cached(&plain, at), "{at}");
     }
     assert!(is_cached(&plain, 12 << 20), "what lies far away stays");
-    let mut bytes = vec![0; 4096];
-    assert!(file.read_cached_at(&mut bytes, 12 << 20) && bytes == [7; 4096]);
-    assert!(!file.read_cached_at(&mut bytes, start), "that would wait for the disk");
-    assert!(!file.read_cached_at(&mut bytes, (16 << 20) - 1), "the file ends there");
+    assert_eq!(file.read_cached(4096, 12 << 20).unwrap(), [7; 4096][..]);
+    assert!(file.read_cached(4096, start).is_none(), "that would wait for the disk");
+    assert!(file.read_cached(4096, (16 << 20) - 1).is_none(), "the file ends there");
     // Elsewhere: whoever asks whether a page is there has the kernel fetch it.
     let other = 9 << 20;
     file.drop_cache(other, length).unwrap();
