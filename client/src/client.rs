@@ -86,6 +86,8 @@ pub(crate) struct ClientInner {
     caller: Caller,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) pool: Pool,
+    /// How many threads can run at once.
+    pub(crate) cores: usize,
     pub(crate) md5: Md5Engine,
     pub(crate) budget: MemoryBudget,
     pub(crate) health: NodeHealth,
@@ -176,6 +178,7 @@ impl Client {
             clock,
             md5: Md5Engine::new(pool.clone()),
             pool,
+            cores: std::thread::available_parallelism().map_or(1, usize::from),
             budget: MemoryBudget::new(config.buffer_bytes),
             health: NodeHealth::default(),
             directory,

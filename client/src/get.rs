@@ -146,12 +146,19 @@ fn inline(
 /// Whoever takes the pieces may stop asking while some are under way, because a client far away takes nothing. What such a read
 /// waits for (memory, a thread that reads from a disk) is handed out in turn, and would be handed to a future that nobody
 /// polls: everybody behind it would wait for that client.
-async fn fetch_apart(inner: Arc<ClientInner>, wanted: ChunkRead) -> Result<Bytes, GetError> {
-    let task = tokio::spawn(async move {
+///
+/// Where every core has a reader, or little is read, tasks gain nothing. Then a piece that the page cache of this process has is read and verified here and now, and sent while
+/// the processor's cache has it.
+async fn fetch_apart(inner: Arc<ClientInner>, wanted: ChunkRead, is_short: bool) -> Result<Bytes, GetError> {
+    let tries_here = inner.directory.has_local() && (is_short || READERS.load(Ordering::Relaxed) >= inner.cores);
+    let mut fetching = Box::pin(async move {
         let _held = inner.budget.hold((wanted.end - wanted.start) as usize).await;
         fetch::fetch(&inner, &wanted).await
     });
-    match AbortOnDropHandle::new(task).await {
+    if tries_here && let Poll::Ready(read) = futures::poll!(&mut fetching) {
+        return read;
+    }
+    match AbortOnDropHandle::new(tokio::spawn(fetching)).await {
         Ok(read) => read,
         Err(error) => match error.try_into_panic() {
             Ok(panic) => std::panic::resume_unwind(panic),
@@ -231,6 +238,7 @@ impl ManifestReader {
             _ if inner.directory.has_local() => AHEAD,
             readers => (2 * AHEAD_ALONE / readers.max(1)).clamp(AHEAD, AHEAD_ALONE),
         };
+        let is_short = self.end - self.at <= u64::from(LOCAL_PIECE_BYTES);
         let pieces = futures::stream::unfold(self, |mut reading| async move {
             let piece = reading.next().await.transpose()?;
             reading.failed = piece.is_err();
@@ -241,7 +249,7 @@ impl ManifestReader {
             async move {
                 match piece? {
                     Piece::Hole(length) => Ok(Bytes::from(vec![0; length as usize])),
-                    Piece::Chunk(wanted) => fetch_apart(inner, wanted).await,
+                    Piece::Chunk(wanted) => fetch_apart(inner, wanted, is_short).await,
                 }
             }
         };
