@@ -16,7 +16,13 @@ pub(crate) struct MemoryBudget {
 /// Bytes that are held until this is dropped.
 #[derive(Debug)]
 pub(crate) struct MemoryPermit {
-    _permit: OwnedSemaphorePermit,
+    permit: OwnedSemaphorePermit,
+}
+
+impl MemoryPermit {
+    pub(crate) fn bytes(&self) -> usize {
+        self.permit.num_permits() * UNIT
+    }
 }
 
 /// Memory for bytes of a body that are read next.
@@ -38,7 +44,7 @@ impl MemoryBudget {
     pub(crate) async fn hold(&self, bytes: usize) -> MemoryPermit {
         let units = u32::try_from(bytes.div_ceil(UNIT)).expect("a few chunks at a time");
         let permit = Arc::clone(&self.units).acquire_many_owned(units).await.expect("never closed");
-        MemoryPermit { _permit: permit }
+        MemoryPermit { permit }
     }
 
     /// Waits until `bytes` may be read, and be there once more if they are `sealed`: all at once, so that nobody who holds the one waits for
@@ -48,9 +54,9 @@ impl MemoryBudget {
             let held = Arc::new(self.hold(bytes).await);
             return ReadPermit { plain: Arc::clone(&held), chunks: held };
         }
-        let MemoryPermit { _permit: mut both } = self.hold(2 * bytes.next_multiple_of(UNIT)).await;
+        let MemoryPermit { permit: mut both } = self.hold(2 * bytes.next_multiple_of(UNIT)).await;
         let half = both.split(both.num_permits() / 2).expect("fewer than there are");
-        ReadPermit { plain: Arc::new(MemoryPermit { _permit: half }), chunks: Arc::new(MemoryPermit { _permit: both }) }
+        ReadPermit { plain: Arc::new(MemoryPermit { permit: half }), chunks: Arc::new(MemoryPermit { permit: both }) }
     }
 }
 

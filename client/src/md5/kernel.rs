@@ -1,7 +1,10 @@
 //! The compression of MD5 (RFC 1321) over several messages side by side.
 //!
-//! Each step of MD5 needs the result of the one before, so one message leaves most of a core idle. The words of several messages
-//! in one array make the compiler use vector instructions for them; that needs no `unsafe` and no knowledge of the processor.
+//! Each step of MD5 needs the result of the one before, so one message leaves most of a core idle. Vectors take a word of each of four or eight messages in
+//! nearly the same time. They are spelt out: of arrays the compiler makes scalar code, because x86-64 has no instruction that rotates a vector.
+
+use std::ops::{BitAnd, BitOr, BitXor, Not};
+use wide::{u32x4, u32x8};
 
 /// Bytes of a block.
 pub(super) const BLOCK: usize = 64;
@@ -12,19 +15,77 @@ pub(super) type Words = [u32; 4];
 /// The state before the first block.
 pub(super) const START: Words = [0x6745_2301, 0xefcd_ab89, 0x98ba_dcfe, 0x1032_5476];
 
+/// A word of each of `L` messages.
+pub(super) trait Lanes<const L: usize>: Word {
+    fn of(words: [u32; L]) -> Self;
+    fn words(self) -> [u32; L];
+}
+
+/// What MD5 does with words.
+pub(super) trait Word:
+    Copy + BitAnd<Output = Self> + BitOr<Output = Self> + BitXor<Output = Self> + Not<Output = Self> + From<u32>
+{
+    fn plus(self, other: Self) -> Self;
+    fn turned(self, bits: u32) -> Self;
+}
+
+impl Lanes<1> for u32 {
+    fn of([word]: [u32; 1]) -> u32 {
+        word
+    }
+
+    fn words(self) -> [u32; 1] {
+        [self]
+    }
+}
+
+impl Word for u32 {
+    fn plus(self, other: u32) -> u32 {
+        self.wrapping_add(other)
+    }
+
+    fn turned(self, bits: u32) -> u32 {
+        self.rotate_left(bits)
+    }
+}
+
+macro_rules! vectors {
+    ($($vector:ty: $lanes:literal),*) => {$(
+        impl Lanes<$lanes> for $vector {
+            #[inline(always)]
+            fn of(words: [u32; $lanes]) -> Self {
+                Self::from_array(words)
+            }
+
+            fn words(self) -> [u32; $lanes] {
+                self.to_array()
+            }
+        }
+
+        impl Word for $vector {
+            #[inline(always)]
+            fn plus(self, other: Self) -> Self {
+                self + other
+            }
+
+            #[inline(always)]
+            fn turned(self, bits: u32) -> Self {
+                self << bits | self >> (32 - bits)
+            }
+        }
+    )*};
+}
+
+vectors!(u32x4: 4, u32x8: 8);
+
 /// Takes the blocks of `data[lane]` into `states[lane]`, for every lane.
 ///
 /// # Panics
 /// If lanes differ in length, or it is no multiple of [`BLOCK`].
-pub(super) fn compress<const L: usize>(states: &mut [Words; L], data: [&[u8]; L]) {
+pub(super) fn compress<W: Lanes<L>, const L: usize>(states: &mut [Words; L], data: [&[u8]; L]) {
     let length = data.first().map_or(0, |lane| lane.len());
     assert!(length.is_multiple_of(BLOCK) && data.iter().all(|lane| lane.len() == length), "uneven lanes");
-    let mut words = [[0; L]; 4];
-    for (lane, state) in states.iter().enumerate() {
-        for (row, word) in words.iter_mut().zip(state) {
-            row[lane] = *word;
-        }
-    }
+    let mut words: [W; 4] = std::array::from_fn(|row| W::of(states.map(|state| state[row])));
     for at in (0..length).step_by(BLOCK) {
         let mut message = [[0; L]; 16];
         for (lane, data) in data.iter().enumerate() {
@@ -35,53 +96,42 @@ pub(super) fn compress<const L: usize>(states: &mut [Words; L], data: [&[u8]; L]
         }
         rounds(&mut words, &message);
     }
-    for (lane, state) in states.iter_mut().enumerate() {
-        for (word, row) in state.iter_mut().zip(&words) {
-            *word = row[lane];
-        }
-    }
+    *states = std::array::from_fn(|lane| words.map(|row| row.words()[lane]));
 }
 
-type Row<const L: usize> = [u32; L];
-
-/// The functions F, G, H and I of the RFC; the first two in a form that is an operation shorter.
-fn choose(b: u32, c: u32, d: u32) -> u32 {
+/// The functions F, G, H and I of the RFC, in forms that need `b` last: it comes out of the step before.
+fn choose<W: Word>(b: W, c: W, d: W) -> W {
     d ^ (b & (c ^ d))
 }
 
-fn choose_other(b: u32, c: u32, d: u32) -> u32 {
-    c ^ (d & (b ^ c))
+fn choose_other<W: Word>(b: W, c: W, d: W) -> W {
+    (c & !d).plus(b & d)
 }
 
-fn parity(b: u32, c: u32, d: u32) -> u32 {
-    b ^ c ^ d
+fn parity<W: Word>(b: W, c: W, d: W) -> W {
+    b ^ (c ^ d)
 }
 
-fn fold(b: u32, c: u32, d: u32) -> u32 {
+fn fold<W: Word>(b: W, c: W, d: W) -> W {
     c ^ (b | !d)
 }
 
 /// One step for all lanes: the new B; what was B, C and D are the new C, D and A.
 #[inline(always)]
-fn step<const L: usize>(
-    [a, b, c, d]: [Row<L>; 4],
-    mix: impl Fn(u32, u32, u32) -> u32,
-    message: &Row<L>,
+fn step<W: Lanes<L>, const L: usize>(
+    [a, b, c, d]: [W; 4],
+    mix: impl Fn(W, W, W) -> W,
+    message: &[u32; L],
     (constant, turn): (u32, u32),
-) -> [Row<L>; 4] {
-    let mut sum = [0; L];
-    for lane in 0..L {
-        let mixed = mix(b[lane], c[lane], d[lane]);
-        let added = a[lane].wrapping_add(mixed).wrapping_add(constant).wrapping_add(message[lane]);
-        sum[lane] = b[lane].wrapping_add(added.rotate_left(turn));
-    }
-    [d, sum, b, c]
+) -> [W; 4] {
+    let known = a.plus(W::of(*message)).plus(W::from(constant));
+    [d, b.plus(known.plus(mix(b, c, d)).turned(turn)), b, c]
 }
 
 /// The 64 steps over one block of each lane. Written out, because only constant distances of rotation become one instruction each.
 #[rustfmt::skip]
 #[inline(always)]
-fn rounds<const L: usize>(words: &mut [Row<L>; 4], m: &[Row<L>; 16]) {
+fn rounds<W: Lanes<L>, const L: usize>(words: &mut [W; 4], m: &[[u32; L]; 16]) {
     let mut s = *words;
     s = step(s, choose, &m[0], (0xd76a_a478, 7));
     s = step(s, choose, &m[1], (0xe8c7_b756, 12));
@@ -148,8 +198,6 @@ fn rounds<const L: usize>(words: &mut [Row<L>; 4], m: &[Row<L>; 16]) {
     s = step(s, fold, &m[2], (0x2ad7_d2bb, 15));
     s = step(s, fold, &m[9], (0xeb86_d391, 21));
     for (word, new) in words.iter_mut().zip(s) {
-        for (old, new) in word.iter_mut().zip(new) {
-            *old = old.wrapping_add(new);
-        }
+        *word = word.plus(new);
     }
 }

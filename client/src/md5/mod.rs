@@ -1,21 +1,28 @@
 //! MD5 of bodies that are uploaded at the same time, side by side.
 //!
-//! MD5 is what S3 clients expect as the ETag, and the largest single cost of an upload: one core does 0.6 GB/s of it, four
-//! bodies side by side come to 1.6 GB/s (docs/decisions/0019). Nobody waits for company: what arrives is begun at once, and
-//! what comes meanwhile joins at the next step, so a lone upload is as fast as ever.
+//! MD5 is what S3 clients expect as the ETag, and the largest single cost of an upload; eight bodies side by side cost little more than one
+//! (docs/decisions/0019-md5-side-by-side.md). Uploads seldom have a chunk ready at the same moment, so among several a chunk waits for company, but only until
+//! its upload needs the result. A lone upload never waits.
 
 mod kernel;
 
 use crate::budget::MemoryPermit;
 use bytes::{Buf, Bytes};
 use cairn_common::seam::Pool;
-use kernel::{BLOCK, START, Words, compress};
+use kernel::{BLOCK, Lanes, START, Words, compress};
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::oneshot;
+use wide::{u32x4, u32x8};
 
 /// Bodies that one thread takes side by side.
-const LANES: usize = 4;
+const LANES: usize = 8;
+/// Fewest bodies among which it pays to wait.
+const COMPANY_MIN: usize = 3;
+/// Most memory that a job may hold while it waits. All that wait leave enough of the smallest budget for any other to go on.
+const WAITING_MAX_BYTES: usize = 1 << 20;
+/// Jobs of a body that are begun at once after one has waited in vain: the other bodies are much slower.
+const ALONE_JOBS: u32 = 16;
 /// Bytes of each body between two looks at what else waits.
 const STEP_BYTES: usize = 32 << 10;
 
@@ -34,6 +41,8 @@ struct Queue {
     open: usize,
     /// Threads that work on it.
     workers: usize,
+    /// Bodies that were begun and are not dropped.
+    bodies: usize,
 }
 
 impl Md5Engine {
@@ -44,23 +53,32 @@ impl Md5Engine {
 
     /// The digest of a body, before its first byte.
     pub(crate) fn begin(&self) -> BodyMd5 {
-        BodyMd5 { engine: self.clone(), progress: Md5Progress::Here(Md5State::default()) }
+        self.lock().bodies += 1;
+        BodyMd5 { engine: self.clone(), alone: 0, progress: Md5Progress::Here(Md5State::default()) }
     }
 
-    /// A thread more is called for when those at work have a full set each.
-    fn submit(&self, job: Job) {
-        let begin = {
-            let mut queue = self.queue.lock().unwrap_or_else(PoisonError::into_inner);
-            queue.jobs.push_back(job);
-            queue.open += 1;
-            let begin = queue.open > queue.workers * LANES;
-            queue.workers += usize::from(begin);
-            begin
-        };
-        if begin {
-            let (pool, queue) = (self.pool.clone(), Arc::clone(&self.queue));
-            tokio::spawn(async move { pool.run(move || work(&queue)).await });
+    fn submit(&self, job: Job, may_wait: bool) {
+        let mut queue = self.lock();
+        queue.jobs.push_back(job);
+        queue.open += 1;
+        if !may_wait || queue.bodies < COMPANY_MIN || queue.open >= queue.bodies.min(LANES) {
+            self.start(queue);
         }
+    }
+
+    /// Sees to it that all jobs are taken: a thread more is called for when those at work have a full set each. Returns for how many jobs, if one is.
+    fn start(&self, mut queue: MutexGuard<'_, Queue>) -> Option<usize> {
+        if queue.open <= queue.workers * LANES {
+            return None;
+        }
+        queue.workers += 1;
+        let (pool, shared) = (self.pool.clone(), Arc::clone(&self.queue));
+        tokio::spawn(async move { pool.run(move || work(&shared)).await });
+        Some(queue.open)
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Queue> {
+        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -96,19 +114,19 @@ fn advance(jobs: &mut [Job]) {
             return;
         }
         match jobs.len() {
-            1 => side_by_side::<1>(jobs, length),
-            2 => side_by_side::<2>(jobs, length),
-            _ => side_by_side::<LANES>(jobs, length),
+            1 => side_by_side::<u32, 1>(jobs, length),
+            2..=4 => side_by_side::<u32x4, 4>(jobs, length),
+            _ => side_by_side::<u32x8, LANES>(jobs, length),
         }
         left -= length;
     }
 }
 
 /// Takes `length` bytes of each job. Lanes without one repeat the first, for nothing.
-fn side_by_side<const L: usize>(jobs: &mut [Job], length: usize) {
+fn side_by_side<W: Lanes<L>, const L: usize>(jobs: &mut [Job], length: usize) {
     let of = |lane: usize| jobs.get(lane).unwrap_or(&jobs[0]);
     let mut states: [Words; L] = std::array::from_fn(|lane| of(lane).state.words);
-    compress(&mut states, std::array::from_fn(|lane| of(lane).view(length)));
+    compress::<W, L>(&mut states, std::array::from_fn(|lane| of(lane).view(length)));
     for (job, words) in jobs.iter_mut().zip(states) {
         job.state.words = words;
         job.took(length);
@@ -143,7 +161,7 @@ impl Md5State {
         // Modulo 2^64, as the RFC has it.
         rest.extend(self.length.wrapping_mul(8).to_le_bytes());
         let mut states = [self.words];
-        compress(&mut states, [&rest]);
+        compress::<u32, 1>(&mut states, [&rest]);
         let mut digest = [0; 16];
         for (bytes, word) in digest.as_chunks_mut::<4>().0.iter_mut().zip(states[0]) {
             *bytes = word.to_le_bytes();
@@ -205,6 +223,20 @@ pub(crate) struct PoolStopped;
 pub(crate) struct BodyMd5 {
     engine: Md5Engine,
     progress: Md5Progress,
+    /// How many of its next jobs do not wait for company.
+    alone: u32,
+}
+
+impl Drop for BodyMd5 {
+    fn drop(&mut self) {
+        // A job of its own that waits holds memory, and nobody will ask for it.
+        self.progress = Md5Progress::Here(Md5State::default());
+        let mut queue = self.engine.lock();
+        let waiting = queue.jobs.len();
+        queue.jobs.retain(|job| !job.answer.is_closed());
+        queue.open -= waiting - queue.jobs.len();
+        queue.bodies -= 1;
+    }
 }
 
 #[derive(Debug)]
@@ -221,7 +253,9 @@ impl BodyMd5 {
         let mut state = self.state().await?;
         state.length = state.length.wrapping_add(pieces.iter().map(|piece| piece.len() as u64).sum());
         let (answer, answered) = oneshot::channel();
-        self.engine.submit(Job { state, pieces: pieces.into(), _held: held, answer });
+        let may_wait = self.alone == 0 && held.as_ref().is_none_or(|held| held.bytes() <= WAITING_MAX_BYTES);
+        self.alone = self.alone.saturating_sub(1);
+        self.engine.submit(Job { state, pieces: pieces.into(), _held: held, answer }, may_wait);
         self.progress = Md5Progress::Away(answered);
         Ok(())
     }
@@ -234,7 +268,12 @@ impl BodyMd5 {
     async fn state(&mut self) -> Result<Md5State, PoolStopped> {
         match &mut self.progress {
             Md5Progress::Here(state) => Ok(state.clone()),
-            Md5Progress::Away(answered) => answered.await.map_err(|_| PoolStopped),
+            Md5Progress::Away(answered) => {
+                if answered.is_empty() && self.engine.start(self.engine.lock()) == Some(1) {
+                    self.alone = ALONE_JOBS;
+                }
+                answered.await.map_err(|_| PoolStopped)
+            }
         }
     }
 }
@@ -270,6 +309,21 @@ mod tests {
         ] {
             assert_eq!(hex::encode(digest(&engine, &[vec![text.into()]]).await), wanted, "{text}");
         }
+    }
+
+    #[tokio::test]
+    async fn a_chunk_waits_for_company_until_it_is_needed_or_given_up() {
+        let engine = Md5Engine::new(Pool::new(1));
+        let [mut fast, mut dropped, _idle, _idle_too] = [(); 4].map(|()| engine.begin());
+        let piece = || vec![Bytes::from_static(b"abc")];
+        dropped.add(piece(), None).await.unwrap();
+        fast.add(piece(), None).await.unwrap();
+        drop(dropped);
+        let waiting = |queue: MutexGuard<'_, Queue>| (queue.open, queue.workers);
+        assert_eq!(waiting(engine.lock()), (1, 0));
+        fast.add(piece(), None).await.unwrap();
+        assert_eq!(fast.alone, ALONE_JOBS - 1, "nobody came");
+        assert_eq!(fast.finish().await.unwrap(), known(&[vec![b"abcabc".to_vec()]]));
     }
 
     fn bodies() -> impl Strategy<Value = Vec<Vec<Vec<Vec<u8>>>>> {
