@@ -77,12 +77,12 @@ need_program() {
   step_done
 }
 
-# The same with a program that is built in half of the time, and slower: for whoever wants to see what Cairn is.
+# The same with a program that is built in a third of the time, and slower: for whoever wants to see what Cairn is.
 need_trial_program() {
   [ -z "${CAIRN_BIN:-}" ] || return 0
   step "Building"
   need_build --trial
-  (cd "$top" && cargo build --profile trial --locked --package cairn >&2)
+  (cd "$top" && cargo build --profile trial --no-default-features --locked --package cairn >&2)
   CAIRN_BIN=$(target_dir)/trial/cairn
   export CAIRN_BIN
   step_done

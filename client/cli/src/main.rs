@@ -20,6 +20,7 @@ mod gateway_client;
 mod listing;
 mod local;
 mod man_pages;
+#[cfg(feature = "jemalloc")]
 mod memory;
 mod merge;
 mod output;
