@@ -316,8 +316,8 @@ impl<L: LogStore> Core<L> {
     /// Does all that can be done now: proposes what waits, begins a read round, and carries out what raft-rs asks for. An error
     /// ends the member: its log cannot be written.
     pub(super) fn advance(&mut self, wall_ms: u64, effects: &mut dyn Effects) -> Result<(), String> {
-        self.propose(wall_ms)?;
         loop {
+            self.propose(wall_ms)?;
             self.begin_reads();
             if !self.raw.has_ready() {
                 return Ok(());
@@ -399,7 +399,14 @@ impl<L: LogStore> Core<L> {
         ours.then(|| number.try_into().map(u64::from_be_bytes).ok()).flatten()
     }
 
-    /// Makes entries of all commands that wait.
+    /// While an entry is on its way to a majority, commands wait for the next one unless they fill it: each entry costs every member a sync, two messages and a
+    /// write of the state, which is more than most commands do. A command that comes alone waits for nothing.
+    fn is_entry_due(&self) -> bool {
+        let bytes = || self.pending.iter().map(|proposal| proposal.encoded.len()).sum::<usize>();
+        !self.pending.is_empty() && (self.in_flight.is_empty() || self.is_full() || bytes() >= ENTRY_MAX_BYTES)
+    }
+
+    /// Makes entries of the commands that wait.
     fn propose(&mut self, wall_ms: u64) -> Result<(), String> {
         if self.raw.raft.state != StateRole::Leader {
             let leader = self.leader();
@@ -408,7 +415,7 @@ impl<L: LogStore> Core<L> {
             }
             return Ok(());
         }
-        while self.established && !self.pending.is_empty() {
+        while self.established && self.is_entry_due() {
             let (mut bytes, mut commands, mut encoded, mut waiters) = (0, Vec::new(), Vec::new(), Vec::new());
             while let Some(next) = self.pending.front()
                 && (commands.is_empty() || bytes + next.encoded.len() <= ENTRY_MAX_BYTES)
