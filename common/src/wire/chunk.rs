@@ -144,6 +144,16 @@ impl SlotDigest {
     /// Counts a chunk in.
     pub fn add(&mut self, address: &ChunkAddress) {
         self.chunks += 1;
+        self.toggle(address);
+    }
+
+    /// Takes a chunk out that was counted in.
+    pub fn remove(&mut self, address: &ChunkAddress) {
+        self.chunks -= 1;
+        self.toggle(address);
+    }
+
+    fn toggle(&mut self, address: &ChunkAddress) {
         let hash = blake3::hash(&address.to_bytes());
         self.digest.iter_mut().zip(hash.as_bytes()).for_each(|(sum, byte)| *sum ^= byte);
     }

@@ -11,7 +11,6 @@ use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::{Epoch, NodeId, Slot, Stamp};
 use cairn_common::limits::REPLICAS_MAX;
 use cairn_common::ring::{Ring, SLOTS};
-use cairn_common::wire::chunk::SlotDigest;
 use cairn_common::wire::repair::{CompareSlots, Rebalance, ReferencePage, ReferencedChunk, SlotsDiff};
 
 /// One moment of the state, as far as collection goes by it.
@@ -68,16 +67,7 @@ pub fn compare(
         if place == usize::MAX {
             continue;
         }
-        let mut digest = SlotDigest { slot, chunks: 0, digest: [0; 16] };
-        let range = KeyRange::prefix(ReferenceKey::of_slot(slot));
-        let mut cursor = view.scan(Table::References, range, ScanDirection::Forward)?;
-        while let Some((key, row)) = decode_row::<ReferenceKey>(&*cursor)? {
-            if usize::from(row.copies(members.membership.replicas)) > place {
-                digest.add(&key.address);
-            }
-            cursor.advance()?;
-        }
-        if digest.chunks > 0 {
+        if let Some(digest) = view.slot_sums(slot)?.wanted(place, members.membership.replicas) {
             all.iter_mut().zip(digest.digest).for_each(|(sum, byte)| *sum ^= byte);
             digests.push(digest);
         }

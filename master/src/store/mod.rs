@@ -18,6 +18,7 @@ mod overlay;
 #[cfg(feature = "rocks")]
 mod rocks;
 mod scan;
+mod slot_sums;
 mod versions;
 
 pub use batch::WriteBatch;
@@ -28,13 +29,14 @@ pub use overlay::Overlay;
 #[cfg(feature = "rocks")]
 pub use rocks::{RocksMemory, RocksStore};
 pub use scan::{Cursor, KeyRange, ScanDirection, successor};
+pub use slot_sums::SlotSums;
 pub use versions::{
     LocatedFile, VersionLookup, ends_after, inherited, is_known, locate, noncurrent_key, read_through_fork,
 };
 
 use bytes::Bytes;
 use cairn_common::error::ErrorKind;
-use cairn_common::ids::Stamp;
+use cairn_common::ids::{Slot, Stamp};
 use cairn_common::wire::DecodeError;
 use key::{Record, RowKey};
 use serde::{Deserialize, Serialize};
@@ -172,6 +174,11 @@ pub trait MetaView {
 
     /// A walk over the rows of a range, from its start or, backward, from its end.
     fn scan(&self, table: Table, range: KeyRange, order: ScanDirection) -> Result<Box<dyn Cursor + '_>, StoreError>;
+
+    /// What the references of a slot add up to. A store may know that without reading them; its snapshots do not.
+    fn slot_sums(&self, slot: Slot) -> Result<SlotSums, StoreError> {
+        SlotSums::read(self, slot)
+    }
 }
 
 impl dyn MetaView + '_ {

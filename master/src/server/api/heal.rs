@@ -16,7 +16,9 @@ impl MasterServer {
             return Err(MasterError::BadRequest(format!("at most {COMPARED_SLOTS_MAX} slots at a time")));
         }
         let members = self.members()?;
-        self.read_on_pool(move |view| query::compare(view, &members, node, &asked)).await.map(MasterReply::Compared)
+        // No snapshot: each slot is compared by itself, and the store knows the sums of now.
+        let store = self.stores.current();
+        Ok(MasterReply::Compared(self.scans.run(move || query::compare(&*store, &members, node, &asked)).await?))
     }
 
     pub(super) async fn references(&self, slot: Slot, after: Option<ChunkAddress>) -> Result<MasterReply, MasterError> {

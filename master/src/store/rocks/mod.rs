@@ -7,14 +7,17 @@
 
 mod options;
 mod settings_cache;
+mod sums_cache;
 mod view;
 
 pub use options::RocksMemory;
 
 use super::{
-    Cursor, KeyRange, MetaSnapshot, MetaStore, MetaView, Position, ScanDirection, StoreError, Table, WriteBatch,
+    Cursor, KeyRange, MetaSnapshot, MetaStore, MetaView, Position, ScanDirection, SlotSums, StoreError, Table,
+    WriteBatch,
 };
 use bytes::Bytes;
+use cairn_common::ids::Slot;
 use cairn_common::seam::seeded_bug;
 use cairn_common::wire;
 use rocksdb::{
@@ -23,10 +26,14 @@ use rocksdb::{
 };
 use settings_cache::SettingsCache;
 use std::path::Path;
+use sums_cache::SumsCache;
 use view::RocksSnapshot;
 
 /// The row of the default family that holds the position. Not part of the state: no view shows it.
 const POSITION: &[u8] = b"position";
+
+/// What a row takes in a batch of RocksDB beside its key and its value, at most.
+const ROW_HEAD_BYTES: usize = 12;
 
 /// Rows in a RocksDB database.
 pub struct RocksStore {
@@ -34,6 +41,7 @@ pub struct RocksStore {
     unlogged: WriteOptions,
     read: ReadOptions,
     settled: SettingsCache,
+    sums: SumsCache,
 }
 
 impl std::fmt::Debug for RocksStore {
@@ -49,7 +57,13 @@ impl RocksStore {
         let db = DB::open_cf_descriptors(&options::database(memory), path, families).map_err(failed)?;
         let mut unlogged = WriteOptions::default();
         unlogged.disable_wal(true);
-        Ok(RocksStore { db, unlogged, read: ReadOptions::default(), settled: SettingsCache::default() })
+        Ok(RocksStore {
+            db,
+            unlogged,
+            read: ReadOptions::default(),
+            settled: SettingsCache::default(),
+            sums: SumsCache::default(),
+        })
     }
 
     fn family(&self, table: Table) -> &ColumnFamily {
@@ -93,12 +107,17 @@ impl MetaView for RocksStore {
     fn scan(&self, table: Table, range: KeyRange, order: ScanDirection) -> Result<Box<dyn Cursor + '_>, StoreError> {
         view::scan(range, order, |read| self.db.raw_iterator_cf_opt(self.family(table), read))
     }
+
+    fn slot_sums(&self, slot: Slot) -> Result<SlotSums, StoreError> {
+        self.sums.get(self, slot)
+    }
 }
 
 impl MetaStore for RocksStore {
     fn write(&self, batch: &WriteBatch, position: &Position) -> Result<(), StoreError> {
         let families = Table::ALL.map(|table| self.family(table));
-        let mut rows = rocksdb::WriteBatch::default();
+        let bytes = batch.changes().map(|(_, key, value)| ROW_HEAD_BYTES + key.len() + value.map_or(0, Bytes::len));
+        let mut rows = rocksdb::WriteBatch::with_capacity_bytes(bytes.sum::<usize>() + 2 * size_of::<Position>());
         for (table, key, value) in batch.changes() {
             let family = families[table as usize];
             match value {
@@ -111,7 +130,9 @@ impl MetaStore for RocksStore {
             return self.db.put_opt(POSITION, wire::encode(position), &self.unlogged).map_err(failed);
         }
         rows.put(POSITION, wire::encode(position));
-        self.settled.change(batch, || self.db.write_opt(rows, &self.unlogged)).map_err(failed)
+        self.sums.change(self, batch, || {
+            self.settled.change(batch, || self.db.write_opt(rows, &self.unlogged)).map_err(failed)
+        })
     }
 
     fn applied(&self) -> Result<Position, StoreError> {

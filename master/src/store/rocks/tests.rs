@@ -274,3 +274,31 @@ fn settled_rows_take_a_bounded_room() {
     }
     assert!(store.settled.bytes() > 1 << 20);
 }
+
+#[test]
+fn kept_sums_of_slots_follow_every_batch_while_they_are_asked_for() {
+    use crate::store::key::{Record as _, ReferenceKey, ReferenceRow, RowKey as _};
+    let Temporary { store, _folder } = temporary();
+    let wanted = |sums: SlotSums| [0, 1, 2, 3].map(|place| sums.wanted(place, 3));
+    for slot in (0..50).map(Slot) {
+        std::thread::scope(|scope| {
+            scope.spawn(|| (0..20).for_each(|_| drop(store.slot_sums(slot).unwrap())));
+            for step in 0..40_u8 {
+                let key = ReferenceKey { slot, address: crate::state::tests::address((step % 7).into()) }.encode();
+                let last = cairn_common::ids::ManifestId(1);
+                let row = ReferenceRow { count: 1, length: 1, last, asked: step % 5, follows: step % 2 == 0 };
+                let mut batch = WriteBatch::new();
+                match step % 3 {
+                    0 => batch.delete(Table::References, key),
+                    _ => batch.put(Table::References, key, row.to_bytes(&mut Vec::new())),
+                }
+                store.write(&batch, &at(1)).unwrap();
+            }
+        });
+        let read = wanted(SlotSums::read(&store, slot).unwrap());
+        assert!(read[0].is_some());
+        assert_eq!(wanted(store.slot_sums(slot).unwrap()), read);
+        let nothing = crate::store::MemoryStore::new();
+        assert_eq!(wanted(store.sums.get(&nothing, slot).unwrap()), read, "no row is read for it");
+    }
+}
