@@ -5,13 +5,15 @@
 //! themselves; asking here first keeps a gateway from receiving a body that will be refused.
 
 use crate::limits::{CREDENTIAL_AGE_MS, CREDENTIALS_MAX};
+use crate::upload::signing_key;
 use cairn_client::Client;
 use cairn_common::ids::Stamp;
 use cairn_common::policy::Principal;
 use cairn_common::seam::Clock;
 use cairn_common::wire::master::{Caller, Credential, MasterError};
+use ring::hmac;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 /// Finds credentials.
@@ -31,18 +33,32 @@ pub(crate) struct AccessKey {
     pub(crate) principal: Principal,
     pub(crate) secret: String,
     expires: Option<Stamp>,
+    /// The first day and region that it signed for, and the key for these: making one takes four times as long as a signature.
+    signing: OnceLock<(String, String, hmac::Key)>,
 }
 
 impl AccessKey {
     /// That of nobody: it allows nothing.
     pub(crate) fn none() -> AccessKey {
-        AccessKey { principal: Principal::new(Caller::Anonymous), secret: String::new(), expires: None }
+        AccessKey {
+            principal: Principal::new(Caller::Anonymous),
+            secret: String::new(),
+            expires: None,
+            signing: OnceLock::new(),
+        }
+    }
+
+    /// The key of its signatures of Version 4 on a day, `YYYYMMDD`, for a region.
+    pub(crate) fn signing_key(&self, day: &str, region: &str) -> hmac::Key {
+        let make = || signing_key(&self.secret, day, region);
+        let (kept_day, kept_region, key) = self.signing.get_or_init(|| (day.to_owned(), region.to_owned(), make()));
+        if kept_day == day && kept_region == region { key.clone() } else { make() }
     }
 }
 
 impl From<Credential> for AccessKey {
     fn from(Credential { key, secret }: Credential) -> AccessKey {
-        AccessKey { expires: key.expires, principal: key.into(), secret }
+        AccessKey { expires: key.expires, principal: key.into(), secret, signing: OnceLock::new() }
     }
 }
 
@@ -71,7 +87,7 @@ impl Credentials {
             Some(credential) => credential,
             None => {
                 let at = self.clock.monotonic();
-                let found = self.client.credential(access).await;
+                let found = Box::pin(self.client.credential(access)).await;
                 let found = found.map_err(|cairn_client::Error::Master(error)| error)?;
                 let credential = Arc::new(AccessKey::from(found.ok_or(CredentialError::Unknown)?));
                 self.remember(access, &credential, at);

@@ -90,7 +90,7 @@ impl OldStores {
         if let Some((_, known)) = before.as_ref().filter(|(at, _)| now.saturating_sub(*at) < remembered) {
             return Ok(known.clone());
         }
-        let (store, any) = client.old_store(bucket).await?;
+        let (store, any) = Box::pin(client.old_store(bucket)).await?;
         if !any {
             *lock(&self.none_until) = now + remembered;
             return Ok(None);
@@ -119,6 +119,15 @@ pub(crate) async fn find(front: &GatewayContext, path: &FilePath) -> Result<Opti
     if !path.key.as_str().starts_with(&old.store.prefix) {
         return Ok(None);
     }
+    // In a box, so that requests to all other buckets do not carry its kilobytes around.
+    Box::pin(find_in(front, old, path)).await
+}
+
+async fn find_in(
+    front: &GatewayContext,
+    old: Arc<OldBucket>,
+    path: &FilePath,
+) -> Result<Option<OldObject>, OldStoreError> {
     let name = (path.key.as_str().to_owned(), false);
     let changed = front.changed_names(&path.bucket, vec![name]).await?;
     if changed.is_none_or(|changed| changed.contains(&true)) {

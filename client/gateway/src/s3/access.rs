@@ -26,14 +26,13 @@ pub(crate) fn operations() -> impl Iterator<Item = (&'static str, Option<Right>)
     OPERATIONS.iter().map(|operation| (operation.name, operation.right()))
 }
 
-/// Gives `s3s` the secrets that signatures are checked with.
-pub(crate) struct Secrets(pub(crate) Arc<GatewayContext>);
+/// `s3s` asks [`Access`] only if it has a source of secrets. It sees no signature, and so never needs one.
+pub(crate) struct NoSecrets;
 
 #[async_trait]
-impl S3Auth for Secrets {
-    async fn get_secret_key(&self, access: &str) -> S3Result<SecretKey> {
-        let credential = self.0.credentials.find(access).await.map_err(error::credential)?;
-        Ok(SecretKey::from(credential.secret.clone()))
+impl S3Auth for NoSecrets {
+    async fn get_secret_key(&self, _: &str) -> S3Result<SecretKey> {
+        Err(denied())
     }
 }
 
@@ -84,7 +83,7 @@ impl S3Access for Access {
         if !is_import && operation.looks_at_object(&SignedRequest::of(context)?.headers) {
             let path = context.s3_path().as_object().map(|(bucket, key)| dto::path(bucket, key)).transpose()?;
             if let Some(path) = path {
-                old_store::settle(&self.0, &path).await.map_err(error::old_store)?;
+                Box::pin(old_store::settle(&self.0, &path)).await.map_err(error::old_store)?;
             }
         }
         context.extensions_mut().insert(identity);

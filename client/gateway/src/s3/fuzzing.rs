@@ -34,7 +34,7 @@ pub(crate) fn header(data: &[u8]) {
 
 fn read_head(parts: &http::request::Parts) {
     let options = GatewayOptions { signature_version_2: SignatureVersion2::All, ..GatewayOptions::default() };
-    let _ = head::read(parts, &options, &BaseDomains::new(&[]));
+    let _ = head::read(parts, &head::pairs(parts.uri.query().unwrap_or_default()), &options, &BaseDomains::new(&[]));
 }
 
 /// An address: whose query may carry a signature.

@@ -40,7 +40,7 @@ const PARTS_LISTED_MAX: i32 = 1_000;
 pub(crate) async fn get_object(caller: &Caller, input: GetObjectInput) -> Answer<GetObjectOutput> {
     let asked = Asked::read(caller, input)?;
     if let Some(object) = old_object(caller, &asked, true).await? {
-        return relay(caller, &asked, &object).await;
+        return Box::pin(relay(caller, &asked, &object)).await;
     }
     let Asked { path, key, headers, .. } = &asked;
     let opened = reading::open(&caller.front, &caller.client, path, asked.options(), key.as_ref(), headers).await;

@@ -1,12 +1,14 @@
 //! What the head of an S3 request says about who signed what: read once, before anything else looks at the request.
 //!
-//! `s3s` verifies signatures of Version 4 itself, and [`super::signature_v2`] those of Version 2. This module refuses what `s3s` lets pass: two ways
+//! [`super::signature_v4`] and [`super::signature_v2`] verify signatures. This module refuses what no signature makes right: two ways
 //! of signing at once, other regions and algorithms, headers that should be signed and are not, URLs that are valid for longer than a week. Pure.
 //! ("Authenticating requests (AWS Signature Version 4)", Amazon S3 API Reference.)
 
 use super::error::{MISMATCH, denied, error, unsupported};
 use super::host::BaseDomains;
+use super::operation::Query;
 use super::signature_v2::{self, SignedText};
+use super::signature_v4::Signature;
 use crate::limits::PRESIGN_MAX_S;
 use crate::options::{GatewayOptions, SignatureVersion2};
 use crate::upload::SignedHead;
@@ -73,18 +75,8 @@ impl Payload {
 pub(crate) enum Signer {
     /// Nobody.
     Nobody,
-    /// This access key, in the `Authorization` header.
-    Header {
-        /// Its id.
-        access: String,
-        /// What signatures of chunks build on.
-        head: SignedHead,
-    },
-    /// This access key, in the query.
-    Query {
-        /// Its id.
-        access: String,
-    },
+    /// An access key, by Signature Version 4.
+    Version4(Signature),
     /// An access key, by Signature Version 2.
     Version2(Box<SignedText>),
 }
@@ -94,8 +86,8 @@ impl Signer {
     pub(crate) fn access(&self) -> Option<(&str, &'static str)> {
         match self {
             Signer::Nobody => None,
-            Signer::Header { access, .. } => Some((access, "header")),
-            Signer::Query { access } => Some((access, "query")),
+            Signer::Version4(Signature { access, expires: None, .. }) => Some((access, "header")),
+            Signer::Version4(Signature { access, .. }) => Some((access, "query")),
             Signer::Version2(text) if text.auth_type == signature_v2::HEADER => Some((&text.access, "header-v2")),
             Signer::Version2(text) => Some((&text.access, "query-v2")),
         }
@@ -112,8 +104,12 @@ pub(crate) struct RequestAuth {
 }
 
 /// Reads a head.
-pub(crate) fn read(parts: &Parts, options: &GatewayOptions, domains: &BaseDomains) -> S3Result<RequestAuth> {
-    let query: Vec<(String, String)> = pairs(parts.uri.query().unwrap_or_default());
+pub(crate) fn read(
+    parts: &Parts,
+    query: Query<'_>,
+    options: &GatewayOptions,
+    domains: &BaseDomains,
+) -> S3Result<RequestAuth> {
     let authorization = only(&parts.headers, header::AUTHORIZATION.as_str())?;
     let queried = query.iter().any(|(name, _)| name.starts_with("X-Amz-"));
     let queried_by_2 = query.iter().any(|(name, _)| signature_v2::is_signature(name));
@@ -136,7 +132,7 @@ pub(crate) fn read(parts: &Parts, options: &GatewayOptions, domains: &BaseDomain
     let signer = match authorization {
         Some(authorization) if authorization.starts_with(signature_v2::SCHEME) => {
             must_take(options, SignatureVersion2::All)?;
-            let text = SignedText::of_header(parts, &query, authorization, domains)?;
+            let text = SignedText::of_header(parts, query, authorization, domains)?;
             if is_chunked {
                 return Err(unsupported("A chunked body behind Signature Version 2"));
             }
@@ -150,10 +146,10 @@ pub(crate) fn read(parts: &Parts, options: &GatewayOptions, domains: &BaseDomain
         None if (queried || queried_by_2) && is_chunked => {
             return Err(unsupported("A chunked body behind a presigned URL"));
         }
-        None if queried => read_query(&parts.headers, &query, options)?,
+        None if queried => read_query(&parts.headers, query, options)?,
         None if queried_by_2 => {
             must_take(options, SignatureVersion2::Presigned)?;
-            Signer::Version2(Box::new(SignedText::of_query(parts, &query, domains)?))
+            Signer::Version2(Box::new(SignedText::of_query(parts, query, domains)?))
         }
         // Without a seed signature there is nothing that chunk signatures could build on. Chunks without any are what SDKs send over TLS.
         None if is_chunked && payload != Some(Payload::UnsignedChunksAndTrailers) => return Err(denied()),
@@ -197,13 +193,14 @@ fn read_authorization(headers: &HeaderMap, authorization: &str, options: &Gatewa
     let scope = CredentialScope::parse(field("Credential")?, options).map_err(|what| malformed(&what))?;
     let signature = field("Signature")?;
     check_form(signature)?;
-    check_signed(headers, field("SignedHeaders")?)?;
+    let signed = field("SignedHeaders")?;
+    check_signed(headers, signed)?;
     let time = signed_at(headers)?;
     if !time.starts_with(&scope.date) {
         return Err(malformed("the date of the credential is not that of the request"));
     }
     let head = SignedHead { time, region: scope.region, signature: signature.to_owned() };
-    Ok(Signer::Header { access: scope.access, head })
+    Ok(Signer::Version4(Signature { access: scope.access, head, headers: signed.to_owned(), expires: None }))
 }
 
 /// When a request was signed, as `YYYYMMDDTHHMMSSZ`: by `x-amz-date` or, without it, by `Date`. That is what the SDK for Python signs with
@@ -256,9 +253,12 @@ fn read_query(headers: &HeaderMap, query: &[(String, String)], options: &Gateway
     if seconds.is_none_or(|seconds| seconds > PRESIGN_MAX_S) {
         return Err(wrong("X-Amz-Expires must be a number of seconds, at most a week (604800)"));
     }
-    check_form(field("X-Amz-Signature")?)?;
-    check_signed(headers, field("X-Amz-SignedHeaders")?)?;
-    Ok(Signer::Query { access: scope.access })
+    let signature = field("X-Amz-Signature")?;
+    check_form(signature)?;
+    let signed = field("X-Amz-SignedHeaders")?;
+    check_signed(headers, signed)?;
+    let head = SignedHead { time: time.to_owned(), region: scope.region, signature: signature.to_owned() };
+    Ok(Signer::Version4(Signature { access: scope.access, head, headers: signed.to_owned(), expires: seconds }))
 }
 
 /// `ACCESS/DATE/REGION/s3/aws4_request`.
@@ -360,7 +360,10 @@ pub(crate) fn has(query: &[(String, String)], name: &str) -> bool {
 /// Names and values of a query, percent-decoded once. Bytes that are no UTF-8 are replaced: no name we look for has any.
 pub(crate) fn pairs(query: &str) -> Vec<(String, String)> {
     // A plus is a space, as in forms.
-    let decode = |text: &str| percent_decode_str(&text.replace('+', " ")).decode_utf8_lossy().into_owned();
+    let decode = |text: &str| match memchr::memchr2(b'%', b'+', text.as_bytes()) {
+        None => text.to_owned(),
+        Some(_) => percent_decode_str(&text.replace('+', " ")).decode_utf8_lossy().into_owned(),
+    };
     let pair = |pair: &str| match pair.split_once('=') {
         None => (decode(pair), String::new()),
         Some((name, value)) => (decode(name), decode(value)),
@@ -414,6 +417,7 @@ mod tests {
         parts.headers = headers;
         read(
             &parts,
+            &pairs(parts.uri.query().unwrap_or_default()),
             &GatewayOptions { region: Some("us-east-1".to_owned()), ..Default::default() },
             &BaseDomains::new(&[]),
         )
@@ -435,7 +439,8 @@ mod tests {
         let head = with(|_| ()).unwrap();
         let time = "20260101T000000Z".to_owned();
         let signed = SignedHead { time, region: "us-east-1".to_owned(), signature: SIGNATURE.to_owned() };
-        assert_eq!(head.signer, Signer::Header { access: "AK".to_owned(), head: signed });
+        assert_eq!(head.signer.access(), Some(("AK", "header")));
+        assert!(matches!(&head.signer, Signer::Version4(signature) if signature.head == signed));
         assert_eq!(head.payload, Payload::Unsigned);
         for (text, payload) in [
             ("STREAMING-AWS4-HMAC-SHA256-PAYLOAD", Payload::SignedChunks),
@@ -549,7 +554,7 @@ mod tests {
 
     #[test]
     fn presigned_urls_are_held_to_their_form() {
-        assert_eq!(presigned(|uri| uri).unwrap().signer, Signer::Query { access: "AK".to_owned() });
+        assert_eq!(presigned(|uri| uri).unwrap().signer.access(), Some(("AK", "query")));
         for bad in ["-1", "604801", "+60", "1e3", "", "99999999999"] {
             let outcome = presigned(|uri| uri.replace("Expires=60", &format!("Expires={bad}")));
             assert_eq!(code(outcome), "AuthorizationQueryParametersError", "{bad}");
@@ -599,7 +604,7 @@ mod tests {
             changed[at] = letter.as_bytes()[0];
             let changed = String::from_utf8(changed).unwrap();
             if let Ok(head) = with(set("authorization", &changed)) {
-                let Signer::Header { access, head } = head.signer else { panic!("{changed}") };
+                let Signer::Version4(Signature { access, head, expires: None, .. }) = head.signer else { panic!("{changed}") };
                 prop_assert_eq!(head.region, "us-east-1");
                 let stated = format!("Credential={access}/20260101/us-east-1/s3/");
                 prop_assert!(changed.contains(&stated));

@@ -5,21 +5,19 @@
 
 use super::dto;
 use super::error;
-use super::get::signed;
+use super::list_entries::ListEntries;
 use super::service::{Answer, Caller};
+use crate::s3_client::UNRESERVED_IN_PATH;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use cairn_common::limits::LIST_MAX_KEYS;
-use cairn_common::wire::master::{FilesPage, ListAfter, ListRequest, ListedFile};
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use cairn_common::wire::master::{FilesPage, ListAfter, ListRequest};
+use percent_encoding::utf8_percent_encode;
 use s3s::dto::{
-    CommonPrefix, EncodingType, ListObjectsInput, ListObjectsOutput, ListObjectsV2Input, ListObjectsV2Output, Object,
-    ObjectStorageClass, Owner,
+    CommonPrefix, EncodingType, ListObjectsInput, ListObjectsOutput, ListObjectsV2Input, ListObjectsV2Output,
 };
 use s3s::{S3Response, S3Result};
-
-/// What `encoding-type=url` leaves as it is.
-const PLAIN: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~').remove(b'/');
+use std::borrow::Cow;
 
 /// How names are written in an answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,10 +38,15 @@ impl Encoding {
 
     /// A name in an answer.
     pub(crate) fn name(self, name: &str) -> String {
+        self.borrowed(name).into_owned()
+    }
+
+    /// The same without a copy, where there is nothing to encode.
+    pub(super) fn borrowed(self, name: &str) -> Cow<'_, str> {
         match self {
-            Encoding::Literal => name.to_owned(),
+            Encoding::Literal => name.into(),
             // A space as %20 and a plus as %2B: all clients read those alike, whether or not they take `+` for a space.
-            Encoding::Url => utf8_percent_encode(name, PLAIN).to_string(),
+            Encoding::Url => utf8_percent_encode(name, UNRESERVED_IN_PATH).into(),
         }
     }
 }
@@ -63,7 +66,6 @@ pub(crate) async fn list_objects_v2(caller: &Caller, input: ListObjectsV2Input) 
         key_count: Some(count(&listed)?),
         is_truncated: Some(listed.next.is_some()),
         next_continuation_token: listed.next.as_deref().map(write_token),
-        contents: Some(objects(listed.files, encoding, owner)?),
         common_prefixes: Some(prefixes(&listed.prefixes, encoding)),
         name: Some(input.bucket),
         prefix: Some(encoding.name(input.prefix.as_deref().unwrap_or_default())),
@@ -74,7 +76,7 @@ pub(crate) async fn list_objects_v2(caller: &Caller, input: ListObjectsV2Input) 
         start_after: input.start_after.map(|name| encoding.name(&name)),
         ..ListObjectsV2Output::default()
     };
-    Ok(S3Response::new(output))
+    Ok(with_entries(output, ListEntries::new(&listed.files, encoding, owner)))
 }
 
 /// The first version: markers are names.
@@ -87,7 +89,6 @@ pub(crate) async fn list_objects(caller: &Caller, input: ListObjectsInput) -> An
         is_truncated: Some(listed.next.is_some()),
         // S3 gives it only with a delimiter; without one clients go on after the last key, which is the same.
         next_marker: listed.next.as_deref().map(|next| encoding.name(next)),
-        contents: Some(objects(listed.files, encoding, Some(dto::owner(caller.tenant())))?),
         common_prefixes: Some(prefixes(&listed.prefixes, encoding)),
         name: Some(input.bucket),
         prefix: Some(encoding.name(input.prefix.as_deref().unwrap_or_default())),
@@ -97,7 +98,7 @@ pub(crate) async fn list_objects(caller: &Caller, input: ListObjectsInput) -> An
         encoding_type: input.encoding_type,
         ..ListObjectsOutput::default()
     };
-    Ok(S3Response::new(output))
+    Ok(with_entries(output, ListEntries::new(&listed.files, encoding, Some(dto::owner(caller.tenant())))))
 }
 
 /// What both versions ask the masters.
@@ -153,19 +154,10 @@ fn count(listed: &FilesPage) -> S3Result<i32> {
     i32::try_from(listed.files.len() + listed.prefixes.len()).map_err(s3s::S3Error::internal_error)
 }
 
-fn objects(files: Vec<ListedFile>, encoding: Encoding, owner: Option<Owner>) -> S3Result<Vec<Object>> {
-    let object = |file: ListedFile| {
-        Ok(Object {
-            e_tag: Some(dto::tag(&file.tags)),
-            key: Some(encoding.name(file.key.as_str())),
-            last_modified: Some(dto::time(file.stamp)),
-            owner: owner.clone(),
-            size: Some(signed(file.length)?),
-            storage_class: Some(ObjectStorageClass::from_static(ObjectStorageClass::STANDARD)),
-            ..Object::default()
-        })
-    };
-    files.into_iter().map(object).collect()
+fn with_entries<T>(output: T, entries: ListEntries) -> S3Response<T> {
+    let mut answer = S3Response::new(output);
+    answer.extensions.insert(entries);
+    answer
 }
 
 /// Folded prefixes as answers have them.

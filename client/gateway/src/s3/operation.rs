@@ -219,7 +219,7 @@ impl Operation {
     }
 
     pub(super) fn must(&self) -> impl Iterator<Item = &'static str> {
-        self.asks.split_whitespace().filter(|word| !word.ends_with('?'))
+        self.asks.split_ascii_whitespace().filter(|word| !word.ends_with('?'))
     }
 
     /// What `s3s` takes it for.
@@ -260,7 +260,7 @@ impl Operation {
         if let Some((name, _)) = query.iter().find(|(name, _)| !is_signed && OVERRIDES.contains(&name.as_str())) {
             return Err(error(S3ErrorCode::InvalidRequest, format!("{name} needs a signed request")));
         }
-        if let Some((name, _)) = query.iter().find(|(name, value)| !self.takes(name) && self.is_meant(name, value)) {
+        if let Some((name, _)) = query.iter().find(|(name, value)| self.is_meant(name, value) && !self.takes(name)) {
             if name == "versionId" {
                 let message = format!("{} makes a version and replaces none; it takes no versionId", self.name);
                 return Err(error(S3ErrorCode::InvalidArgument, message));
@@ -287,7 +287,7 @@ impl Operation {
     }
 
     fn takes(&self, name: &str) -> bool {
-        self.asks.split_whitespace().any(|word| word.split(['=', '?']).next() == Some(name))
+        self.asks.split_ascii_whitespace().any(|word| word.split(['=', '?']).next() == Some(name))
     }
 
     /// Whether a parameter that the operation does not take asks for something else than the operation. In a read, that is a sub-resource

@@ -2,8 +2,7 @@
 //! ACLs, tags), and whoever uses the URL sends none of them. The signature covers the query, so what stands there is as good as a header.
 
 use super::error::error;
-use super::head::pairs;
-use super::operation::is_header;
+use super::operation::{Query, is_header};
 use crate::checksum::{Algorithm, Hasher};
 use http::request::Parts;
 use http::{HeaderName, HeaderValue};
@@ -22,29 +21,28 @@ const SIGNING: &[&str] = &[
 ];
 
 /// Puts those into the head that the signature names as headers: it can only be checked with them.
-pub(crate) fn add_signed(parts: &mut Parts) -> S3Result<()> {
-    let query = pairs(parts.uri.query().unwrap_or_default());
+pub(crate) fn add_signed(parts: &mut Parts, query: Query<'_>) -> S3Result<()> {
     let signed = query.iter().find(|(name, _)| name == "X-Amz-SignedHeaders");
     let signed: Vec<&str> = signed.map(|(_, names)| names.split(';').collect()).unwrap_or_default();
-    add(parts, &query, |name, _| signed.contains(&name))
+    add(parts, query, |name, _| signed.contains(&name))
 }
 
 /// Puts the others into the head, once it was read who signed it. The SDK for JavaScript adds a checksum of the body, which it does not have
 /// when it makes the URL: so it is that of no bytes, and S3 does not look at it.
-pub(crate) fn add_others(parts: &mut Parts) -> S3Result<()> {
-    let query = pairs(parts.uri.query().unwrap_or_default());
+pub(crate) fn add_others(parts: &mut Parts, query: Query<'_>) -> S3Result<()> {
     let is_of_nothing =
         |algorithm: Algorithm, value: &str| algorithm.decode(value) == Some(Hasher::new(algorithm).finish());
-    add(parts, &query, |name, value| match Algorithm::from_header(name) {
+    add(parts, query, |name, value| match Algorithm::from_header(name) {
         Some(algorithm) => !is_of_nothing(algorithm, value),
         None => name != "x-amz-sdk-checksum-algorithm",
     })
 }
 
 fn add(parts: &mut Parts, query: &[(String, String)], wanted: impl Fn(&str, &str) -> bool) -> S3Result<()> {
-    for (name, value) in query.iter().filter(|(name, _)| is_header(name)) {
+    let signs = |name: &str| SIGNING.iter().any(|signing| signing.eq_ignore_ascii_case(name));
+    for (name, value) in query.iter().filter(|(name, _)| is_header(name) && !signs(name)) {
         let name = name.to_ascii_lowercase();
-        if SIGNING.contains(&name.as_str()) || !wanted(&name, value) {
+        if !wanted(&name, value) {
             continue;
         }
         let invalid = |why: &str| error(S3ErrorCode::InvalidArgument, format!("A parameter {why}"));
@@ -69,8 +67,9 @@ mod tests {
             request = request.header("x-amz-meta-a", value);
         }
         let (mut parts, ()) = request.body(()).unwrap().into_parts();
-        add_signed(&mut parts)?;
-        add_others(&mut parts)?;
+        let query = super::super::head::pairs(parts.uri.query().unwrap_or_default());
+        add_signed(&mut parts, &query)?;
+        add_others(&mut parts, &query)?;
         let text = |(name, value): (&HeaderName, &HeaderValue)| (name.to_string(), value.to_str().unwrap().to_owned());
         Ok(parts.headers.iter().map(text).collect())
     }

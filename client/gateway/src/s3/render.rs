@@ -3,6 +3,7 @@
 use super::error::{MEMBER, MISMATCH};
 use super::head;
 use super::host::BaseDomains;
+use super::list_entries::ListEntries;
 use super::xml_text::written;
 use crate::access_log::RequestLog;
 use crate::limits::RETRY_AFTER_S;
@@ -42,6 +43,9 @@ pub(crate) fn answer(answer: Result<HttpResponse, HttpError>, region: &str, log:
     }
     if status == StatusCode::SERVICE_UNAVAILABLE {
         response.headers_mut().entry(header::RETRY_AFTER).or_insert_with(|| HeaderValue::from(RETRY_AFTER_S));
+    }
+    if let Some((entries, document)) = response.extensions_mut().remove::<ListEntries>().zip(response.body().bytes()) {
+        *response.body_mut() = entries.into_document(&document).into();
     }
     let is_xml = response.headers().get(header::CONTENT_TYPE).is_some_and(|kind| kind == "application/xml");
     // Objects are streams, whatever their type.
@@ -106,7 +110,7 @@ impl Asked {
             (None, Some((bucket, key))) => (bucket.to_owned(), key.to_owned()),
             (None, None) => (path, String::new()),
         };
-        let is_stated = |name: &&&str| parts.headers.contains_key(**name);
+        let is_stated = |name: &&&str| parts.headers.keys().any(|sent| sent.as_str().eq_ignore_ascii_case(name));
         Asked {
             is_read: matches!(parts.method, Method::GET | Method::HEAD),
             bucket: Some(bucket).filter(|bucket| !bucket.is_empty()),
@@ -179,7 +183,7 @@ fn misread(document: &str) -> Option<String> {
 
 /// GetObjectAttributes has its tag without quotes, unlike all else in S3; `s3s` writes all tags alike.
 fn bare_tag(document: &str) -> Option<String> {
-    let root = document.find("<GetObjectAttributesResponse")?;
+    let root = memchr::memmem::find(document.as_bytes(), b"<GetObjectAttributesResponse")?;
     let before = root + document[root..].find("<ETag>\"")? + "<ETag>".len();
     let after = before + 1 + document[before + 1..].find('"')?;
     Some([&document[..before], &document[before + 1..after], &document[after + 1..]].concat())

@@ -4,20 +4,23 @@
 //! empty object, `DELETE /b?…` remove the bucket. So such requests are refused here, and the two findings are compared ([`super::access`]).
 
 use super::error::unsupported;
-use super::head::pairs;
 use super::host::BaseDomains;
-use super::operation::{Level, Operation};
+use super::operation::{Level, Operation, Query};
 use http::header;
 use http::request::Parts;
 use percent_encoding::percent_decode_str;
 use s3s::S3Result;
 
 /// Finds the operation, and refuses a request for one that is not there, or for more than one.
-pub(crate) fn route(parts: &Parts, domains: &BaseDomains, is_signed: bool) -> S3Result<&'static Operation> {
-    let query = pairs(parts.uri.query().unwrap_or_default());
-    let found = Operation::find(&parts.method, level(parts, domains), &query, &parts.headers);
+pub(crate) fn route(
+    parts: &Parts,
+    query: Query<'_>,
+    domains: &BaseDomains,
+    is_signed: bool,
+) -> S3Result<&'static Operation> {
+    let found = Operation::find(&parts.method, level(parts, domains), query, &parts.headers);
     let operation = found.ok_or_else(|| unsupported("This operation"))?;
-    operation.check(&query, &parts.headers, is_signed)?;
+    operation.check(query, &parts.headers, is_signed)?;
     Ok(operation)
 }
 
@@ -50,7 +53,8 @@ mod tests {
     fn asked(method: &str, uri: &str, headers: &[(&'static str, &'static str)], is_signed: bool) -> String {
         let (mut parts, ()) = http::Request::builder().method(method).uri(uri).body(()).unwrap().into_parts();
         parts.headers = headers.iter().map(|(name, value)| (name.parse().unwrap(), value.parse().unwrap())).collect();
-        let found = route(&parts, &BaseDomains::new(&["s3.test".to_owned()]), is_signed);
+        let query = super::super::head::pairs(parts.uri.query().unwrap_or_default());
+        let found = route(&parts, &query, &BaseDomains::new(&["s3.test".to_owned()]), is_signed);
         found.map_or_else(|refusal| refusal.code().as_str().to_owned(), |operation| operation.name.to_owned())
     }
 

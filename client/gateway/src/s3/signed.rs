@@ -1,20 +1,20 @@
 //! Between the signature of a request and its operation.
 //!
-//! `s3s` checks signatures, which cover headers as they were sent, and reads some of the same headers in its own way: it refuses lists of tags,
-//! several ranges and dates that are none, where HTTP wants them understood or passed over. So it sees every request twice: once as it
-//! was sent, for its signature alone ([`AfterSignature`] takes it from there), and once without what we read ourselves. Operations find all headers
-//! in the [`SignedRequest`].
+//! `s3s` reads some headers in its own way: it refuses lists of tags, several ranges and dates that are none, where HTTP wants them understood or passed
+//! over. So it sees a request without those, and without its signature, which covers them. Operations find all headers in the [`SignedRequest`].
 
 use super::error;
-use super::signature_v2::SignedText;
+use super::head::Signer;
+use super::operation::Query;
+use super::signature_v2;
 use super::xml_body::XmlBody;
-use async_trait::async_trait;
-use http::{Extensions, HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
+use crate::context::GatewayContext;
+use http::request::Parts;
+use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use percent_encoding::percent_decode_str;
 use s3s::access::S3AccessContext;
-use s3s::route::S3Route;
 use s3s::service::S3Service;
-use s3s::{Body, S3, S3Request, S3Response, S3Result};
+use s3s::{HttpError, HttpResponse, S3Result};
 use std::sync::Arc;
 
 /// Headers that are read by [`crate::conditions`], and `Expires`, which is kept as it was sent.
@@ -43,58 +43,61 @@ pub(crate) struct SignedRequest {
 }
 
 impl SignedRequest {
+    /// Verifies the signature of a request, and takes it and the headers out of `parts`.
+    pub(super) async fn verify(
+        front: &GatewayContext,
+        parts: &mut Parts,
+        query: Query<'_>,
+        signer: &Signer,
+    ) -> S3Result<SignedRequest> {
+        let mut version_2 = None;
+        match signer {
+            Signer::Nobody => {}
+            Signer::Version4(signature) => {
+                signature.verify(front, parts, query).await?;
+                parts.uri = without_signature(&parts.uri);
+            }
+            Signer::Version2(text) => {
+                text.verify(front).await?;
+                signature_v2::remove(parts);
+                version_2 = Some(text.auth_type);
+            }
+        }
+        let access = signer.access().map(|(access, _)| access.to_owned());
+        Ok(SignedRequest { access, version_2, headers: std::mem::take(&mut parts.headers) })
+    }
+
     /// The request that is to be judged.
     pub(crate) fn of(context: &mut S3AccessContext<'_>) -> S3Result<Arc<SignedRequest>> {
         context.extensions_mut().get().cloned().ok_or_else(error::denied)
     }
-}
 
-/// The operations of a service that only checks signatures: none.
-pub(crate) struct NoOperations;
-
-impl S3 for NoOperations {}
-
-/// Takes over requests whose signature is right.
-pub(crate) struct AfterSignature(pub(crate) S3Service);
-
-#[async_trait]
-impl S3Route for AfterSignature {
-    fn is_match(&self, _: &Method, _: &Uri, _: &HeaderMap, _: &mut Extensions) -> bool {
-        true
+    /// Has its operation done.
+    pub(super) async fn answer(self, service: &S3Service, parts: Parts) -> Result<HttpResponse, HttpError> {
+        let spaced = with_spaces(&parts.method, &parts.uri).map(|uri| Box::new((self.clone(), parts.clone(), uri)));
+        let answer = service.call(self.for_s3s(parts)).await?;
+        let Some(spaced) = spaced.filter(|_| is_missing(&answer)) else { return Ok(answer) };
+        let (signed, mut parts, uri) = *spaced;
+        parts.uri = uri;
+        let other = service.call(signed.for_s3s(parts)).await?;
+        Ok(if is_missing(&other) { answer } else { other })
     }
 
-    async fn check_access(&self, _: &mut S3Request<Body>) -> S3Result<()> {
-        // The other service does, when it knows the operation.
-        Ok(())
-    }
-
-    async fn call(&self, request: S3Request<Body>) -> S3Result<S3Response<Body>> {
-        let S3Request { method, uri, headers, extensions, credentials, .. } = request;
-        // What was signed by Version 2 was checked before, and came here like what nobody signed.
-        let signed = match (credentials, extensions.get::<SignedText>()) {
-            (None, Some(text)) => {
-                SignedRequest { access: Some(text.access.clone()), version_2: Some(text.auth_type), headers }
-            }
-            (credentials, _) => {
-                let access = credentials.map(|credentials| credentials.access_key);
-                SignedRequest { access, version_2: None, headers }
-            }
-        };
-        let spaced = with_spaces(&method, &uri).map(|uri| (uri, signed.clone(), extensions.clone()));
-        let answer = self.ask(method.clone(), &uri, signed, extensions).await?;
-        match spaced {
-            Some((uri, signed, extensions)) if is_missing(&answer) => {
-                let other = self.ask(method, &uri, signed, extensions).await?;
-                Ok(if is_missing(&other) { answer } else { other })
-            }
-            _ => Ok(answer),
+    fn for_s3s(self, mut parts: Parts) -> s3s::HttpRequest {
+        parts.headers = readable(&self.headers);
+        let document = parts.extensions.get::<XmlBody>();
+        if let Some(length) = document.and_then(|document| document.length) {
+            parts.headers.insert(header::CONTENT_LENGTH, HeaderValue::from(length));
         }
+        let body = document.map(XmlBody::take).unwrap_or_default();
+        parts.extensions.insert(Arc::new(self));
+        http::Request::from_parts(parts, body)
     }
 }
 
 /// Whether there is nothing, as far as the caller may know.
-fn is_missing(answer: &S3Response<Body>) -> bool {
-    matches!(answer.status, Some(StatusCode::NOT_FOUND | StatusCode::FORBIDDEN))
+fn is_missing(answer: &HttpResponse) -> bool {
+    matches!(answer.status(), StatusCode::NOT_FOUND | StatusCode::FORBIDDEN)
 }
 
 /// The address of what is read with a space for each plus in its path, as Amazon's console writes links. Files whose names have a plus are found
@@ -103,36 +106,6 @@ fn with_spaces(method: &Method, uri: &Uri) -> Option<Uri> {
     let is_read = matches!(*method, Method::GET | Method::HEAD) && uri.path().contains('+');
     let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
     is_read.then(|| format!("{}{query}", uri.path().replace('+', "%20")).parse().ok()).flatten()
-}
-
-impl AfterSignature {
-    /// Has an operation done.
-    async fn ask(
-        &self,
-        method: Method,
-        uri: &Uri,
-        signed: SignedRequest,
-        extensions: Extensions,
-    ) -> S3Result<S3Response<Body>> {
-        let document = extensions.get::<XmlBody>();
-        let length = document.and_then(|document| document.length);
-        let mut unsigned = http::Request::new(document.map(XmlBody::take).unwrap_or_default());
-        *unsigned.method_mut() = method;
-        *unsigned.uri_mut() = without_signature(uri);
-        *unsigned.headers_mut() = readable(&signed.headers);
-        if let Some(length) = length {
-            unsigned.headers_mut().insert(header::CONTENT_LENGTH, HeaderValue::from(length));
-        }
-        *unsigned.extensions_mut() = extensions;
-        unsigned.extensions_mut().insert(Arc::new(signed));
-        let answer = self.0.call(unsigned).await.map_err(|problem| {
-            tracing::error!(?problem, "an answer could not be written");
-            error::internal()
-        })?;
-        let (parts, output) = answer.into_parts();
-        let (status, headers, extensions) = (Some(parts.status), parts.headers, parts.extensions);
-        Ok(S3Response { output, status, headers, extensions })
-    }
 }
 
 /// An address without the parameters of its signature.
@@ -154,11 +127,10 @@ pub(super) fn without(uri: &Uri, is_meant: impl Fn(&str) -> bool) -> Uri {
 }
 
 /// The headers that `s3s` reads as they are meant.
-fn readable(headers: &HeaderMap) -> HeaderMap {
-    let mut headers = headers.clone();
-    headers.remove(header::AUTHORIZATION);
-    for name in READ_HERE {
-        headers.remove(*name);
+fn readable(sent: &HeaderMap) -> HeaderMap {
+    let mut headers = sent.clone();
+    for name in sent.keys().filter(|name| *name == header::AUTHORIZATION || READ_HERE.contains(&name.as_str())) {
+        headers.remove(name);
     }
     if let Some(source) = headers.get_mut("x-amz-copy-source") {
         // As in a form: a plus that is meant is %2B.

@@ -5,6 +5,7 @@
 
 use super::error::{self, error};
 use super::head::{Payload, RequestAuth, Signer};
+use super::signature_v4::Signature;
 use crate::checksum::Algorithm;
 use crate::context::content_length;
 use crate::upload::{
@@ -80,9 +81,9 @@ impl PendingBody {
 fn chunk_signatures(head: RequestAuth, secret: &str) -> S3Result<Option<ChunkSignatures>> {
     match (head.payload, head.signer) {
         (Payload::UnsignedChunksAndTrailers, _) => Ok(None),
-        (_, Signer::Header { head, .. }) => Ok(Some(ChunkSignatures::new(secret, head))),
+        (_, Signer::Version4(Signature { head, expires: None, .. })) => Ok(Some(ChunkSignatures::new(secret, head))),
         // Refused when the head was read.
-        (_, Signer::Query { .. } | Signer::Version2(_) | Signer::Nobody) => Err(error::denied()),
+        (_, Signer::Version4(_) | Signer::Version2(_) | Signer::Nobody) => Err(error::denied()),
     }
 }
 

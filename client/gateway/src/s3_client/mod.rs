@@ -6,6 +6,7 @@ mod stored;
 mod xml;
 
 pub use sigv4::{EXPIRES_MAX_SECONDS, Endpoint, Request, Signer, encoded_path, encoded_query};
+pub(crate) use sigv4::{UNRESERVED, UNRESERVED_IN_PATH};
 pub use stored::Headers;
 pub(crate) use stored::{etag_of, is_tagged, kept, length_of, md5_of, parse_etag, part_sizes};
 pub use xml::Element;

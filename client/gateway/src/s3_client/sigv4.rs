@@ -3,18 +3,18 @@
 //! headers out.
 
 use super::InvalidStore;
+use crate::upload::signature_of;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use ring::digest::{SHA256, digest};
-use ring::hmac;
 use time::OffsetDateTime;
 
 /// Longest time that a signed URL can be good for, in seconds.
 pub const EXPIRES_MAX_SECONDS: u64 = 7 * 24 * 3600;
 
 /// What RFC 3986 calls unreserved stays as it is.
-const STRICT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+pub(crate) const UNRESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 /// In a path slashes stay as well.
-const PATH: &AsciiSet = &STRICT.remove(b'/');
+pub(crate) const UNRESERVED_IN_PATH: &AsciiSet = &UNRESERVED.remove(b'/');
 
 /// Where an S3 API is: scheme and authority, nothing behind.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -109,11 +109,11 @@ impl Signer {
         .copied()
         .chain(self.token.as_deref().map(|token| ("X-Amz-Security-Token", token)))
         .chain(request.query.iter().copied())
-        .map(|(name, value)| (encode(name, STRICT), encode(value, STRICT)))
+        .map(|(name, value)| (encode(name, UNRESERVED), encode(value, UNRESERVED)))
         .collect();
         pairs.sort();
         let query: Vec<String> = pairs.iter().map(|(name, value)| format!("{name}={value}")).collect();
-        let (query, path) = (query.join("&"), encode(request.path, PATH));
+        let (query, path) = (query.join("&"), encode(request.path, UNRESERVED_IN_PATH));
         let canonical = format!("{}\n{path}\n{query}\n{headers}\n{names}\nUNSIGNED-PAYLOAD", request.method);
         let signature = self.signature(&stamp, &scope, &canonical);
         (path, format!("{query}&X-Amz-Signature={signature}"))
@@ -130,7 +130,7 @@ impl Signer {
         let values: String = headers.iter().map(|(name, value)| format!("{name}:{value}\n")).collect();
         let mut query = query.to_vec();
         query.sort_unstable();
-        let (path, query) = (encode(path, PATH), encoded_query(&query));
+        let (path, query) = (encode(path, UNRESERVED_IN_PATH), encoded_query(&query));
         let canonical = format!("GET\n{path}\n{query}\nhost:{host}\n{values}\nhost{names}\n{}", headers[0].1);
         let (access, signature) = (&self.access, self.signature(&stamp, &scope, &canonical));
         let signed =
@@ -142,23 +142,13 @@ impl Signer {
     fn signature(&self, stamp: &str, scope: &str, canonical: &str) -> String {
         let hashed = hex::encode(digest(&SHA256, canonical.as_bytes()));
         let to_sign = format!("AWS4-HMAC-SHA256\n{stamp}\n{scope}\n{hashed}");
-        hex::encode(mac(&self.key(&stamp[..8]), to_sign.as_bytes()))
+        signature_of(to_sign.as_bytes(), &self.secret, &stamp[..8], &self.region)
     }
-
-    fn key(&self, day: &str) -> hmac::Tag {
-        let first = hmac::Key::new(hmac::HMAC_SHA256, format!("AWS4{}", self.secret).as_bytes());
-        let start = hmac::sign(&first, day.as_bytes());
-        [self.region.as_str(), "s3", "aws4_request"].iter().fold(start, |key, part| mac(&key, part.as_bytes()))
-    }
-}
-
-fn mac(key: &hmac::Tag, text: &[u8]) -> hmac::Tag {
-    hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key.as_ref()), text)
 }
 
 /// The value of a header as it is signed: without spaces around it, and with one where there are several.
 fn plain(value: &str) -> String {
-    value.split(' ').filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ")
+    value.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 fn encode(text: &str, set: &'static AsciiSet) -> String {
@@ -167,19 +157,19 @@ fn encode(text: &str, set: &'static AsciiSet) -> String {
 
 /// A path as it is sent.
 pub fn encoded_path(path: &str) -> String {
-    encode(path, PATH)
+    encode(path, UNRESERVED_IN_PATH)
 }
 
 /// Parameters as they are sent.
 pub fn encoded_query(query: &[(&str, &str)]) -> String {
-    let pairs = query.iter().map(|(name, value)| format!("{}={}", encode(name, STRICT), encode(value, STRICT)));
+    let pairs = query.iter().map(|(name, value)| format!("{}={}", encode(name, UNRESERVED), encode(value, UNRESERVED)));
     pairs.collect::<Vec<_>>().join("&")
 }
 
 /// `/bucket/key` with the slashes inside the key encoded.
 fn hide_slashes(path: &str) -> String {
     let bucket_end = path[1..].find('/').map_or(path.len(), |at| at + 2);
-    format!("{}{}", encode(&path[..bucket_end], PATH), encode(&path[bucket_end..], STRICT))
+    format!("{}{}", encode(&path[..bucket_end], UNRESERVED_IN_PATH), encode(&path[bucket_end..], UNRESERVED))
 }
 
 /// `YYYYMMDDTHHMMSSZ`.

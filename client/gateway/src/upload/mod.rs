@@ -14,7 +14,7 @@ pub(crate) use body::{Arrived, Drain, IncomingBody};
 pub(crate) use chunked::{ChunkedDecoder, ChunkedError};
 pub(crate) use form::{Form, FormError, FormFile};
 pub(crate) use inspect::{BodyInspector, DigestError, ExpectedChecksum, ExpectedDigests, Trailers};
-pub(crate) use signature::{ChunkSignatures, SignedHead, signature_of};
+pub(crate) use signature::{ChunkSignatures, SignedHead, signature_of, signing_key};
 
 use crate::limits::{PIECE_BYTES, SMALL_PIECE_BYTES};
 use bytes::{Bytes, BytesMut};

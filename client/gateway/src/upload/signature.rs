@@ -111,7 +111,8 @@ pub(crate) fn signature_of(text: &[u8], secret: &str, date: &str, region: &str) 
     hex::encode(hmac::sign(&signing_key(secret, date, region), text))
 }
 
-fn signing_key(secret: &str, date: &str, region: &str) -> hmac::Key {
+/// The key that signs on a day, `YYYYMMDD`, for a region.
+pub(crate) fn signing_key(secret: &str, date: &str, region: &str) -> hmac::Key {
     let key = |bytes: &[u8]| hmac::Key::new(hmac::HMAC_SHA256, bytes);
     let first = key(format!("AWS4{secret}").as_bytes());
     [date, region, "s3", "aws4_request"]

@@ -1,0 +1,109 @@
+//! The objects of a listing as XML. `s3s` writes the rest of the document; for these thousand entries it would take as long as everything else
+//! about a listing together.
+
+use super::list::Encoding;
+use cairn_common::wire::master::ListedFile;
+use memchr::memmem;
+use quick_xml::escape::escape;
+use s3s::dto::Owner;
+use std::fmt::Write as _;
+use time::OffsetDateTime;
+
+/// Bytes of an entry with a key of usual length.
+const ENTRY_BYTES: usize = 256;
+
+/// In the extensions of an answer: `Contents` elements that belong into its document.
+#[derive(Clone)]
+pub(super) struct ListEntries(String);
+
+impl ListEntries {
+    pub(super) fn new(files: &[ListedFile], encoding: Encoding, owner: Option<Owner>) -> ListEntries {
+        let owner = owner.map_or_else(String::new, |Owner { display_name, id }| {
+            let [name, id] = [display_name, id].map(|text| escape(text.unwrap_or_default()));
+            format!("<Owner><DisplayName>{name}</DisplayName><ID>{id}</ID></Owner>")
+        });
+        let mut text = String::with_capacity((files.len() + 4) * (ENTRY_BYTES + owner.len()));
+        for file in files {
+            let key = match encoding {
+                Encoding::Literal => escape(file.key.as_str()),
+                Encoding::Url => encoding.borrowed(file.key.as_str()),
+            };
+            text.extend(["<Contents><Key>", &key, "</Key><LastModified>"]);
+            write_time(&mut text, file.stamp.ms());
+            text.extend(["</LastModified><ETag>\"", &file.tags.s3(), "\"</ETag><Size>"]);
+            write!(text, "{}", file.length).expect("a string takes everything");
+            text.extend(["</Size><StorageClass>STANDARD</StorageClass>", &owner, "</Contents>"]);
+        }
+        ListEntries(text)
+    }
+
+    /// The document of a listing with them in it.
+    pub(super) fn into_document(self, document: &[u8]) -> Vec<u8> {
+        let place =
+            [&b"<CommonPrefixes>"[..], b"</ListBucketResult>"].into_iter().find_map(|tag| memmem::find(document, tag));
+        let (before, behind) = document.split_at(place.expect("entries come with the document of a listing"));
+        [before, self.0.as_bytes(), behind].concat()
+    }
+}
+
+/// `YYYY-MM-DDTHH:MM:SS.mmmZ`.
+fn write_time(text: &mut String, ms: u64) {
+    let time = OffsetDateTime::from_unix_timestamp((ms / 1000).cast_signed()).unwrap_or(OffsetDateTime::UNIX_EPOCH);
+    let ((year, month, day), (hour, minute, second)) = (time.to_calendar_date(), time.to_hms());
+    let mut written = *b"0000-00-00T00:00:00.000Z";
+    let mut put = |end: usize, mut number: u32| {
+        for digit in written[..end].iter_mut().rev().take_while(|digit| **digit == b'0') {
+            *digit += (number % 10) as u8;
+            number /= 10;
+        }
+    };
+    put(4, year.unsigned_abs());
+    for (end, number) in [(7, u8::from(month)), (10, day), (13, hour), (16, minute), (19, second)] {
+        put(end, number.into());
+    }
+    put(23, (ms % 1000) as u32);
+    text.push_str(str::from_utf8(&written).expect("digits are text"));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::dto;
+    use super::*;
+    use crate::s3_client::Element;
+    use cairn_common::file::{ETags, S3ETag};
+    use cairn_common::ids::{Stamp, TenantId};
+    use cairn_common::manifest::Root;
+    use cairn_common::name::Key;
+    use proptest::prelude::{any, prop_assert_eq, proptest};
+    use s3s::dto::{Object, ObjectStorageClass};
+
+    fn members(entry: &[u8]) -> Vec<Element> {
+        let mut members = Element::parse(entry).unwrap().elements;
+        members.sort_by(|one, other| one.name.cmp(&other.name));
+        members
+    }
+
+    proptest! {
+        #[test]
+        fn an_entry_says_what_s3s_would_write(
+            key in "[a-z<>&\"' +%/ü]{1,20}",
+            (stamp, length, is_encoded) in any::<(u64, u32, bool)>(),
+        ) {
+            let encoding = if is_encoded { Encoding::Url } else { Encoding::Literal };
+            let (tags, owner) = (ETags { root: Root([1; 32]), s3: S3ETag::Multipart([2; 16], 3) }, dto::owner(TenantId(7)));
+            let object = Object {
+                key: Some(encoding.name(&key)),
+                e_tag: Some(dto::tag(&tags)),
+                last_modified: Some(dto::time(Stamp(stamp))),
+                owner: Some(owner.clone()),
+                size: Some(length.into()),
+                storage_class: Some(ObjectStorageClass::from_static(ObjectStorageClass::STANDARD)),
+                ..Object::default()
+            };
+            let mut theirs = Vec::new();
+            s3s::xml::Serializer::new(&mut theirs).content("Contents", &object).unwrap();
+            let file = ListedFile { key: Key::new(key).unwrap(), stamp: Stamp(stamp), length: length.into(), tags };
+            prop_assert_eq!(members(ListEntries::new(&[file], encoding, Some(owner)).0.as_bytes()), members(&theirs));
+        }
+    }
+}
