@@ -19,9 +19,9 @@ use cairn_common::version::VersionSelector;
 use cairn_common::wire::DecodeError;
 use cairn_common::wire::chunk::ChunkService;
 use cairn_common::wire::command::{Command, CommandOutput, Origin, Refusal};
-use cairn_common::wire::master::{Actor, Caller, Master, MasterCall, MasterError, MasterReply, MasterRequest};
-use std::sync::Arc;
+use cairn_common::wire::master::{Actor, Caller, ListingDetails, Master, MasterCall, MasterError, MasterReply, MasterRequest};
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -67,6 +67,23 @@ pub(crate) struct Asker {
     actor: Option<Actor>,
     /// Where it is noted that only an access control list allowed something.
     by_acl: Option<Arc<AtomicBool>>,
+    /// Where the details of the last listing are noted.
+    details: Option<NotedDetails>,
+}
+
+/// Owners and storage classes of the last page that a client has listed ([`Client::noting_details`]).
+#[derive(Clone, Debug, Default)]
+pub struct NotedDetails(Arc<Mutex<Option<ListingDetails>>>);
+
+impl NotedDetails {
+    /// `None`: nothing was listed since the last call, or by masters of release 0.1.0.
+    pub fn take(&self) -> Option<ListingDetails> {
+        self.replace(None)
+    }
+
+    fn replace(&self, details: Option<ListingDetails>) -> Option<ListingDetails> {
+        std::mem::replace(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner), details)
+    }
 }
 
 /// A chunkserver in this process: reached by plain calls instead of the network.
@@ -196,7 +213,7 @@ impl Client {
 
     /// The same client asking in the name of `actor`. Only gateways may.
     pub fn acting_as(&self, actor: Actor) -> Client {
-        Client { asker: Asker { actor: Some(actor), by_acl: None }, ..self.clone() }
+        Client { asker: Asker { actor: Some(actor), ..Asker::default() }, ..self.clone() }
     }
 
     /// The same client, which sets `noted` as soon as the masters allow something only because of an access control list. For gateways, behind
@@ -207,6 +224,16 @@ impl Client {
             context.ask_for_acl_note();
         }
         Client { asker, ..self.clone() }
+    }
+
+    /// The same client, which notes owners and storage classes of what it lists. For gateways, behind [`Client::acting_as`].
+    pub fn noting_details(&self) -> (Client, NotedDetails) {
+        let noted = NotedDetails::default();
+        let mut asker = Asker { details: Some(noted.clone()), ..self.asker.clone() };
+        if let Some(Actor::Asking(context)) = &mut asker.actor {
+            context.ask_for_details();
+        }
+        (Client { asker, ..self.clone() }, noted)
     }
 
     /// The same client in the past: it reads, lists and copies what there was when everything up to a stamp had happened, and nothing
@@ -315,7 +342,12 @@ impl ClientInner {
         if let Some(noted) = asker.by_acl.as_ref().filter(|_| by_acl) {
             noted.store(true, Ordering::Relaxed);
         }
-        Ok(reply)
+        let MasterReply::Detailed(detailed) = reply else { return Ok(reply) };
+        let (page, details) = *detailed;
+        if let Some(noted) = &asker.details {
+            noted.replace(Some(details));
+        }
+        Ok(page.into())
     }
 
     pub(crate) async fn ask(&self, asker: &Asker, request: MasterRequest) -> Result<MasterReply, MasterError> {

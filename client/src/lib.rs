@@ -64,7 +64,7 @@ pub use admin::NewAccessKey;
 pub use backup::Backup;
 #[cfg(feature = "object_store")]
 pub use bucket_store::BucketStore;
-pub use client::{Client, LocalNode};
+pub use client::{Client, LocalNode, NotedDetails};
 pub use cluster::ClusterView;
 pub use error::{ConnectError, Error, GetError, PutError};
 pub use get::{FileReader, GetOutcome};

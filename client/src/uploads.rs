@@ -6,26 +6,14 @@ use crate::options::PutOptions;
 use crate::put::BodyOptions;
 use crate::source::ByteSource;
 use cairn_common::file::{Attributes, Checksum, Condition};
-use cairn_common::ids::{TenantId, UploadId};
-use cairn_common::name::{BucketName, FilePath, Key};
+use cairn_common::ids::UploadId;
+use cairn_common::name::{BucketName, FilePath};
 use cairn_common::version::VersionId;
 use cairn_common::wire::command::{Command, CommandOutput, CommitPart, Committed, CompleteMultipart, MultipartRef};
 use cairn_common::wire::master::{MasterReply, MasterRequest, PartInfo, PartsPage, UploadsPage};
 use std::collections::BTreeMap;
 
 impl Client {
-    /// Gateways only: whose objects open multipart uploads will be, at most 1,000, in their order; `None`: the owner's of the bucket.
-    pub async fn upload_owners(
-        &self,
-        bucket: &BucketName,
-        uploads: Vec<(Key, UploadId)>,
-    ) -> Result<Vec<Option<TenantId>>, Error> {
-        match self.ask(MasterRequest::UploadOwners { bucket: bucket.clone(), uploads }).await? {
-            MasterReply::UploadOwners(owners) => Ok(owners),
-            _ => Err(wrong_reply().into()),
-        }
-    }
-
     /// Begins a multipart upload. `checksum`: the algorithm asked for, as S3 spells it, and whether of the full object.
     pub async fn begin_multipart(
         &self,

@@ -132,6 +132,30 @@ def test_objects_belong_to_those_who_store_them(cluster, s3, other, open_bucket)
     assert s3.get_object(**at, Key="theirs")["Body"].read() == b"2"
 
 
+def test_listings_name_owners_and_storage_classes(cluster, s3, other, open_bucket):
+    at, ids = {"Bucket": open_bucket}, [client.list_buckets()["Owner"]["ID"] for client in (s3, other)]
+    s3.put_bucket_acl(**at, GrantFullControl=",".join(f"id={id}" for id in ids))
+    s3.put_object(**at, Key="a", ContentType="text/plain")
+    s3.put_object(**at, Key="b/folded", StorageClass="GLACIER_IR")
+    s3.put_object(**at, Key="c", StorageClass="ONEZONE_IA")
+    other.put_object(**at, Key="d", StorageClass="STANDARD_IA")
+    s3.put_object(**at, Key="e")
+    cluster.cli("fork", open_bucket, f"{open_bucket}-fork")
+    s3.put_bucket_versioning(**at, VersioningConfiguration={"Status": "Enabled"})
+    other.put_object(**at, Key="c")
+    upload = other.create_multipart_upload(**at, Key="u", StorageClass="REDUCED_REDUNDANCY")["UploadId"]
+    seen = lambda entries: [(it["Key"], ids.index(it["Owner"]["ID"]), it["StorageClass"]) for it in entries]
+    now = [("a", 0, "STANDARD"), ("c", 1, "STANDARD"), ("d", 1, "STANDARD_IA"), ("e", 0, "STANDARD")]
+    for client in (s3, other):
+        assert seen(client.list_objects(**at, Delimiter="/")["Contents"]) == now
+        assert seen(client.list_objects_v2(**at, Delimiter="/", FetchOwner=True)["Contents"]) == now
+        assert seen(client.list_object_versions(**at, Delimiter="/")["Versions"]) == [*now[:2], ("c", 0, "ONEZONE_IA"), *now[2:]]
+        assert seen(client.list_multipart_uploads(**at)["Uploads"]) == [("u", 1, "REDUCED_REDUNDANCY")]
+    assert seen([s3.list_parts(**at, Key="u", UploadId=upload)]) == [("u", 1, "REDUCED_REDUNDANCY")]
+    forked = s3.list_objects_v2(Bucket=f"{open_bucket}-fork")["Contents"]
+    assert [it["StorageClass"] for it in forked] == ["STANDARD", "GLACIER_IR", "ONEZONE_IA", "STANDARD_IA", "STANDARD"]
+
+
 def test_a_list_that_cannot_be_given_is_refused(s3, open_bucket):
     at = {"Bucket": open_bucket, "Key": "k"}
     s3.put_object(**at)

@@ -16,10 +16,10 @@ use cairn_common::auth::Secret;
 use cairn_common::cors::CorsRule;
 use cairn_common::encryption::GatewayKey;
 use cairn_common::file::FileInfo;
-use cairn_common::ids::{TenantId, UploadId};
+use cairn_common::ids::TenantId;
 use cairn_common::lifecycle::LifecycleRule;
 use cairn_common::logging::{self, LoggedBucket};
-use cairn_common::name::{BucketName, Key};
+use cairn_common::name::BucketName;
 use cairn_common::policy::{Acl, Action, Context, Decision, Resource, Scope, authorize};
 use cairn_common::seam::{Clock, Random};
 use cairn_common::website::Website;
@@ -218,15 +218,6 @@ impl GatewayContext {
         names: Vec<(String, bool)>,
     ) -> Result<Option<Vec<bool>>, OldStoreError> {
         Ok(self.client.changed_names(bucket, names).await?)
-    }
-
-    /// Whose the objects of uploads will be; `None`: the owner's of the bucket.
-    pub(crate) async fn upload_owners(
-        &self,
-        bucket: &BucketName,
-        uploads: Vec<(Key, UploadId)>,
-    ) -> Result<Vec<Option<TenantId>>, cairn_client::Error> {
-        self.client.upload_owners(bucket, uploads).await
     }
 
     /// Refuses what neither the grants of who asks allow nor the masters, before anything more of the request is taken. Answers whose the

@@ -7,10 +7,11 @@
 use cairn_common::file::Attributes;
 use cairn_common::policy::Acl;
 use cairn_common::version::Lock;
+use cairn_common::wire::master::EntryDetails;
 use std::collections::BTreeMap;
 
 /// The storage class; that of what has none is [`STANDARD`].
-pub(crate) const CLASS: &str = "x-amz-storage-class";
+pub(crate) const CLASS: &str = EntryDetails::CLASS_KEY;
 /// Where a website redirects to.
 pub(crate) const REDIRECT: &str = "x-amz-website-redirect-location";
 
@@ -61,8 +62,13 @@ pub(crate) fn replace(attributes: &mut Attributes, kept: &BTreeMap<String, Strin
 }
 
 /// The storage class of an object.
-pub(crate) fn class(attributes: &Attributes) -> &str {
-    attributes.user.get(CLASS).filter(|class| is_kept(CLASS, class)).map_or(STANDARD, String::as_str)
+pub(crate) fn class(attributes: &Attributes) -> &'static str {
+    class_named(attributes.user.get(CLASS).map(String::as_str))
+}
+
+/// The same, of the value of its metadata [`CLASS`].
+pub(crate) fn class_named(value: Option<&str>) -> &'static str {
+    value.and_then(|value| CLASSES.into_iter().find(|class| *class == value)).unwrap_or(STANDARD)
 }
 
 #[cfg(test)]

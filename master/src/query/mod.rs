@@ -8,6 +8,7 @@ mod bucket;
 mod changes;
 mod cluster;
 mod common_prefix;
+mod details;
 mod event;
 mod file;
 mod lifecycle;
@@ -36,6 +37,7 @@ pub use bucket::{
 };
 pub use changes::{changes, snapshots};
 pub use cluster::{BucketSizes, Counts, bucket_sizes, counts, holds, left_silent, release_due, replaced_nodes};
+pub use details::{page_details, upload_details};
 pub use event::{Undelivered, deliveries, deliveries_of, events, lost_events, undelivered, webhook, webhooks};
 pub use file::{ExtentLocation, FileBytes, FileLocations, OpenedFile, chunk_locations, lost, open, stat};
 pub use lifecycle::{LifecycleWork, lifecycle_buckets, lifecycle_work};
@@ -49,7 +51,7 @@ pub use room::{
     HeldByBucket, held_by_buckets, history_to_give_up, holds_back, kept_history, released, released_before,
 };
 pub use session::{SessionInfo, oldest_window, session, sessions_due, window_end};
-pub use upload::{StagingInfo, parts, staging, upload_owners, uploads};
+pub use upload::{StagingInfo, parts, staging, uploads};
 pub use versions::versions;
 pub use website::{displaced, hidden_websites, website};
 

@@ -6,10 +6,9 @@ use super::{QueryError, bucket};
 use crate::store::key::{MultipartKey, PartKey, PartRow, RowKey, StagingKey, decode_row};
 use crate::store::{KeyRange, MetaView, ScanDirection, StoreError, Table, successor};
 use cairn_common::chunk::Chunking;
-use cairn_common::ids::{BucketId, Stamp, TenantId, UploadId};
+use cairn_common::ids::{BucketId, Stamp, UploadId};
 use cairn_common::limits::{LIST_MAX_KEYS, PARTS_MAX, SEGMENT_ENTRIES};
 use cairn_common::name::{BucketName, FilePath, Key};
-use cairn_common::policy::Acl;
 use cairn_common::wire::DecodeError;
 use cairn_common::wire::command::Refusal;
 use cairn_common::wire::master::{Caller, PartInfo, PartsPage, UploadInfo, UploadsPage};
@@ -39,20 +38,6 @@ pub fn staging(view: &dyn MetaView, upload: UploadId) -> Result<Option<StagingIn
         segments: row.hasher.entries() / SEGMENT_ENTRIES as u64,
         length: row.hasher.length(),
     }))
-}
-
-/// Of open multipart uploads, whose objects they will be; `None`: the owner's of the bucket, or it is not there. At most 1,000 are looked up.
-pub fn upload_owners(
-    view: &dyn MetaView,
-    bucket: &BucketName,
-    uploads: &[(Key, UploadId)],
-) -> Result<Vec<Option<TenantId>>, QueryError> {
-    let bucket = bucket::find(view, bucket)?.id;
-    let owner = |(key, upload): &(Key, UploadId)| {
-        let row = view.row(&MultipartKey { bucket, key: key.to_string(), upload: *upload })?;
-        Ok(row.and_then(|row| Acl::of(&row.attributes)?.owner))
-    };
-    uploads.iter().take(LIST_MAX_KEYS as usize).map(owner).collect()
 }
 
 /// Parts of a multipart upload with numbers above `after`, at most `limit` (0: all).

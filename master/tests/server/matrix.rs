@@ -94,7 +94,6 @@ fn needs(request: &MasterRequest) -> Needs {
         | R::Cors { .. }
         | R::Lifecycle { .. }
         | R::Website { .. }
-        | R::UploadOwners { .. }
         | R::ChangedNames { .. }
         | R::RunningImportJobs
         | R::Encryption { .. } => Needs::Gateway,
@@ -466,7 +465,7 @@ fn requests(session: SessionId) -> Vec<MasterRequest> {
         MasterRequest::BucketAccess { bucket: photos() },
         MasterRequest::Released { chunks: vec![] },
         MasterRequest::KeptHistory { bucket: photos() },
-        MasterRequest::UploadOwners { bucket: photos(), uploads: vec![] },
+        MasterRequest::RunningImportJobs,
         MasterRequest::Running { version: text() },
         MasterRequest::Upgrade(UpgradeOrder::Show),
         MasterRequest::Upgrade(UpgradeOrder::Finish),
@@ -476,7 +475,6 @@ fn requests(session: SessionId) -> Vec<MasterRequest> {
         MasterRequest::SetOldStore { bucket: photos(), store: Some(old_store()) },
         MasterRequest::SetOldStore { bucket: photos(), store: None },
         MasterRequest::ImportJob { bucket: photos() },
-        MasterRequest::RunningImportJobs,
     ];
     requests.extend(commands(session).into_iter().map(|command| MasterRequest::Write { session: None, command }));
     let changes = requests.iter().filter(|request| request.has_dry_run());
@@ -488,13 +486,13 @@ fn requests(session: SessionId) -> Vec<MasterRequest> {
 /// That nothing was forgotten: numbers of variants on the wire have no gaps.
 fn check_complete(requests: &[MasterRequest]) {
     let kinds: BTreeSet<u8> = requests.iter().map(|request| encode(request)[1]).collect();
-    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..68).collect::<Vec<u8>>());
+    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..69).collect::<Vec<u8>>());
     let commands = requests.iter().filter_map(|request| match request {
         MasterRequest::Write { command, .. } => Some(encode(command)[1]),
         _ => None,
     });
     let kinds: BTreeSet<u8> = commands.collect();
-    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..67).collect::<Vec<u8>>());
+    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..68).collect::<Vec<u8>>());
 }
 
 /// Somebody, and what of all this somebody may do.

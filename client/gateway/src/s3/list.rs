@@ -11,7 +11,7 @@ use crate::s3_client::UNRESERVED_IN_PATH;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use cairn_common::limits::LIST_MAX_KEYS;
-use cairn_common::wire::master::{FilesPage, ListAfter, ListRequest};
+use cairn_common::wire::master::{FilesPage, ListAfter, ListRequest, ListingDetails};
 use percent_encoding::utf8_percent_encode;
 use s3s::dto::{
     CommonPrefix, EncodingType, ListObjectsInput, ListObjectsOutput, ListObjectsV2Input, ListObjectsV2Output,
@@ -60,8 +60,8 @@ pub(crate) async fn list_objects_v2(caller: &Caller, input: ListObjectsV2Input) 
         (None, _) => ListAfter::Start,
     };
     let (prefix, delimiter) = (input.prefix.as_deref(), input.delimiter.as_deref());
-    let listed = ask(caller, &input.bucket, (prefix, delimiter), after, limit("max-keys", input.max_keys)?).await?;
-    let owner = input.fetch_owner.unwrap_or(false).then(|| dto::owner(caller.tenant()));
+    let (listed, details) = ask(caller, &input.bucket, (prefix, delimiter), after, limit("max-keys", input.max_keys)?).await?;
+    let shows_owners = input.fetch_owner.unwrap_or(false);
     let output = ListObjectsV2Output {
         key_count: Some(count(&listed)?),
         is_truncated: Some(listed.next.is_some()),
@@ -76,7 +76,7 @@ pub(crate) async fn list_objects_v2(caller: &Caller, input: ListObjectsV2Input) 
         start_after: input.start_after.map(|name| encoding.name(&name)),
         ..ListObjectsV2Output::default()
     };
-    Ok(with_entries(output, ListEntries::new(&listed.files, encoding, owner)))
+    Ok(with_entries(output, ListEntries::new(&listed.files, &details, encoding, shows_owners)))
 }
 
 /// The first version: markers are names.
@@ -84,7 +84,7 @@ pub(crate) async fn list_objects(caller: &Caller, input: ListObjectsInput) -> An
     let encoding = Encoding::parse(input.encoding_type.as_ref())?;
     let (prefix, delimiter) = (input.prefix.as_deref(), input.delimiter.as_deref());
     let after = after_marker(input.marker.as_deref(), prefix, delimiter);
-    let listed = ask(caller, &input.bucket, (prefix, delimiter), after, limit("max-keys", input.max_keys)?).await?;
+    let (listed, details) = ask(caller, &input.bucket, (prefix, delimiter), after, limit("max-keys", input.max_keys)?).await?;
     let output = ListObjectsOutput {
         is_truncated: Some(listed.next.is_some()),
         // S3 gives it only with a delimiter; without one clients go on after the last key, which is the same.
@@ -98,7 +98,7 @@ pub(crate) async fn list_objects(caller: &Caller, input: ListObjectsInput) -> An
         encoding_type: input.encoding_type,
         ..ListObjectsOutput::default()
     };
-    Ok(with_entries(output, ListEntries::new(&listed.files, encoding, Some(dto::owner(caller.tenant())))))
+    Ok(with_entries(output, ListEntries::new(&listed.files, &details, encoding, true)))
 }
 
 /// What both versions ask the masters.
@@ -108,12 +108,12 @@ async fn ask(
     (prefix, delimiter): (Option<&str>, Option<&str>),
     after: ListAfter,
     limit: u32,
-) -> S3Result<FilesPage> {
+) -> S3Result<(FilesPage, ListingDetails)> {
     let bucket = dto::bucket(bucket)?;
     if limit == 0 {
         // No keys are wanted, but the bucket must be there.
         caller.client.bucket(&bucket).await.map_err(error::operation)?;
-        return Ok(FilesPage { files: Vec::new(), prefixes: Vec::new(), next: None });
+        return Ok((FilesPage { files: Vec::new(), prefixes: Vec::new(), next: None }, caller.details(None)));
     }
     let prefix = prefix.unwrap_or_default().to_owned();
     let delimiter = delimiter.filter(|delimiter| !delimiter.is_empty()).map(str::to_owned);

@@ -1,8 +1,11 @@
 //! The objects of a listing as XML. `s3s` writes the rest of the document; for these thousand entries it would take as long as everything else
 //! about a listing together.
 
+use super::dto;
 use super::list::Encoding;
-use cairn_common::wire::master::ListedFile;
+use crate::kept;
+use cairn_common::ids::TenantId;
+use cairn_common::wire::master::{ListedFile, ListingDetails};
 use memchr::memmem;
 use quick_xml::escape::escape;
 use s3s::dto::Owner;
@@ -17,12 +20,15 @@ const ENTRY_BYTES: usize = 256;
 pub(super) struct ListEntries(String);
 
 impl ListEntries {
-    pub(super) fn new(files: &[ListedFile], encoding: Encoding, owner: Option<Owner>) -> ListEntries {
-        let owner = owner.map_or_else(String::new, |Owner { display_name, id }| {
-            let [name, id] = [display_name, id].map(|text| escape(text.unwrap_or_default()));
-            format!("<Owner><DisplayName>{name}</DisplayName><ID>{id}</ID></Owner>")
-        });
-        let mut text = String::with_capacity((files.len() + 4) * (ENTRY_BYTES + owner.len()));
+    pub(super) fn new(
+        files: &[ListedFile],
+        details: &ListingDetails,
+        encoding: Encoding,
+        shows_owners: bool,
+    ) -> ListEntries {
+        let element = |tenant| if shows_owners { owner_element(tenant) } else { String::new() };
+        let usual = element(details.owner);
+        let mut text = String::with_capacity((files.len() + 4) * (ENTRY_BYTES + usual.len()));
         for file in files {
             let key = match encoding {
                 Encoding::Literal => escape(file.key.as_str()),
@@ -32,7 +38,10 @@ impl ListEntries {
             write_time(&mut text, file.stamp.ms());
             text.extend(["</LastModified><ETag>\"", &file.tags.s3(), "\"</ETag><Size>"]);
             write!(text, "{}", file.length).expect("a string takes everything");
-            text.extend(["</Size><StorageClass>STANDARD</StorageClass>", &owner, "</Contents>"]);
+            let (owner, class) = details.of(&file.key, file.stamp.0);
+            let other = (owner != details.owner).then(|| element(owner));
+            text.extend(["</Size><StorageClass>", kept::class_named(class), "</StorageClass>"]);
+            text.extend([other.as_ref().unwrap_or(&usual), "</Contents>"]);
         }
         ListEntries(text)
     }
@@ -44,6 +53,12 @@ impl ListEntries {
         let (before, behind) = document.split_at(place.expect("entries come with the document of a listing"));
         [before, self.0.as_bytes(), behind].concat()
     }
+}
+
+fn owner_element(tenant: TenantId) -> String {
+    let Owner { display_name, id } = dto::owner(tenant);
+    let [name, id] = [display_name, id].map(|text| escape(text.unwrap_or_default()));
+    format!("<Owner><DisplayName>{name}</DisplayName><ID>{id}</ID></Owner>")
 }
 
 /// `YYYY-MM-DDTHH:MM:SS.mmmZ`.
@@ -67,11 +82,10 @@ fn write_time(text: &mut String, ms: u64) {
 
 #[cfg(test)]
 mod tests {
-    use super::super::dto;
     use super::*;
     use crate::s3_client::Element;
     use cairn_common::file::{ETags, S3ETag};
-    use cairn_common::ids::{Stamp, TenantId};
+    use cairn_common::ids::Stamp;
     use cairn_common::manifest::Root;
     use cairn_common::name::Key;
     use proptest::prelude::{any, prop_assert_eq, proptest};
@@ -95,7 +109,7 @@ mod tests {
                 key: Some(encoding.name(&key)),
                 e_tag: Some(dto::tag(&tags)),
                 last_modified: Some(dto::time(Stamp(stamp))),
-                owner: Some(owner.clone()),
+                owner: Some(owner),
                 size: Some(length.into()),
                 storage_class: Some(ObjectStorageClass::from_static(ObjectStorageClass::STANDARD)),
                 ..Object::default()
@@ -103,7 +117,8 @@ mod tests {
             let mut theirs = Vec::new();
             s3s::xml::Serializer::new(&mut theirs).content("Contents", &object).unwrap();
             let file = ListedFile { key: Key::new(key).unwrap(), stamp: Stamp(stamp), length: length.into(), tags };
-            prop_assert_eq!(members(ListEntries::new(&[file], encoding, Some(owner)).0.as_bytes()), members(&theirs));
+            let details = ListingDetails { owner: TenantId(7), entries: Vec::new() };
+            prop_assert_eq!(members(ListEntries::new(&[file], &details, encoding, true).0.as_bytes()), members(&theirs));
         }
     }
 }

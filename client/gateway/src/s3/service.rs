@@ -24,7 +24,7 @@ use cairn_common::listen::Peer;
 use cairn_common::name::{BucketName, FilePath};
 use cairn_common::policy::Action;
 use cairn_common::version::VersionId;
-use cairn_common::wire::master::{FilesPage, ListRequest, MasterError};
+use cairn_common::wire::master::{FilesPage, ListRequest, ListingDetails, MasterError};
 use http::HeaderMap;
 use s3s::dto::{self, TagSet};
 use s3s::{S3, S3ErrorCode, S3Request, S3Response, S3Result};
@@ -111,10 +111,16 @@ impl Caller {
     }
 
     /// A page of what is in a bucket, and in its old store until that is taken over.
-    pub(crate) async fn list(&self, request: ListRequest) -> S3Result<FilesPage> {
+    pub(crate) async fn list(&self, request: ListRequest) -> S3Result<(FilesPage, ListingDetails)> {
         let pending = self.headers.get(PENDING).is_some();
-        let listed = old_store::list(&self.front, (&self.client, &self.identity), pending, request).await;
-        listed.map_err(error::old_store)
+        let (client, noted) = self.client.noting_details();
+        let listed = old_store::list(&self.front, (&client, &self.identity), pending, request).await;
+        Ok((listed.map_err(error::old_store)?, self.details(noted.take())))
+    }
+
+    /// The details that came with a listing. Masters of release 0.1.0 send none, and know of no other owners.
+    pub(crate) fn details(&self, noted: Option<ListingDetails>) -> ListingDetails {
+        noted.unwrap_or_else(|| ListingDetails { owner: self.tenant(), entries: Vec::new() })
     }
 
     /// Takes a file over from the old store of its bucket, if it counts: before anything is done with it that is more than reading.

@@ -10,10 +10,10 @@ use super::get::signed;
 use super::list::{Encoding, limit, prefixes, shown_delimiter, shown_limit};
 use super::service::{Answer, Caller};
 use crate::import::origin;
+use crate::kept;
 use cairn_common::bucket::BucketChange;
-use cairn_common::file::ETags;
 use cairn_common::version::{VersionId, Versioning};
-use cairn_common::wire::master::{ListVersions, Version, VersionsPage};
+use cairn_common::wire::master::{ListVersions, ListingDetails, Version, VersionsPage};
 use s3s::dto::{
     BucketVersioningStatus, DeleteMarkerEntry, GetBucketVersioningInput, GetBucketVersioningOutput,
     ListObjectVersionsInput, ListObjectVersionsOutput, MFADelete, ObjectVersion, ObjectVersionStorageClass,
@@ -57,13 +57,14 @@ pub(crate) async fn list(caller: &Caller, input: ListObjectVersionsInput) -> Ans
         after: after(input.key_marker.as_deref(), input.version_id_marker.as_deref())?,
         limit: limit("max-keys", input.max_keys)?,
     };
-    let page = caller.client.list_versions(request).await.map_err(error::operation)?;
+    let (client, noted) = caller.client.noting_details();
+    let page = client.list_versions(request).await.map_err(error::operation)?;
     let (next_key_marker, next_version_id_marker) = match &page.next {
         None => (None, None),
         Some((key, id)) => (Some(encoding.name(key)), id.map(|id| id.to_string())),
     };
     let common_prefixes = Some(prefixes(&page.prefixes, encoding));
-    let (versions, marks) = entries(caller, page, encoding)?;
+    let (versions, marks) = entries(caller, page, &caller.details(noted.take()), encoding)?;
     let output = ListObjectVersionsOutput {
         is_truncated: Some(next_key_marker.is_some()),
         next_key_marker,
@@ -98,37 +99,35 @@ fn after(key: Option<&str>, version: Option<&str>) -> S3Result<Option<(String, O
 fn entries(
     caller: &Caller,
     page: VersionsPage,
+    details: &ListingDetails,
     encoding: Encoding,
 ) -> S3Result<(Vec<ObjectVersion>, Vec<DeleteMarkerEntry>)> {
-    let owner = dto::owner(caller.tenant());
     let is_for_import = caller.headers.contains_key(origin::HEADER);
-    let import = s3s::dto::Owner { display_name: Some(origin::OWNER.to_owned()), ..owner.clone() };
     let (mut versions, mut marks) = (Vec::new(), Vec::new());
     for Version { key, id, stamp, latest, file } in page.versions {
-        let (key, id) = (Some(encoding.name(key.as_str())), Some(id.to_string()));
-        let owner = if is_for_import && stamp.is_imported() { &import } else { &owner };
-        let (is_latest, last_modified, owner) = (Some(latest), Some(dto::time(stamp)), Some(owner.clone()));
+        let (owner, class) = details.of(&key, stamp.0);
+        let mut owner = dto::owner(owner);
+        if is_for_import && stamp.is_imported() {
+            owner.display_name = Some(origin::OWNER.to_owned());
+        }
+        let (key, version_id) = (Some(encoding.name(key.as_str())), Some(id.to_string()));
+        let (is_latest, last_modified, owner) = (Some(latest), Some(dto::time(stamp)), Some(owner));
         match file {
-            None => marks.push(DeleteMarkerEntry { is_latest, key, last_modified, owner, version_id: id }),
-            Some((length, tags)) => {
-                versions.push(version(
-                    length,
-                    &tags,
-                    ObjectVersion { is_latest, key, last_modified, owner, version_id: id, ..ObjectVersion::default() },
-                )?);
-            }
+            None => marks.push(DeleteMarkerEntry { is_latest, key, last_modified, owner, version_id }),
+            Some((length, tags)) => versions.push(ObjectVersion {
+                is_latest,
+                key,
+                last_modified,
+                owner,
+                version_id,
+                e_tag: Some(dto::tag(&tags)),
+                size: Some(signed(length)?),
+                storage_class: Some(ObjectVersionStorageClass::from_static(kept::class_named(class))),
+                ..ObjectVersion::default()
+            }),
         }
     }
     Ok((versions, marks))
-}
-
-fn version(length: u64, tags: &ETags, entry: ObjectVersion) -> S3Result<ObjectVersion> {
-    Ok(ObjectVersion {
-        e_tag: Some(dto::tag(tags)),
-        size: Some(signed(length)?),
-        storage_class: Some(ObjectVersionStorageClass::from_static(ObjectVersionStorageClass::STANDARD)),
-        ..entry
-    })
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ mod access;
 mod acl_note;
 mod dry_run;
 mod error;
+mod listing_details;
 mod reply;
 mod sealed;
 mod status;
@@ -29,6 +30,7 @@ use serde::{Deserialize, Serialize};
 pub use crate::old_names::wire_master::*;
 pub use access::{ClusterKeyStatus, Credential, JoinResponse, KeyInfo, NodeKeys};
 pub use error::MasterError;
+pub use listing_details::{EntryDetails, ListingDetails, ListingPage};
 pub use reply::{
     BackupPage, BucketAccess, BucketInfo, BucketsPage, ChangesPage, ChunkLocation, ChunkLocationsPage, EventsPage,
     FileContent, FileEvent, FilePartsPage, FilesPage, GatewayEncryption, KeptHistory, ListedFile, ManifestPage,
@@ -496,13 +498,8 @@ pub enum MasterRequest {
         /// Which bucket.
         bucket: BucketName,
     },
-    /// Gateways only: who began open multipart uploads, where objects belong to who stores them. Answer: [`MasterReply::UploadOwners`].
-    UploadOwners {
-        /// Where.
-        bucket: BucketName,
-        /// Which, at most 1,000.
-        uploads: Vec<(Key, UploadId)>,
-    },
+    /// Gateways only: the first few imports that are theirs to make. Answer: [`MasterReply::ImportJobs`].
+    RunningImportJobs,
     /// A node tells which release it runs. Answer: [`MasterReply::Done`].
     Running {
         /// Its version.
@@ -540,8 +537,6 @@ pub enum MasterRequest {
         /// Which bucket.
         bucket: BucketName,
     },
-    /// Gateways only: the first few imports that are theirs to make. Answer: [`MasterReply::ImportJobs`].
-    RunningImportJobs,
 }
 
 /// A right on files.

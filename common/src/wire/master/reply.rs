@@ -160,8 +160,8 @@ pub enum MasterReply {
     Released(Vec<bool>),
     /// How far the history of a bucket goes back.
     KeptHistory(KeptHistory),
-    /// Of each upload, in the order asked for, whose object it will be; `None`: the owner's of the bucket, or it is not there.
-    UploadOwners(Vec<Option<TenantId>>),
+    /// A page of a listing with its owners and storage classes. Only for a caller that requested them.
+    Detailed(Box<(super::ListingPage, super::ListingDetails)>),
     /// How an upgrade goes.
     Upgrade(Box<UpgradeStatus>),
     /// Another answer, encoded, to something that only an access control list allowed. Only for who asks for that note.

@@ -252,7 +252,6 @@ pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Need<'_> 
         | MasterRequest::Cors { .. }
         | MasterRequest::Lifecycle { .. }
         | MasterRequest::Website { .. }
-        | MasterRequest::UploadOwners { .. }
         | MasterRequest::ChangedNames { .. }
         | MasterRequest::RunningImportJobs
         | MasterRequest::Encryption { .. } => return Need::Gateway,

@@ -18,6 +18,7 @@ mod files;
 mod frames;
 mod heal;
 mod keyring;
+mod listings;
 mod masters;
 mod metrics;
 mod nodes;
@@ -183,9 +184,10 @@ impl MasterServer {
             MasterRequest::Open { path, version, condition, range } => self.open((&path, version), &condition, range),
             MasterRequest::Page { ticket, offset, end } => self.page(&ticket, offset, end),
             MasterRequest::ReadTokens { ticket, offset } => self.read_tokens(&ticket, offset),
-            MasterRequest::List(request) => {
-                self.read_on_pool(move |view| query::list(view, &request, shown)).await.map(MasterReply::Listed)
-            }
+            MasterRequest::List(_)
+            | MasterRequest::ListVersions(_)
+            | MasterRequest::Uploads { .. }
+            | MasterRequest::Parts { .. } => self.listing(request, shown, asking.wants_details()).await,
             MasterRequest::Encryption { bucket } => self.encryption(bucket.as_ref()),
             MasterRequest::Cors { bucket } => Ok(MasterReply::Cors(self.read(|view| query::cors(view, &bucket))?)),
             MasterRequest::Website { bucket } => Ok(MasterReply::Website(
@@ -205,22 +207,9 @@ impl MasterServer {
             MasterRequest::Lifecycle { bucket } => {
                 Ok(MasterReply::Lifecycle(self.read(|view| query::lifecycle(view, &bucket))?))
             }
-            MasterRequest::ListVersions(request) => {
-                self.read_on_pool(move |view| query::versions(view, &request, shown)).await.map(MasterReply::Versions)
-            }
-            MasterRequest::Parts { path, upload, after, limit } => self
-                .read_on_pool(move |view| query::parts(view, &path, upload, after, limit))
-                .await
-                .map(MasterReply::Parts),
             MasterRequest::FileParts { path, version, after, limit } => {
                 let page = self.read(|view| query::file_parts(view, &path, version, after, limit))?;
                 Ok(MasterReply::FileParts(Box::new(page)))
-            }
-            MasterRequest::Uploads { bucket, prefix, delimiter, after, limit } => {
-                let uploads = move |view: &dyn MetaView| {
-                    query::uploads(view, &bucket, &prefix, shown, delimiter.as_deref(), after.as_ref(), limit)
-                };
-                self.read_on_pool(uploads).await.map(MasterReply::Uploads)
             }
             MasterRequest::Snapshots { bucket } => {
                 let mut snapshots = self.read(|view| query::snapshots(view, &bucket))?;
@@ -293,10 +282,6 @@ impl MasterServer {
             MasterRequest::References { slot, after } => self.references(slot, after).await,
             MasterRequest::Placement { chunks } => self.placement(who, chunks).await,
             MasterRequest::Released { chunks } => self.released(chunks).await,
-            MasterRequest::UploadOwners { bucket, uploads } => {
-                let owners = self.read(|view| query::upload_owners(view, &bucket, &uploads))?;
-                Ok(MasterReply::UploadOwners(owners))
-            }
             MasterRequest::OldStore { bucket } => self.old_store(who, &bucket),
             MasterRequest::SetOldStore { bucket, store } => self.set_old_store(who, authorization, bucket, store).await,
             MasterRequest::ChangedNames { bucket, names } => {

@@ -15,10 +15,11 @@ use super::list::{Encoding, limit, prefixes, shown_limit};
 use super::service::{Answer, Caller};
 use super::unsupported;
 use crate::checksum::Algorithm;
+use crate::kept;
 use crate::sse::{NewObjectKey, must_encrypt};
 use cairn_client::PutError;
 use cairn_common::ids::{TenantId, UploadId};
-use cairn_common::name::{BucketName, FilePath, Key};
+use cairn_common::name::FilePath;
 use cairn_common::wire::command::MultipartRef;
 use cairn_common::wire::master::UploadInfo;
 use s3s::dto::{
@@ -129,24 +130,26 @@ pub(crate) async fn list_uploads(
         }
     };
     let delimiter = input.delimiter.clone().filter(|delimiter| !delimiter.is_empty());
-    let page =
-        caller.client.uploads(&bucket, prefix, delimiter, after, limit.max(1)).await.map_err(error::operation)?;
+    let (client, noted) = caller.client.noting_details();
+    let page = client.uploads(&bucket, prefix, delimiter, after, limit.max(1)).await.map_err(error::operation)?;
     // None are wanted, but the bucket must be there.
     let page = if limit == 0 {
         cairn_common::wire::master::UploadsPage { uploads: Vec::new(), prefixes: Vec::new(), next: None }
     } else {
         page
     };
-    let named = page.uploads.iter().map(|info| (info.key.clone(), info.upload)).collect();
-    let owners = owners(caller, &bucket, named).await?;
-    let upload = |(info, owner): (UploadInfo, TenantId)| MultipartUpload {
-        initiated: Some(dto::time(info.begun)),
-        initiator: Some(initiator(owner)),
-        key: Some(encoding.name(info.key.as_str())),
-        owner: Some(dto::owner(owner)),
-        storage_class: Some(StorageClass::from_static(StorageClass::STANDARD)),
-        upload_id: Some(upload_text(info.upload)),
-        ..MultipartUpload::default()
+    let details = caller.details(noted.take());
+    let upload = |info: UploadInfo| {
+        let (owner, class) = details.of(&info.key, info.upload.0);
+        MultipartUpload {
+            initiated: Some(dto::time(info.begun)),
+            initiator: Some(initiator(owner)),
+            key: Some(encoding.name(info.key.as_str())),
+            owner: Some(dto::owner(owner)),
+            storage_class: Some(StorageClass::from_static(kept::class_named(class))),
+            upload_id: Some(upload_text(info.upload)),
+            ..MultipartUpload::default()
+        }
     };
     let (next_key, next_upload) = match page.next {
         None => (None, None),
@@ -156,7 +159,7 @@ pub(crate) async fn list_uploads(
         is_truncated: Some(next_key.is_some()),
         next_key_marker: next_key,
         next_upload_id_marker: next_upload,
-        uploads: Some(page.uploads.into_iter().zip(owners).map(upload).collect()),
+        uploads: Some(page.uploads.into_iter().map(upload).collect()),
         common_prefixes: Some(prefixes(&page.prefixes, encoding)),
         bucket: Some(input.bucket),
         prefix: Some(encoding.name(prefix)),
@@ -167,25 +170,6 @@ pub(crate) async fn list_uploads(
         encoding_type: input.encoding_type,
         ..ListMultipartUploadsOutput::default()
     }))
-}
-
-/// Whose the objects of open uploads will be: of who began them where objects belong to who stores them, else the owner's of the bucket.
-pub(crate) async fn owners(
-    caller: &Caller,
-    bucket: &BucketName,
-    uploads: Vec<(Key, UploadId)>,
-) -> S3Result<Vec<TenantId>> {
-    let count = uploads.len();
-    if count == 0 {
-        return Ok(Vec::new());
-    }
-    let access = caller.front.bucket_access(bucket).await.map_err(error::operation)?;
-    let owner = access.as_ref().map_or(caller.tenant(), |access| access.tenant);
-    if !access.is_some_and(|access| access.has_acls()) {
-        return Ok(vec![owner; count]);
-    }
-    let owners = caller.front.upload_owners(bucket, uploads).await.map_err(error::operation)?;
-    Ok(owners.into_iter().map(|other| other.unwrap_or(owner)).collect())
 }
 
 /// Who began an upload: the tenant, as all of its keys are one account to S3.

@@ -1,8 +1,9 @@
 //! Parts: sent, made of other objects, listed.
 
-use super::{RequestedChecksum, initiator, owners, reference};
+use super::{RequestedChecksum, initiator, reference};
 use crate::checksum::Algorithm;
 use crate::conditions::ConditionHeaders;
+use crate::kept;
 use crate::s3::dto::{self, Sums, with_sums};
 use crate::s3::encryption;
 use crate::s3::error::{self, error};
@@ -163,11 +164,12 @@ pub(crate) async fn list_parts(caller: &Caller, input: ListPartsInput) -> Answer
     let negative = |_| error::argument("part-number-marker", &after.to_string(), "A part number is not negative");
     let after = u32::try_from(after).map_err(negative)?;
     let limit = limit("max-parts", input.max_parts)?;
+    let (client, noted) = caller.client.noting_details();
     // To the masters 0 means all.
-    let page = caller.client.parts(&upload, after, limit.max(1)).await.map_err(error::operation)?;
+    let page = client.parts(&upload, after, limit.max(1)).await.map_err(error::operation)?;
     let page = if limit == 0 { PartsPage { parts: Vec::new(), more: false, ..page } } else { page };
-    let named = vec![(upload.path.key.clone(), upload.upload)];
-    let owner = owners(caller, &upload.path.bucket, named).await?.into_iter().next().unwrap_or(caller.tenant());
+    let details = caller.details(noted.take());
+    let (owner, class) = details.of(&upload.path.key, upload.upload.0);
     let wanted = RequestedChecksum::stored(page.checksum.as_ref());
     let (abort_date, abort_rule_id) = lifecycle::abortion(&caller.front, &upload).await;
     let last = page.parts.last().and_then(|part| i32::try_from(part.number).ok());
@@ -185,7 +187,7 @@ pub(crate) async fn list_parts(caller: &Caller, input: ListPartsInput) -> Answer
         owner: Some(dto::owner(owner)),
         part_number_marker: Some(input.part_number_marker.unwrap_or_default()),
         parts: Some(page.parts.into_iter().map(part).collect::<S3Result<_>>()?),
-        storage_class: Some(StorageClass::from_static(StorageClass::STANDARD)),
+        storage_class: Some(StorageClass::from_static(kept::class_named(class))),
         upload_id: Some(input.upload_id),
         ..ListPartsOutput::default()
     }))

@@ -1,0 +1,86 @@
+//! What S3 shows in listings beside names, sizes and times: owners and storage classes.
+//!
+//! A gateway requests them among the facts of its request, which masters of earlier releases pass over. Few entries have any, so they travel
+//! beside the page.
+
+use super::{FilesPage, MasterReply, PartsPage, RequestContext, UploadsPage, VersionsPage};
+use crate::ids::TenantId;
+use crate::name::Key;
+use crate::policy::Fact;
+use serde::{Deserialize, Serialize};
+
+/// No header of any request: no policy speaks of it.
+const WANTED: &str = "x-amz-listing-details";
+
+/// A page of one of the four listings of S3.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ListingPage {
+    /// Current files.
+    Files(FilesPage),
+    /// All versions.
+    Versions(VersionsPage),
+    /// Open multipart uploads.
+    Uploads(UploadsPage),
+    /// The parts of one of them.
+    Parts(Box<PartsPage>),
+}
+
+/// Owners and storage classes of the entries of a page.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ListingDetails {
+    /// The owner of the bucket, and of every entry that names no other.
+    pub owner: TenantId,
+    /// The entries that have an owner or a class of their own, ordered by key and id.
+    pub entries: Vec<EntryDetails>,
+}
+
+/// What one version or upload has of its own.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EntryDetails {
+    /// Its key.
+    pub key: Key,
+    /// The stamp of the version, or the id of the upload.
+    pub id: u64,
+    /// Its owner, if that is not the bucket's.
+    pub owner: Option<TenantId>,
+    /// Its metadata [`EntryDetails::CLASS_KEY`].
+    pub class: Option<String>,
+}
+
+impl EntryDetails {
+    /// The user metadata that holds the storage class of an object.
+    pub const CLASS_KEY: &str = "x-amz-storage-class";
+}
+
+impl ListingDetails {
+    /// The owner and the storage class of a version, by its stamp, or of an upload, by its id.
+    pub fn of(&self, key: &Key, id: u64) -> (TenantId, Option<&str>) {
+        match self.entries.binary_search_by(|entry| (&entry.key, entry.id).cmp(&(key, id))) {
+            Ok(at) => (self.entries[at].owner.unwrap_or(self.owner), self.entries[at].class.as_deref()),
+            Err(_) => (self.owner, None),
+        }
+    }
+}
+
+impl From<ListingPage> for MasterReply {
+    fn from(page: ListingPage) -> MasterReply {
+        match page {
+            ListingPage::Files(page) => MasterReply::Listed(page),
+            ListingPage::Versions(page) => MasterReply::Versions(page),
+            ListingPage::Uploads(page) => MasterReply::Uploads(page),
+            ListingPage::Parts(page) => MasterReply::Parts(*page),
+        }
+    }
+}
+
+impl RequestContext {
+    /// Requests that listings are answered with [`MasterReply::Detailed`].
+    pub fn ask_for_details(&mut self) {
+        self.facts.push((Fact::Header(WANTED.to_owned()), String::new()));
+    }
+
+    /// Whether that was requested.
+    pub fn wants_details(&self) -> bool {
+        self.facts.iter().any(|(fact, _)| matches!(fact, Fact::Header(name) if name == WANTED))
+    }
+}

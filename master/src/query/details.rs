@@ -1,0 +1,116 @@
+//! Owners and storage classes of what a listing shows. Both are among the attributes, which the rows of listings do not have.
+
+use super::{QueryError, bucket};
+use crate::store::key::{AttributesKey, BucketRow, CurrentKey, MultipartKey, Record as _, RowKey as _};
+use crate::store::{KeyRange, MetaView, ScanDirection, StoreError, Table, VersionLookup, locate};
+use cairn_common::file::Attributes;
+use cairn_common::ids::{Stamp, UploadId};
+use cairn_common::name::{BucketName, Key};
+use cairn_common::policy::Acl;
+use cairn_common::version::VersionSelector;
+use cairn_common::wire::master::{EntryDetails, ListingDetails, ListingPage};
+
+/// Longer metadata names no storage class.
+const CLASS_MAX_BYTES: usize = 32;
+
+/// The details of a page that was read from the same view, as of now. Those of parts are [`upload_details`].
+pub fn page_details(view: &dyn MetaView, name: &BucketName, page: &ListingPage) -> Result<ListingDetails, QueryError> {
+    let mut found = Collector::new(view, name)?;
+    match page {
+        ListingPage::Files(page) => found.current(page.files.iter().map(|file| (&file.key, file.stamp)))?,
+        ListingPage::Versions(page) => {
+            let files = || page.versions.iter().filter(|version| version.file.is_some());
+            found.current(files().filter(|version| version.latest).map(|version| (&version.key, version.stamp)))?;
+            for version in files().filter(|version| !version.latest) {
+                found.version(&version.key, version.stamp, VersionSelector::Version(version.id))?;
+            }
+        }
+        ListingPage::Uploads(page) => page.uploads.iter().try_for_each(|info| found.upload(&info.key, info.upload))?,
+        ListingPage::Parts(_) => {}
+    }
+    Ok(found.finish())
+}
+
+/// The details of one open multipart upload.
+pub fn upload_details(
+    view: &dyn MetaView,
+    (name, key): (&BucketName, &Key),
+    upload: UploadId,
+) -> Result<ListingDetails, QueryError> {
+    let mut found = Collector::new(view, name)?;
+    found.upload(key, upload)?;
+    Ok(found.finish())
+}
+
+struct Collector<'a> {
+    view: &'a dyn MetaView,
+    bucket: BucketRow,
+    /// Whether objects can belong to others than the owner of the bucket.
+    has_acls: bool,
+    entries: Vec<EntryDetails>,
+}
+
+impl<'a> Collector<'a> {
+    fn new(view: &'a dyn MetaView, name: &BucketName) -> Result<Collector<'a>, QueryError> {
+        let has_acls = bucket::bucket_access(view, name)?.is_some_and(|access| access.has_acls());
+        Ok(Collector { view, bucket: bucket::find(view, name)?, has_acls, entries: Vec::new() })
+    }
+
+    /// Current versions in the order of their keys, by one walk: a lookup for each would take as long as the listing.
+    fn current<'k>(
+        &mut self,
+        mut files: impl DoubleEndedIterator<Item = (&'k Key, Stamp)> + Clone,
+    ) -> Result<(), StoreError> {
+        if self.bucket.forked {
+            return files.try_for_each(|(key, stamp)| self.version(key, stamp, VersionSelector::Current));
+        }
+        let bucket = self.bucket.id;
+        let place = |key: &Key| AttributesKey(CurrentKey { bucket, key: key.as_str() }).encode();
+        let Some(((first, _), (last, _))) = files.clone().next().zip(files.clone().next_back()) else { return Ok(()) };
+        let range = KeyRange { start: place(first).into_vec(), end: Some([&place(last)[..], &[0]].concat()) };
+        let mut cursor = self.view.scan(Table::Attributes, range, ScanDirection::Forward)?;
+        // The names of both begin so. Attributes without it need not be decoded.
+        let mark = memchr::memmem::Finder::new("x-amz-");
+        for (key, stamp) in files {
+            let Some((at, _)) = cursor.row() else { break };
+            let wanted = place(key);
+            if at < &wanted[..] {
+                cursor.seek(&wanted)?;
+            }
+            let Some((_, row)) = cursor.row().filter(|(at, _)| *at == &wanted[..]) else { continue };
+            if mark.find(row).is_some() {
+                let damaged = |reason| StoreError::row(Table::Attributes, &wanted, reason);
+                self.add(key, stamp.0, &Attributes::from_slice(row).map_err(damaged)?);
+            }
+            cursor.advance()?;
+        }
+        Ok(())
+    }
+
+    fn version(&mut self, key: &Key, stamp: Stamp, which: VersionSelector) -> Result<(), StoreError> {
+        if let VersionLookup::File(found) = locate(self.view, &self.bucket, key.as_str(), which)? {
+            self.add(key, stamp.0, &found.attributes);
+        }
+        Ok(())
+    }
+
+    fn upload(&mut self, key: &Key, upload: UploadId) -> Result<(), StoreError> {
+        if let Some(row) = self.view.row(&MultipartKey { bucket: self.bucket.id, key: key.to_string(), upload })? {
+            self.add(key, upload.0, &row.attributes);
+        }
+        Ok(())
+    }
+
+    fn add(&mut self, key: &Key, id: u64, attributes: &Attributes) {
+        let owner = self.has_acls.then(|| Acl::of(attributes)?.owner).flatten();
+        let class = attributes.user.get(EntryDetails::CLASS_KEY).filter(|class| class.len() <= CLASS_MAX_BYTES);
+        if owner.is_some() || class.is_some() {
+            self.entries.push(EntryDetails { key: key.clone(), id, owner, class: class.cloned() });
+        }
+    }
+
+    fn finish(mut self) -> ListingDetails {
+        self.entries.sort_by(|one, other| (&one.key, one.id).cmp(&(&other.key, other.id)));
+        ListingDetails { owner: self.bucket.tenant, entries: self.entries }
+    }
+}
