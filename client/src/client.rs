@@ -19,7 +19,9 @@ use cairn_common::version::VersionSelector;
 use cairn_common::wire::DecodeError;
 use cairn_common::wire::chunk::ChunkService;
 use cairn_common::wire::command::{Command, CommandOutput, Origin, Refusal};
-use cairn_common::wire::master::{Actor, Caller, ListingDetails, Master, MasterCall, MasterError, MasterReply, MasterRequest};
+use cairn_common::wire::master::{
+    Actor, Caller, ListingDetails, Master, MasterCall, MasterError, MasterReply, MasterRequest,
+};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;

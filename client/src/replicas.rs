@@ -219,6 +219,15 @@ impl ReplicaOp {
         }
     }
 
+    /// The same for a replica that readers do not ask first.
+    fn cold(self) -> ReplicaOp {
+        match self {
+            ReplicaOp::Put(chunk, held) => ReplicaOp::Put(chunk.cold(), held),
+            ReplicaOp::PutIfMissing(chunk, held, sent) => ReplicaOp::PutIfMissing(chunk.cold(), held, sent),
+            ReplicaOp::Touch => ReplicaOp::Touch,
+        }
+    }
+
     /// Whether a node needed the bytes of a chunk that was asked for: then the others may lack it as well.
     fn was_missing(&self) -> bool {
         matches!(self, ReplicaOp::PutIfMissing(_, _, sent) if sent.load(Ordering::Relaxed))
@@ -234,12 +243,14 @@ impl QuorumWrite<'_> {
     ) -> Result<Arc<Mutex<Vec<Receipt>>>, Vec<(NodeId, ChunkError)>> {
         let receipts = Arc::new(Mutex::new(Vec::with_capacity(self.copies)));
         let (sender, mut answers) = mpsc::channel::<Answer>(preference.len().max(1));
+        let read_first = self.read_first(&preference);
         let mut waiting: VecDeque<NodeId> = preference.into();
         let mut running = 0usize;
         let mut failures = Vec::new();
         let start = |count: usize, waiting: &mut VecDeque<NodeId>, running: &mut usize| {
             for _ in 0..count {
                 let Some(node) = waiting.pop_front() else { break };
+                let job = if read_first == Some(node) { job.clone() } else { job.clone().cold() };
                 self.start(node, job, &sender, &receipts);
                 *running += 1;
             }
@@ -282,13 +293,13 @@ impl QuorumWrite<'_> {
         }
     }
 
-    fn start(
-        &self,
-        node: NodeId,
-        job: &ReplicaOp,
-        answers: &mpsc::Sender<Answer>,
-        receipts: &Arc<Mutex<Vec<Receipt>>>,
-    ) {
+    /// The owner that readers ask first: the one in this process, or else the first.
+    fn read_first(&self, preference: &[NodeId]) -> Option<NodeId> {
+        let mut owners = preference.iter().copied().take(self.copies);
+        owners.clone().find(|node| self.inner.directory.is_local(*node)).or_else(|| owners.next())
+    }
+
+    fn start(&self, node: NodeId, job: ReplicaOp, answers: &mpsc::Sender<Answer>, receipts: &Arc<Mutex<Vec<Receipt>>>) {
         let (answers, receipts) = (answers.clone(), Arc::clone(receipts));
         let view = self.inner.view();
         let service = self.inner.directory.chunkserver(&view, node);
@@ -297,7 +308,7 @@ impl QuorumWrite<'_> {
             return;
         };
         let request = PutChunk { address: self.address, token, epoch: self.epoch };
-        let (inner, job, length) = (Arc::clone(self.inner), job.clone(), self.length);
+        let (inner, length) = (Arc::clone(self.inner), self.length);
         self.inner.background.spawn(async move {
             let begun = inner.clock.monotonic();
             let result = match job {

@@ -30,7 +30,7 @@ pub(super) async fn put_chunk(
     mut body: Body,
 ) -> Result<Vec<u8>, ApiError> {
     let stored = match admit(&api, &address, &headers, body.size_hint()).await {
-        Ok((request, room)) => store(&api, request, room, &mut body).await,
+        Ok((request, room)) => store(&api, request, headers.contains_key(header::COLD), room, &mut body).await,
         Err(error) => Err(error),
     };
     match stored {
@@ -72,6 +72,7 @@ async fn admit(
 async fn store(
     api: &Api,
     request: PutChunk,
+    is_cold: bool,
     room: OwnedSemaphorePermit,
     body: &mut Body,
 ) -> Result<Vec<u8>, ChunkError> {
@@ -79,7 +80,7 @@ async fn store(
     let address = request.address;
     let chunk = api.computing.run(move || VerifiedChunk::check(address, data)).await;
     let chunk = chunk.map_err(|_| ChunkError::HashMismatch)?;
-    let receipt = api.service.put(request, chunk).await?;
+    let receipt = api.service.put(request, if is_cold { chunk.cold() } else { chunk }).await?;
     drop(room);
     Ok(encode(&receipt))
 }

@@ -81,7 +81,7 @@ impl Context {
 
     async fn store(&self, chunk: VerifiedChunk) -> FetchOutcome {
         let (address, length) = (chunk.address(), chunk.length());
-        match self.store.put(chunk, Stamp::ZERO).await {
+        match self.store.put(chunk.cold(), Stamp::ZERO).await {
             Ok(_) => {
                 self.progress.fetched(length);
                 FetchOutcome::Stored

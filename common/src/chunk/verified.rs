@@ -11,6 +11,7 @@ pub struct VerifiedChunk {
     address: ChunkAddress,
     data: Bytes,
     outboard: Outboard,
+    is_cold: bool,
 }
 
 /// The bytes are not those that the address names.
@@ -31,12 +32,12 @@ impl VerifiedChunk {
     pub fn hash(domain: Domain, data: Bytes, each: impl FnMut(&[u8])) -> VerifiedChunk {
         let outboard = Outboard::hash(&data, each);
         let address = ChunkAddress { domain, kind: IdKind::Plain, id: outboard.id() };
-        VerifiedChunk { address, data, outboard }
+        VerifiedChunk::hashed(address, data, outboard)
     }
 
     /// Bytes that were hashed to `outboard`, whose id is that of `address`.
     pub(super) fn hashed(address: ChunkAddress, data: Bytes, outboard: Outboard) -> VerifiedChunk {
-        VerifiedChunk { address, data, outboard }
+        VerifiedChunk { address, data, outboard, is_cold: false }
     }
 
     /// Takes bytes that came from elsewhere, if they are what `address` names.
@@ -46,7 +47,17 @@ impl VerifiedChunk {
             return Err(mismatch);
         }
         let outboard = Outboard::hash(&data, |_| ());
-        if outboard.id() == address.id { Ok(VerifiedChunk { address, data, outboard }) } else { Err(mismatch) }
+        if outboard.id() == address.id { Ok(VerifiedChunk::hashed(address, data, outboard)) } else { Err(mismatch) }
+    }
+
+    /// The same chunk for a replica that no reader is expected at soon. A hint: a node may write it past the page cache. It is as durable as any.
+    pub fn cold(self) -> VerifiedChunk {
+        VerifiedChunk { is_cold: true, ..self }
+    }
+
+    /// Whether it was marked by [`VerifiedChunk::cold`].
+    pub fn is_cold(&self) -> bool {
+        self.is_cold
     }
 
     /// Its name.

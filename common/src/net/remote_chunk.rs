@@ -133,6 +133,7 @@ impl ChunkService for RemoteChunkserver {
             .uri(format!("/v1/chunks/{}", request.address))
             .header(header::TOKEN, token_to_header(&request.token))
             .header(header::EPOCH, request.epoch.0);
+        let head = if chunk.is_cold() { head.header(header::COLD, "1") } else { head };
         let request = head.body(chunk.data().clone()).expect("all parts are printable");
         let answer = self.http(request).await?;
         let body = self.collect(answer.into_body(), ERROR_MAX_BYTES).await?;

@@ -275,6 +275,8 @@ pub mod header {
     pub const TOKEN: &str = "cairn-token";
     /// The ring the writer used.
     pub const EPOCH: &str = "cairn-epoch";
+    /// On a write, with any value: readers ask another replica first.
+    pub const COLD: &str = "cairn-cold";
     /// On an answer with a slice: length of the whole chunk, in bytes.
     pub const CHUNK_LENGTH: &str = "cairn-chunk-length";
     /// On an answer with a slice: where in the chunk its data starts, in bytes.

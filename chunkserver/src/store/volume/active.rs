@@ -117,18 +117,23 @@ impl ActivePack {
     }
 
     /// Writes pieces one after the other from `end` on. They may be lost until a sync.
-    pub(super) fn write(&self, pieces: &[Piece]) -> io::Result<()> {
+    pub(super) fn write(&self, pieces: &[Bytes]) -> io::Result<()> {
         self.write_all(pieces).map_err(in_allocated)
     }
 
-    fn write_all(&self, pieces: &[Piece]) -> io::Result<()> {
+    /// The same past the page cache, with zeros up to the next page: no record will begin there.
+    pub(super) fn write_uncached(&self, pieces: &[Bytes]) -> io::Result<()> {
+        let length = pieces.iter().map(|piece| piece.len() as u64).sum();
+        if round_up(length, PAGE_BYTES) > u64::from(self.room()) {
+            return self.write(pieces);
+        }
+        self.file.write_pages(pieces, u64::from(self.end)).map_err(in_allocated)
+    }
+
+    fn write_all(&self, pieces: &[Bytes]) -> io::Result<()> {
         let mut out = Coalesced { file: &*self.file, at: u64::from(self.end), bytes: Vec::new() };
         for piece in pieces {
-            match piece {
-                Piece::Small(bytes) => out.small(bytes)?,
-                Piece::Body(bytes) if bytes.len() < COPIED_MAX => out.small(bytes)?,
-                Piece::Body(bytes) => out.large(bytes)?,
-            }
+            if piece.len() < COPIED_MAX { out.small(piece)? } else { out.large(piece)? }
         }
         out.flush()
     }
@@ -180,24 +185,7 @@ fn begin(folder: &VolumeFolder, identity: &VolumeIdentity, number: PackNumber, f
     folder.disk().sync_dir(&folder.packs_path())
 }
 
-/// Bytes on their way into a pack.
-pub(super) enum Piece {
-    /// Headers, outboards, padding.
-    Small(Vec<u8>),
-    /// A body, shared with whoever sent it.
-    Body(Bytes),
-}
-
-impl Piece {
-    pub(super) fn len(&self) -> usize {
-        match self {
-            Piece::Small(bytes) => bytes.len(),
-            Piece::Body(bytes) => bytes.len(),
-        }
-    }
-}
-
-/// Bodies below this are copied, so that many small ones make one write; larger ones are written from where they are.
+/// Pieces below this are copied, so that many small ones make one write; larger ones are written from where they are.
 const COPIED_MAX: usize = 128 << 10;
 /// A write of copied pieces is at least this long, if there are enough of them.
 const WRITE_BYTES: usize = 1 << 20;

@@ -1,7 +1,7 @@
 //! Records that will share one sync, and everything that becomes true with it.
 
-use super::super::pack::{PackKey, Position, RecordHeader, encode_head};
-use super::active::{ActivePack, Piece, Synced};
+use super::super::pack::{PackKey, Position, RecordHeader, SECTOR_BYTES, encode_head};
+use super::active::{ActivePack, Synced};
 use super::changes::Changes;
 use super::inflight::InflightWrite;
 use super::job::{Answer, AppendError};
@@ -10,6 +10,11 @@ use bytes::Bytes;
 use cairn_common::chunk::{ChunkAddress, VerifiedChunk};
 use cairn_common::ids::Stamp;
 use std::io;
+
+/// Fewest cold bytes that are written past the page cache. For less, waiting for the disk twice costs more than the cache does.
+const UNCACHED_MIN_BYTES: u32 = 256 << 10;
+/// What fills a record up to a sector.
+static PADDING: [u8; SECTOR_BYTES as usize] = [0; SECTOR_BYTES as usize];
 
 /// Tells someone how it ended.
 type Acknowledge = Box<dyn FnOnce(Result<(), AppendError>) + Send>;
@@ -27,7 +32,9 @@ struct Place {
 /// A group that is being put together. Nothing of it is on disk or visible before it is committed.
 pub(super) struct CommitGroup {
     place: Option<Place>,
-    pieces: Vec<Piece>,
+    pieces: Vec<Bytes>,
+    /// Bytes of its chunks that no reader is expected at soon.
+    cold_bytes: u32,
     pub(super) changes: Changes,
     acknowledge: Vec<Acknowledge>,
     /// Whether an answer promises durability.
@@ -45,6 +52,7 @@ impl CommitGroup {
         CommitGroup {
             place,
             pieces: Vec::new(),
+            cold_bytes: 0,
             changes,
             acknowledge: Vec::new(),
             promises: false,
@@ -69,6 +77,7 @@ impl CommitGroup {
 
     /// Adds the record of a chunk, which fits; returns where it will lie.
     pub(super) fn append_chunk(&mut self, chunk: &VerifiedChunk, touched: Stamp) -> Position {
+        self.cold_bytes += if chunk.is_cold() { chunk.length() } else { 0 };
         self.append(chunk.outboard().values(), Some(chunk.data()), |offset, start| {
             RecordHeader::chunk(chunk, touched, offset, start)
         })
@@ -91,9 +100,9 @@ impl CommitGroup {
         let mut head = Vec::with_capacity(outboard.len() + 256);
         encode_head(&header, outboard, &place.key, &mut head);
         let padding = header.record_bytes() as usize - head.len() - header.stored_length as usize;
-        self.pieces.push(Piece::Small(head));
-        self.pieces.extend(body.cloned().map(Piece::Body));
-        self.pieces.push(Piece::Small(vec![0; padding]));
+        self.pieces.push(head.into());
+        self.pieces.extend(body.cloned());
+        self.pieces.push(Bytes::from_static(&PADDING[..padding]));
         place.end += header.record_bytes();
         position
     }
@@ -124,11 +133,13 @@ impl CommitGroup {
             return Ok(None);
         }
         let (Some(place), Some(pack)) = (&self.place, pack) else { return Ok(Some(Synced::nothing_was_written())) };
-        let bytes: usize = self.pieces.iter().map(Piece::len).sum();
+        let bytes: usize = self.pieces.iter().map(Bytes::len).sum();
         assert_eq!(bytes, self.bytes() as usize, "a group that does not fill its place");
         assert_eq!(pack.end(), Position { pack: place.key.number(), offset: place.start }, "a group for another place");
         if self.pieces.is_empty() {
             pack.write_pulse()?;
+        } else if self.cold_bytes >= UNCACHED_MIN_BYTES.max(self.bytes() / 2) {
+            pack.write_uncached(&self.pieces)?;
         } else {
             pack.write(&self.pieces)?;
         }

@@ -86,7 +86,7 @@ pub(super) fn stage(shared: &Shared, group: &mut CommitGroup, job: VolumeOp) -> 
         },
         VolumeOp::Move { chunk, from, verified_ms, answer } => match row.filter(|row| row.position == from) {
             Some(row) => {
-                let position = group.append_chunk(&chunk, row.touched);
+                let position = group.append_chunk(&chunk.clone().cold(), row.touched);
                 group.changes.found(chunk.address(), ChunkRow { position, verified_ms, ..row })?;
                 group.promise(answer, ());
             }

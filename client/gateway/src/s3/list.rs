@@ -60,7 +60,8 @@ pub(crate) async fn list_objects_v2(caller: &Caller, input: ListObjectsV2Input) 
         (None, _) => ListAfter::Start,
     };
     let (prefix, delimiter) = (input.prefix.as_deref(), input.delimiter.as_deref());
-    let (listed, details) = ask(caller, &input.bucket, (prefix, delimiter), after, limit("max-keys", input.max_keys)?).await?;
+    let (listed, details) =
+        ask(caller, &input.bucket, (prefix, delimiter), after, limit("max-keys", input.max_keys)?).await?;
     let shows_owners = input.fetch_owner.unwrap_or(false);
     let output = ListObjectsV2Output {
         key_count: Some(count(&listed)?),
@@ -84,7 +85,8 @@ pub(crate) async fn list_objects(caller: &Caller, input: ListObjectsInput) -> An
     let encoding = Encoding::parse(input.encoding_type.as_ref())?;
     let (prefix, delimiter) = (input.prefix.as_deref(), input.delimiter.as_deref());
     let after = after_marker(input.marker.as_deref(), prefix, delimiter);
-    let (listed, details) = ask(caller, &input.bucket, (prefix, delimiter), after, limit("max-keys", input.max_keys)?).await?;
+    let (listed, details) =
+        ask(caller, &input.bucket, (prefix, delimiter), after, limit("max-keys", input.max_keys)?).await?;
     let output = ListObjectsOutput {
         is_truncated: Some(listed.next.is_some()),
         // S3 gives it only with a delimiter; without one clients go on after the last key, which is the same.

@@ -17,6 +17,7 @@ const CASES: &[(&str, Case)] = &[
     ("what was cut off comes back as zeros", what_was_cut_off_comes_back_as_zeros),
     ("dropping the cache changes no bytes", dropping_the_cache_changes_no_bytes),
     ("the disk has what was synced, at any offset", the_disk_has_what_was_synced_at_any_offset),
+    ("pages replace what was read before", pages_replace_what_was_read_before),
     ("names are listed sorted", names_are_listed_sorted),
     ("a rename replaces its target", a_rename_replaces_its_target),
     ("a removed file lives until it is closed", a_removed_file_lives_until_it_is_closed),
@@ -210,4 +211,24 @@ fn space_shrinks_by_what_is_allocated(disk: &dyn Disk, root: &Path) {
     file.sync_data().unwrap();
     // Others may use the real disk meanwhile, so only the direction is certain there.
     assert!(disk.space(root).unwrap().free_bytes < before.free_bytes);
+}
+
+fn pages_replace_what_was_read_before(disk: &dyn Disk, root: &Path) {
+    let file = disk.open(&root.join("a"), OpenMode::CreateNew).unwrap();
+    let reader = disk.open(&root.join("a"), OpenMode::Read).unwrap();
+    let mut expected = vec![9; 5 << 20];
+    file.write_all_at(&expected, 0).unwrap();
+    let cases: [&[usize]; 5] = [&[144, 4 << 20, 368], &[2 << 20], &[1, 0, 4095], &[5], &[]];
+    for (case, lengths) in cases.into_iter().enumerate() {
+        file.sync_data().unwrap();
+        let piece = |length: &usize| (0..*length).map(|at| (at % 251 + case) as u8).collect();
+        let pieces: Vec<bytes::Bytes> = lengths.iter().map(piece).collect();
+        file.write_pages(&pieces, 8192).unwrap();
+        let mut pages = pieces.concat();
+        pages.resize(pages.len().next_multiple_of(4096), 0);
+        expected[8192..][..pages.len()].copy_from_slice(&pages);
+        let mut found = vec![0; expected.len()];
+        reader.read_exact_at(&mut found, 0).unwrap();
+        assert!(found == expected && file.len().unwrap() == 5 << 20, "{lengths:?}");
+    }
 }

@@ -1,7 +1,7 @@
-//! Reading what is on the disk, and not what the page cache has of it.
+//! Reading and writing past the page cache (`O_DIRECT`; docs/decisions/0027-reading-from-the-disk.md).
 //!
-//! Direct reads (`O_DIRECT`) cost a tenth of the CPU time of reads through the cache whose pages were dropped first, and cannot be answered
-//! by a page that stayed. They need offsets, lengths and memory that are aligned to the device's blocks.
+//! A direct read cannot be answered by a page that stayed in the cache. A direct write needs no new pages. Both need offsets, lengths and memory
+//! that are aligned to the device's blocks.
 
 use bytes::Bytes;
 use rustix::fs::OFlags;
@@ -13,11 +13,15 @@ use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 /// No block of a disk in use is larger.
 const BLOCK_BYTES: usize = 4096;
 
-/// The same file once more, for direct reads; an error where the file system has none.
+/// Longest direct write.
+const WRITE_BYTES: usize = 2 << 20;
+
+/// The same file once more with the same rights, for direct access; an error where the file system has none.
 pub(super) fn open_again(file: &File) -> io::Result<File> {
     // By its descriptor: the name may be another file's by now, or nobody's.
     let path = format!("/proc/self/fd/{}", file.as_raw_fd());
-    OpenOptions::new().read(true).custom_flags(OFlags::DIRECT.bits() as i32).open(path)
+    let writes = rustix::fs::fcntl_getfl(file)?.contains(OFlags::RDWR);
+    OpenOptions::new().read(true).write(writes).custom_flags(OFlags::DIRECT.bits() as i32).open(path)
 }
 
 /// Reads exactly `length` bytes at `offset`. `None`: the file system does not take such reads after all.
@@ -43,4 +47,30 @@ pub(super) fn read(file: &File, length: usize, offset: u64) -> io::Result<Option
         }
     }
     Ok(Some(Bytes::from(memory).slice(at + ahead..at + ahead + length)))
+}
+
+/// Hands `pieces` to `write` in aligned memory, filled up with zeros to a whole block, each time with the offset where it belongs.
+pub(super) fn write_pages(
+    pieces: &[Bytes],
+    mut offset: u64,
+    write: impl Fn(&[u8], u64) -> io::Result<()>,
+) -> io::Result<()> {
+    assert!(offset.is_multiple_of(BLOCK_BYTES as u64), "pages at {offset}");
+    let room = pieces.iter().map(Bytes::len).sum::<usize>().next_multiple_of(BLOCK_BYTES).min(WRITE_BYTES);
+    let mut memory = Vec::<u8>::with_capacity(BLOCK_BYTES + room);
+    let start = memory.as_ptr().align_offset(BLOCK_BYTES);
+    memory.resize(start, 0);
+    for piece in pieces {
+        let mut rest = &piece[..];
+        while let Some((first, more)) = rest.split_at_checked(start + room - memory.len()).filter(|_| !rest.is_empty())
+        {
+            memory.extend_from_slice(first);
+            write(&memory[start..], offset)?;
+            memory.truncate(start);
+            (rest, offset) = (more, offset + room as u64);
+        }
+        memory.extend_from_slice(rest);
+    }
+    memory.resize(start + (memory.len() - start).next_multiple_of(BLOCK_BYTES), 0);
+    if memory.len() == start { Ok(()) } else { write(&memory[start..], offset) }
 }

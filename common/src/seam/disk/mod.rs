@@ -109,6 +109,11 @@ pub trait DiskFile: Send + Sync {
     }
     /// Writes all of `bytes` at `offset`.
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
+    /// Writes pieces one after the other at `offset`, a multiple of 4,096, and zeros up to the next multiple: past the page cache where the file system
+    /// can. Like every write, it is durable only after a sync. Nothing else of the file may be written and not synced.
+    fn write_pages(&self, pieces: &[Bytes], offset: u64) -> io::Result<()> {
+        direct::write_pages(pieces, offset, |pages, at| self.write_all_at(pages, at))
+    }
     /// Makes everything written so far durable, with the length that is needed to read it (fdatasync).
     fn sync_data(&self) -> io::Result<()>;
     /// Reserves space for the first `bytes` bytes and makes the file at least that long.
@@ -271,12 +276,12 @@ impl Disk for RealDisk {
 
 struct RealFile {
     file: File,
-    /// The same file for direct reads, from the first one on.
+    /// The same file for direct reads and writes, from the first one on.
     direct: OnceLock<Option<File>>,
 }
 
 impl RealFile {
-    /// The file for direct reads, if its file system has such and there is a descriptor for it.
+    /// The file for direct reads and writes, if its file system has such and there is a descriptor for it.
     fn direct(&self) -> Option<&File> {
         if self.direct.get().is_none() {
             match direct::open_again(&self.file) {
@@ -320,6 +325,14 @@ impl DiskFile for RealFile {
 
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
         self.file.write_all_at(bytes, offset)
+    }
+
+    fn write_pages(&self, pieces: &[Bytes], offset: u64) -> io::Result<()> {
+        direct::write_pages(pieces, offset, |pages, at| match self.direct().map(|file| file.write_all_at(pages, at)) {
+            Some(Err(error)) if error.kind() == io::ErrorKind::InvalidInput => self.write_all_at(pages, at),
+            Some(written) => written,
+            None => self.write_all_at(pages, at),
+        })
     }
 
     fn sync_data(&self) -> io::Result<()> {

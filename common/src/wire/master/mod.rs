@@ -19,7 +19,7 @@ use crate::file::Condition;
 use crate::ids::{NodeId, Slot, Stamp, TenantId, UploadId, WindowId};
 use crate::limits::{AUDIT_ANSWER_MS, MASTER_ANSWER_MS};
 use crate::membership::Roles;
-use crate::name::{BucketName, FilePath, Key, WebhookName};
+use crate::name::{BucketName, FilePath, WebhookName};
 use crate::old_store::OldStore;
 use crate::policy::{Action, Fact};
 use crate::version::{VersionId, VersionSelector};
