@@ -1,13 +1,13 @@
 //! Reading a body, and cutting it into chunks while its digests are computed.
 //!
-//! Hashing runs on computing threads, over bytes that were just copied there; MD5 follows beside the next bytes, together with
+//! Pieces are copied into their chunk as they come, so a connection can use its buffer again. Hashing runs on computing threads; MD5 follows beside the next bytes, together with
 //! that of other uploads ([`crate::md5`]). Looking for the cuts of a body that is cut by content is a walk of its own, so its chunks are
 //! hashed afterwards, several at a time: one thread alone would be slower than a fast disk.
 
 use crate::budget::{MemoryPermit, ReadPermit};
 use crate::client::Client;
 use crate::error::PutError;
-use crate::md5::{BodyMd5, PoolStopped};
+use crate::md5::BodyMd5;
 use crate::options::{Encryptor, Inspector};
 use crate::previous_version::{ChunkHolders, PreviousVersion};
 use crate::source::ByteSource;
@@ -18,7 +18,6 @@ use cairn_common::ids::Domain;
 use cairn_common::limits::FILE_MAX_BYTES;
 use cairn_common::seam::Pool;
 use std::collections::{BTreeMap, VecDeque};
-use std::io;
 use std::sync::Arc;
 
 /// Digests of the whole body, beside the hashes of its chunks.
@@ -39,12 +38,6 @@ pub(crate) fn verdict(
 ) -> Result<BTreeMap<String, Checksum>, PutError> {
     let checksums = inspector.map(|inspector| inspector.finish(md5)).transpose();
     Ok(checksums.map_err(PutError::Refused)?.unwrap_or_default())
-}
-
-impl From<PoolStopped> for PutError {
-    fn from(ending: PoolStopped) -> PutError {
-        PutError::Source(io::Error::other(ending))
-    }
 }
 
 /// The body as it is read, held to its stated length.
@@ -100,8 +93,8 @@ pub(crate) struct BodyChunker<'a, S> {
     intake: BodyReader<'a, S>,
     domain: Domain,
     lookahead: usize,
-    /// Bytes that are read and not cut, with their memory.
-    read: Vec<Bytes>,
+    /// What is left of the last piece that was read.
+    rest: Bytes,
     ready: VecDeque<(BodyChunk, Arc<MemoryPermit>)>,
     /// `None` only while a computing thread has it.
     work: Option<ChunkerState>,
@@ -202,44 +195,43 @@ impl<'a, S: ByteSource> BodyChunker<'a, S> {
         let BodyDigest { md5, inspector, sealer } = digest;
         let by_content = matches!(chunking, Chunking::FastCdc2020 { .. });
         let work = Some(ChunkerState { splitter: Chunker::new(chunking), earlier, by_content, inspector, sealer });
-        BodyChunker { client, intake, domain, lookahead, read: vec![head.freeze()], ready: VecDeque::new(), work, md5 }
+        BodyChunker { client, intake, domain, lookahead, rest: head.freeze(), ready: VecDeque::new(), work, md5 }
     }
 
     /// The next chunk with the memory it holds.
     pub(crate) async fn next(&mut self) -> Result<Option<(BodyChunk, Arc<MemoryPermit>)>, PutError> {
         while self.ready.is_empty() {
-            let sealed = self.work.as_ref().is_some_and(|work| work.sealer.is_some());
-            let mut bytes: usize = self.read.iter().map(Bytes::len).sum();
-            let ahead = self.lookahead.min(bytes.saturating_add(self.intake.left()));
+            let work = self.work.as_mut().expect("given back by every cut");
+            let ahead = self.lookahead.min(self.rest.len().saturating_add(self.intake.left()));
             // The chunks that are cut from what is read now share it.
-            let room = self.client.inner.budget.room(ahead, sealed).await;
-            while bytes < self.lookahead
-                && let Some(piece) = self.intake.piece().await?
-            {
-                bytes += piece.len();
-                self.read.push(piece);
+            let room = self.client.inner.budget.room(ahead, work.sealer.is_some()).await;
+            work.splitter.reserve(ahead);
+            let mut wanted = self.lookahead;
+            while wanted > 0 {
+                if self.rest.is_empty() {
+                    let Some(piece) = self.intake.piece().await? else { break };
+                    self.rest = piece;
+                }
+                let piece = self.rest.split_to(wanted.min(self.rest.len()));
+                work.splitter.push(&piece);
+                wanted -= piece.len();
             }
-            if bytes == 0 && self.work.as_ref().is_none_or(|work| work.splitter.buffered() == 0) {
+            if work.splitter.buffered() == 0 {
                 return Ok(None);
             }
-            if let Some(earlier) = self.work.as_mut().and_then(|work| work.earlier.as_mut()) {
+            if let Some(earlier) = &mut work.earlier {
                 earlier.read_on().await;
             }
-            self.cut(room).await?;
+            self.cut(room).await;
         }
         Ok(self.ready.pop_front())
     }
 
-    async fn cut(&mut self, room: ReadPermit) -> Result<(), PutError> {
+    async fn cut(&mut self, room: ReadPermit) {
         let mut work = self.work.take().expect("given back by every cut");
-        let (pieces, ended, domain) = (std::mem::take(&mut self.read), self.intake.ended, self.domain);
+        let (ended, domain) = (self.intake.ended, self.domain);
         let cut = move || {
-            let mut chunks = Vec::new();
-            work.splitter.reserve(pieces.iter().map(Bytes::len).sum());
-            for piece in pieces {
-                work.splitter.push(&piece);
-            }
-            chunks.extend(std::iter::from_fn(|| work.next(domain, ended)));
+            let chunks: Vec<_> = std::iter::from_fn(|| work.next(domain, ended)).collect();
             (work, chunks)
         };
         let (work, chunks) = self.client.inner.pool.run(cut).await;
@@ -247,16 +239,15 @@ impl<'a, S: ByteSource> BodyChunker<'a, S> {
         if let Some(md5) = &mut self.md5 {
             let plain = |(chunk, plain): &(BodyChunk, Option<Bytes>)| plain.as_ref().unwrap_or(chunk.data()).clone();
             let pieces = chunks.iter().map(plain).collect();
-            md5.add(pieces, Some(room.plain)).await?;
+            md5.add(pieces, Some(room.plain)).await;
         }
         self.ready.extend(chunks.into_iter().map(|(chunk, _)| (chunk, Arc::clone(&room.chunks))));
-        Ok(())
     }
 
     /// The digests of a body that was read to its end.
     pub(crate) async fn digest(self) -> Result<Digests, PutError> {
         let md5 = match self.md5 {
-            Some(md5) => Some(md5.finish().await?),
+            Some(md5) => Some(md5.finish().await),
             None => None,
         };
         let work = self.work.expect("given back by every cut");

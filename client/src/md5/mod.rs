@@ -1,280 +1,209 @@
 //! MD5 of bodies that are uploaded at the same time, side by side.
 //!
-//! MD5 is what S3 clients expect as the ETag, and the largest single cost of an upload; eight bodies side by side cost little more than one
-//! (docs/decisions/0019-md5-side-by-side.md). Uploads seldom have a chunk ready at the same moment, so among several a chunk waits for company, but only until
-//! its upload needs the result. A lone upload never waits.
+//! MD5 is what S3 clients expect as the ETag, and the largest single cost of an upload; four bodies side by side cost little more than one
+//! (docs/decisions/0019-md5-side-by-side.md). Uploads seldom have a chunk ready at the same moment. So among several, a few chunks of each wait for
+//! company while they are written. They never wait for longer than their upload takes to need the result.
 
 mod kernel;
+mod lanes;
 
 use crate::budget::MemoryPermit;
-use bytes::{Buf, Bytes};
+use bytes::Bytes;
 use cairn_common::seam::Pool;
-use kernel::{BLOCK, Lanes, START, Words, compress};
-use std::collections::VecDeque;
+use lanes::{Job, LANES, Md5State};
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::oneshot;
-use wide::{u32x4, u32x8};
 
-/// Bodies that one thread takes side by side.
-const LANES: usize = 8;
 /// Fewest bodies among which it pays to wait.
 const COMPANY_MIN: usize = 3;
-/// Most memory that a job may hold while it waits. All that wait leave enough of the smallest budget for any other to go on.
-const WAITING_MAX_BYTES: usize = 1 << 20;
-/// Jobs of a body that are begun at once after one has waited in vain: the other bodies are much slower.
-const ALONE_JOBS: u32 = 16;
-/// Bytes of each body between two looks at what else waits.
-const STEP_BYTES: usize = 32 << 10;
+/// Most memory of a body that waits for company. Fewer than [`LANES`] bodies wait, so they leave more than half of the smallest budget to others.
+const WAITING_MAX_BYTES: usize = 2 << 20;
+/// With more memory than this behind it, an upload waits before it hands over the next bytes.
+const BACKLOG_MAX_BYTES: usize = 3 << 20;
 
-/// Computes the digests of all uploads of a client. Cheap to clone.
+/// Computes the MD5 of all uploads of a client. Cheap to clone.
 #[derive(Clone, Debug)]
 pub(crate) struct Md5Engine {
     pool: Pool,
-    queue: Arc<Mutex<Queue>>,
+    bodies: Arc<Mutex<Bodies>>,
 }
 
-/// What waits. Bounded by the memory budget that every job holds a part of.
 #[derive(Debug, Default)]
-struct Queue {
-    jobs: VecDeque<Job>,
-    /// Jobs that wait or are being taken.
-    open: usize,
-    /// Threads that work on it.
+struct Bodies {
+    /// Those that were begun and are not dropped, by their numbers.
+    all: BTreeMap<u64, Body>,
+    last_id: u64,
+    /// Threads that work on them, or are about to.
     workers: usize,
-    /// Bodies that were begun and are not dropped.
-    bodies: usize,
+}
+
+#[derive(Debug, Default)]
+struct Body {
+    /// The digest of all that is not in `backlog`; meaningless while `is_taken`.
+    state: Md5State,
+    /// Whether a thread has the first of `backlog`.
+    is_taken: bool,
+    backlog: VecDeque<Batch>,
+    backlog_bytes: usize,
+    /// Its upload, if that waits for the first of `backlog` to be done.
+    waiter: Option<oneshot::Sender<()>>,
+}
+
+/// Bytes that were handed over together.
+#[derive(Debug)]
+struct Batch {
+    pieces: Vec<Bytes>,
+    /// Their length, or the memory that is held for them if that is more.
+    bytes: usize,
+    _held: Option<Arc<MemoryPermit>>,
+}
+
+impl Body {
+    fn is_urgent(&self) -> bool {
+        self.waiter.is_some() || self.backlog_bytes > WAITING_MAX_BYTES
+    }
+}
+
+impl Bodies {
+    /// Those with bytes that no thread has.
+    fn waiting(&self) -> impl Iterator<Item = (&u64, &Body)> {
+        self.all.iter().filter(|(_, body)| !body.is_taken && !body.backlog.is_empty())
+    }
+
+    /// Whether those that wait should be hashed now.
+    fn is_due(&self) -> bool {
+        let company = if self.all.len() < COMPANY_MIN { 1 } else { self.all.len().min(LANES) };
+        self.waiting().enumerate().any(|(before, (_, body))| before + 1 >= company || body.is_urgent())
+    }
+
+    /// Fills a thread's lanes, with urgent bodies first. One that is at work takes any company.
+    fn fill(&mut self, ids: &mut Vec<u64>, jobs: &mut Vec<Job>) {
+        if jobs.is_empty() && !self.is_due() {
+            return;
+        }
+        let urgent = self.waiting().filter(|(_, body)| body.is_urgent());
+        let all = urgent.chain(self.waiting().filter(|(_, body)| !body.is_urgent()));
+        ids.extend(all.map(|(id, _)| *id).take(LANES - jobs.len()));
+        for id in &ids[jobs.len()..] {
+            let body = self.all.get_mut(id).expect("it was found under the same lock");
+            body.is_taken = true;
+            jobs.push(Job::new(body.state.clone(), std::mem::take(&mut body.backlog[0].pieces)));
+        }
+    }
+
+    /// The first batch of a body is in `state`. Its upload may have been dropped.
+    fn done(&mut self, id: u64, state: Md5State) {
+        let Some(body) = self.all.get_mut(&id) else { return };
+        (body.state, body.is_taken) = (state, false);
+        body.backlog_bytes -= body.backlog.pop_front().map_or(0, |batch| batch.bytes);
+        if let Some(waiter) = body.waiter.take() {
+            let _ = waiter.send(());
+        }
+    }
 }
 
 impl Md5Engine {
-    /// An engine on threads of `pool`.
+    /// One that computes on the threads of `pool`.
     pub(crate) fn new(pool: Pool) -> Md5Engine {
-        Md5Engine { pool, queue: Arc::default() }
+        Md5Engine { pool, bodies: Arc::default() }
     }
 
     /// The digest of a body, before its first byte.
     pub(crate) fn begin(&self) -> BodyMd5 {
-        self.lock().bodies += 1;
-        BodyMd5 { engine: self.clone(), alone: 0, progress: Md5Progress::Here(Md5State::default()) }
+        let mut bodies = self.lock();
+        bodies.last_id += 1;
+        let id = bodies.last_id;
+        bodies.all.insert(id, Body::default());
+        BodyMd5 { engine: self.clone(), id }
     }
 
-    fn submit(&self, job: Job, may_wait: bool) {
-        let mut queue = self.lock();
-        queue.jobs.push_back(job);
-        queue.open += 1;
-        if !may_wait || queue.bodies < COMPANY_MIN || queue.open >= queue.bodies.min(LANES) {
-            self.start(queue);
+    /// Sees to it that what is due gets a thread: one more when those at work have a full set each.
+    fn start(&self, mut bodies: MutexGuard<'_, Bodies>) {
+        let busy = bodies.all.values().filter(|body| !body.backlog.is_empty()).count();
+        if busy > bodies.workers * LANES && bodies.is_due() {
+            bodies.workers += 1;
+            let (pool, engine) = (self.pool.clone(), self.clone());
+            tokio::spawn(async move { pool.run(move || engine.work()).await });
         }
     }
 
-    /// Sees to it that all jobs are taken: a thread more is called for when those at work have a full set each. Returns for how many jobs, if one is.
-    fn start(&self, mut queue: MutexGuard<'_, Queue>) -> Option<usize> {
-        if queue.open <= queue.workers * LANES {
-            return None;
-        }
-        queue.workers += 1;
-        let (pool, shared) = (self.pool.clone(), Arc::clone(&self.queue));
-        tokio::spawn(async move { pool.run(move || work(&shared)).await });
-        Some(queue.open)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Queue> {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-/// Takes jobs until none waits.
-fn work(queue: &Mutex<Queue>) {
-    let (mut lanes, mut done) = (Vec::with_capacity(LANES), 0);
-    loop {
-        {
-            let mut queue = queue.lock().unwrap_or_else(PoisonError::into_inner);
-            queue.open -= std::mem::take(&mut done);
-            let free = (LANES - lanes.len()).min(queue.jobs.len());
-            lanes.extend(queue.jobs.drain(..free));
-            if lanes.is_empty() {
-                queue.workers -= 1;
+    /// Hashes until nothing is due.
+    fn work(&self) {
+        let (mut ids, mut jobs) = (Vec::with_capacity(LANES), Vec::<Job>::with_capacity(LANES));
+        loop {
+            let mut bodies = self.lock();
+            for lane in (0..jobs.len()).rev() {
+                if jobs[lane].is_done() {
+                    bodies.done(ids.swap_remove(lane), jobs.swap_remove(lane).state);
+                }
+            }
+            bodies.fill(&mut ids, &mut jobs);
+            if jobs.is_empty() {
+                bodies.workers -= 1;
                 return;
             }
+            drop(bodies);
+            lanes::advance(&mut jobs);
         }
-        advance(&mut lanes);
-        for job in lanes.extract_if(.., |job| job.at_hand() == 0) {
-            // Whoever asked may have given up.
-            let _ = job.answer.send(job.state);
-            done += 1;
-        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Bodies> {
+        self.bodies.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// Takes up to [`STEP_BYTES`] of each job, or until the first is done.
-fn advance(jobs: &mut [Job]) {
-    let mut left = STEP_BYTES;
-    while left > 0 {
-        let length = jobs.iter_mut().map(Job::at_hand).min().unwrap_or(0).min(left);
-        if length == 0 {
-            return;
-        }
-        match jobs.len() {
-            1 => side_by_side::<u32, 1>(jobs, length),
-            2..=4 => side_by_side::<u32x4, 4>(jobs, length),
-            _ => side_by_side::<u32x8, LANES>(jobs, length),
-        }
-        left -= length;
-    }
-}
-
-/// Takes `length` bytes of each job. Lanes without one repeat the first, for nothing.
-fn side_by_side<W: Lanes<L>, const L: usize>(jobs: &mut [Job], length: usize) {
-    let of = |lane: usize| jobs.get(lane).unwrap_or(&jobs[0]);
-    let mut states: [Words; L] = std::array::from_fn(|lane| of(lane).state.words);
-    compress::<W, L>(&mut states, std::array::from_fn(|lane| of(lane).view(length)));
-    for (job, words) in jobs.iter_mut().zip(states) {
-        job.state.words = words;
-        job.took(length);
-    }
-}
-
-/// Where the digest of a body stands.
-#[derive(Clone, Debug)]
-struct Md5State {
-    words: Words,
-    /// Bytes behind the last whole block; meaningful up to `filled`.
-    partial: [u8; BLOCK],
-    filled: usize,
-    /// Length of the body so far, in bytes.
-    length: u64,
-}
-
-impl Default for Md5State {
-    fn default() -> Md5State {
-        Md5State { words: START, partial: [0; BLOCK], filled: 0, length: 0 }
-    }
-}
-
-impl Md5State {
-    /// The digest of what was taken: the rest, a one, zeros, and the length in bits.
-    fn finish(self) -> [u8; 16] {
-        let mut rest = self.partial[..self.filled].to_vec();
-        rest.push(0x80);
-        while rest.len() % BLOCK != BLOCK - 8 {
-            rest.push(0);
-        }
-        // Modulo 2^64, as the RFC has it.
-        rest.extend(self.length.wrapping_mul(8).to_le_bytes());
-        let mut states = [self.words];
-        compress::<u32, 1>(&mut states, [&rest]);
-        let mut digest = [0; 16];
-        for (bytes, word) in digest.as_chunks_mut::<4>().0.iter_mut().zip(states[0]) {
-            *bytes = word.to_le_bytes();
-        }
-        digest
-    }
-}
-
-/// Bytes of one body, and who waits for them.
-#[derive(Debug)]
-struct Job {
-    state: Md5State,
-    pieces: VecDeque<Bytes>,
-    /// Given back with the job.
-    _held: Option<Arc<MemoryPermit>>,
-    answer: oneshot::Sender<Md5State>,
-}
-
-impl Job {
-    /// Bytes of whole blocks that lie in one piece: a multiple of [`BLOCK`]; 0: the job is done. What is left of a piece is
-    /// put together with the beginning of the next.
-    fn at_hand(&mut self) -> usize {
-        let Md5State { partial, filled, .. } = &mut self.state;
-        while *filled < BLOCK {
-            let Some(piece) = self.pieces.front_mut() else { return 0 };
-            if *filled == 0 && piece.len() >= BLOCK {
-                return piece.len() - piece.len() % BLOCK;
-            }
-            let length = piece.len().min(BLOCK - *filled);
-            piece.copy_to_slice(&mut partial[*filled..*filled + length]);
-            *filled += length;
-            if piece.is_empty() {
-                self.pieces.pop_front();
-            }
-        }
-        BLOCK
-    }
-
-    fn view(&self, length: usize) -> &[u8] {
-        if self.state.filled == BLOCK { &self.state.partial } else { &self.pieces[0][..length] }
-    }
-
-    fn took(&mut self, length: usize) {
-        if self.state.filled == BLOCK {
-            self.state.filled = 0;
-        } else {
-            self.pieces[0].advance(length);
-        }
-    }
-}
-
-/// The threads of this process are being ended.
-#[derive(Clone, Copy, Debug, thiserror::Error)]
-#[error("the process is coming to its end")]
-pub(crate) struct PoolStopped;
-
-/// The digest of one body in the making.
+/// The digest of one body in the making. Dropping it frees what waits of the body.
 #[derive(Debug)]
 pub(crate) struct BodyMd5 {
     engine: Md5Engine,
-    progress: Md5Progress,
-    /// How many of its next jobs do not wait for company.
-    alone: u32,
+    id: u64,
 }
 
 impl Drop for BodyMd5 {
     fn drop(&mut self) {
-        // A job of its own that waits holds memory, and nobody will ask for it.
-        self.progress = Md5Progress::Here(Md5State::default());
-        let mut queue = self.engine.lock();
-        let waiting = queue.jobs.len();
-        queue.jobs.retain(|job| !job.answer.is_closed());
-        queue.open -= waiting - queue.jobs.len();
-        queue.bodies -= 1;
+        self.engine.lock().all.remove(&self.id);
     }
-}
-
-#[derive(Debug)]
-enum Md5Progress {
-    Here(Md5State),
-    /// With the engine.
-    Away(oneshot::Receiver<Md5State>),
 }
 
 impl BodyMd5 {
-    /// Adds the next bytes of the body, and returns while they are being taken; waits for those before them. `held` is given back
-    /// when they are taken.
-    pub(crate) async fn add(&mut self, pieces: Vec<Bytes>, held: Option<Arc<MemoryPermit>>) -> Result<(), PoolStopped> {
-        let mut state = self.state().await?;
-        state.length = state.length.wrapping_add(pieces.iter().map(|piece| piece.len() as u64).sum());
-        let (answer, answered) = oneshot::channel();
-        let may_wait = self.alone == 0 && held.as_ref().is_none_or(|held| held.bytes() <= WAITING_MAX_BYTES);
-        self.alone = self.alone.saturating_sub(1);
-        self.engine.submit(Job { state, pieces: pieces.into(), _held: held, answer }, may_wait);
-        self.progress = Md5Progress::Away(answered);
-        Ok(())
+    /// Hands over the next bytes, and `held` until they are hashed. Waits only while too much of the body is not. Cancel-safe.
+    pub(crate) async fn add(&mut self, pieces: Vec<Bytes>, held: Option<Arc<MemoryPermit>>) {
+        self.until(|body| body.backlog_bytes <= BACKLOG_MAX_BYTES).await;
+        let bytes = pieces.iter().map(Bytes::len).sum::<usize>().max(held.as_ref().map_or(0, |held| held.bytes()));
+        let mut bodies = self.engine.lock();
+        let body = self.body(&mut bodies);
+        body.backlog.push_back(Batch { pieces, bytes, _held: held });
+        body.backlog_bytes += bytes;
+        self.engine.start(bodies);
     }
 
-    /// The digest of everything that was added.
-    pub(crate) async fn finish(mut self) -> Result<[u8; 16], PoolStopped> {
-        Ok(self.state().await?.finish())
+    /// The digest of all that was handed over.
+    pub(crate) async fn finish(self) -> [u8; 16] {
+        self.until(|body| body.backlog.is_empty()).await;
+        self.body(&mut self.engine.lock()).state.clone().finish()
     }
 
-    async fn state(&mut self) -> Result<Md5State, PoolStopped> {
-        match &mut self.progress {
-            Md5Progress::Here(state) => Ok(state.clone()),
-            Md5Progress::Away(answered) => {
-                if answered.is_empty() && self.engine.start(self.engine.lock()) == Some(1) {
-                    self.alone = ALONE_JOBS;
+    async fn until(&self, is_reached: impl Fn(&Body) -> bool) {
+        loop {
+            let woken = {
+                let mut bodies = self.engine.lock();
+                let body = self.body(&mut bodies);
+                if is_reached(body) {
+                    return;
                 }
-                answered.await.map_err(|_| PoolStopped)
-            }
+                let (waiter, woken) = oneshot::channel();
+                body.waiter = Some(waiter);
+                self.engine.start(bodies);
+                woken
+            };
+            // The sender lives as long as this body does.
+            let _ = woken.await;
         }
+    }
+
+    fn body<'a>(&self, bodies: &'a mut Bodies) -> &'a mut Body {
+        bodies.all.get_mut(&self.id).expect("it is there until it is dropped")
     }
 }
 
@@ -287,9 +216,9 @@ mod tests {
     async fn digest(engine: &Md5Engine, added: &[Vec<Vec<u8>>]) -> [u8; 16] {
         let mut md5 = engine.begin();
         for pieces in added {
-            md5.add(pieces.iter().cloned().map(Bytes::from).collect(), None).await.unwrap();
+            md5.add(pieces.iter().cloned().map(Bytes::from).collect(), None).await;
         }
-        md5.finish().await.unwrap()
+        md5.finish().await
     }
 
     fn known(added: &[Vec<Vec<u8>>]) -> [u8; 16] {
@@ -312,18 +241,32 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_chunk_waits_for_company_until_it_is_needed_or_given_up() {
+    async fn chunks_wait_for_company_but_hold_up_no_upload() {
         let engine = Md5Engine::new(Pool::new(1));
         let [mut fast, mut dropped, _idle, _idle_too] = [(); 4].map(|()| engine.begin());
-        let piece = || vec![Bytes::from_static(b"abc")];
-        dropped.add(piece(), None).await.unwrap();
-        fast.add(piece(), None).await.unwrap();
+        let chunk = || vec![Bytes::from(vec![7; 1 << 20])];
+        dropped.add(chunk(), None).await;
+        fast.add(chunk(), None).await;
         drop(dropped);
-        let waiting = |queue: MutexGuard<'_, Queue>| (queue.open, queue.workers);
+        let waiting = |bodies: MutexGuard<'_, Bodies>| (bodies.waiting().count(), bodies.workers);
         assert_eq!(waiting(engine.lock()), (1, 0));
-        fast.add(piece(), None).await.unwrap();
-        assert_eq!(fast.alone, ALONE_JOBS - 1, "nobody came");
-        assert_eq!(fast.finish().await.unwrap(), known(&[vec![b"abcabc".to_vec()]]));
+        for _ in 1..9 {
+            fast.add(chunk(), None).await;
+            assert!(engine.lock().all[&fast.id].backlog_bytes <= BACKLOG_MAX_BYTES + (1 << 20));
+        }
+        assert_eq!(fast.finish().await, known(&[vec![vec![7; 9 << 20]]]));
+    }
+
+    #[tokio::test]
+    async fn chunks_of_stalled_uploads_do_not_keep_the_budget() {
+        let (engine, budget) = (Md5Engine::new(Pool::new(1)), crate::budget::MemoryBudget::new(0));
+        let mut bodies: Vec<BodyMd5> = (0..40).map(|_| engine.begin()).collect();
+        for body in &mut bodies {
+            for _ in 0..2 {
+                body.add(vec![Bytes::from_static(b"abc")], Some(Arc::new(budget.hold(1 << 20).await))).await;
+            }
+            budget.hold(8 << 20).await;
+        }
     }
 
     fn bodies() -> impl Strategy<Value = Vec<Vec<Vec<Vec<u8>>>>> {
@@ -345,23 +288,6 @@ mod tests {
             let found = runtime.block_on(futures::future::join_all(bodies.iter().map(|body| digest(&engine, body))));
             let wanted: Vec<_> = bodies.iter().map(|body| known(body)).collect();
             prop_assert_eq!(found, wanted);
-        }
-
-        #[test]
-        fn lanes_of_any_number_step_alike(bodies in prop::collection::vec(prop::collection::vec(any::<u8>(), 320), 1..=LANES)) {
-            let mut jobs: Vec<Job> = bodies
-                .iter()
-                .map(|body| Job {
-                    state: Md5State { length: 320, ..Md5State::default() },
-                    pieces: VecDeque::from([Bytes::from(body.clone())]),
-                    _held: None,
-                    answer: oneshot::channel().0,
-                })
-                .collect();
-            advance(&mut jobs);
-            for (job, body) in jobs.into_iter().zip(&bodies) {
-                prop_assert_eq!(job.state.finish(), <[u8; 16]>::from(Md5::digest(body)));
-            }
         }
     }
 }
