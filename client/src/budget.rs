@@ -11,6 +11,7 @@ const UNIT: usize = 4 << 10;
 #[derive(Clone, Debug)]
 pub(crate) struct MemoryBudget {
     units: Arc<Semaphore>,
+    bytes: usize,
 }
 
 /// Bytes that are held until this is dropped.
@@ -37,7 +38,12 @@ pub(crate) struct ReadPermit {
 impl MemoryBudget {
     pub(crate) fn new(bytes: usize) -> MemoryBudget {
         let bytes = bytes.max(4 * CHUNK_MAX_BYTES as usize);
-        MemoryBudget { units: Arc::new(Semaphore::new(bytes / UNIT)) }
+        MemoryBudget { units: Arc::new(Semaphore::new(bytes / UNIT)), bytes }
+    }
+
+    /// Bytes that are held now.
+    pub(crate) fn used(&self) -> usize {
+        self.bytes - self.units.available_permits() * UNIT
     }
 
     /// Waits until `bytes` (at most a few chunks) may be held. Cancel-safe.

@@ -27,6 +27,11 @@ use tokio::sync::mpsc;
 /// A quorum that is not there after this long is sought on further nodes as well.
 const HAND_OFF_AFTER: Duration = Duration::from_secs(1);
 
+/// With more memory than this in use, uploads give the replicas beyond the quorum some time before they read on.
+const RUN_AHEAD_BYTES: usize = 16 << 20;
+/// The longest such time.
+const LINGER_MAX: Duration = Duration::from_millis(100);
+
 /// What the chunks of one upload have in common.
 #[derive(Clone)]
 pub(crate) struct ReplicaTarget {
@@ -279,6 +284,8 @@ impl QuorumWrite<'_> {
                     if self.is_quorum(&receipts.lock().unwrap_or_else(PoisonError::into_inner)) {
                         if job.was_missing() {
                             start(self.copies - first, &mut waiting, &mut running);
+                        } else if self.inner.budget.used() > RUN_AHEAD_BYTES {
+                            self.linger(&mut answers, running, self.inner.clock.monotonic().saturating_sub(now)).await;
                         }
                         return Ok(receipts);
                     }
@@ -290,6 +297,21 @@ impl QuorumWrite<'_> {
                     start(1, &mut waiting, &mut running);
                 }
             }
+        }
+    }
+
+    /// Waits for the answers that are still `running`, as long again as the quorum `took`. Otherwise a node that is only a little slower than the others
+    /// falls ever further behind, until its chunks fill the whole budget here and its own there.
+    async fn linger(&self, answers: &mut mpsc::Receiver<Answer>, running: usize, took: Duration) {
+        let all = async {
+            for _ in 0..running {
+                answers.recv().await;
+            }
+        };
+        tokio::select! {
+            biased;
+            () = all => {}
+            () = self.inner.clock.sleep(took.min(LINGER_MAX)) => {}
         }
     }
 
