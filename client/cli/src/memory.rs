@@ -19,9 +19,9 @@ struct AllocatorSettings(*const c_char);
 // SAFETY: what it points to is constant and lives for ever.
 unsafe impl Sync for AllocatorSettings {}
 
-/// jemalloc reads this name when the process starts. Few arenas for the reason above; pages that are not used go back to the
+/// jemalloc reads this name when the process starts. One arena for two cores, for the reason above; pages that are not used go back to the
 /// kernel within a second.
 // SAFETY: jemalloc declares it as `const char *malloc_conf`, which is what this is, and the text ends with a zero.
 #[unsafe(export_name = "malloc_conf")]
 static SETTINGS: AllocatorSettings =
-    AllocatorSettings(c"narenas:4,background_thread:true,dirty_decay_ms:1000,muzzy_decay_ms:0".as_ptr());
+    AllocatorSettings(c"narenas_ratio:0.5,background_thread:true,dirty_decay_ms:1000,muzzy_decay_ms:0".as_ptr());
