@@ -12,8 +12,8 @@ use cairn_common::ids::{Slot, VolumeId};
 use cairn_common::limits::INDEX_MEMTABLE_BYTES;
 use cairn_common::seam::share_of_open_files;
 use rocksdb::{
-    BlockBasedOptions, Cache, DB, DBCompressionType, Direction, ErrorKind, FlushOptions, IteratorMode, LogLevel,
-    Options, ReadOptions, WriteBatch, WriteBufferManager, WriteOptions,
+    BlockBasedIndexType, BlockBasedOptions, Cache, DB, DBCompressionType, Direction, ErrorKind, FlushOptions,
+    IteratorMode, LogLevel, Options, ReadOptions, WriteBatch, WriteBufferManager, WriteOptions,
 };
 use std::path::Path;
 use std::sync::Arc;
@@ -59,6 +59,9 @@ impl RocksIndexes {
         table.set_pin_l0_filter_and_index_blocks_in_cache(true);
         // Most questions are about chunks that are not there.
         table.set_bloom_filter(10.0, false);
+        // In pieces of a block, so that a lookup reads little when the cache cannot hold those of all files.
+        table.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
+        table.set_partition_filters(true);
         let mut options = Options::default();
         options.create_if_missing(true);
         options.set_block_based_table_factory(&table);

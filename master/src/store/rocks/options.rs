@@ -2,7 +2,10 @@
 
 use crate::store::Table;
 use cairn_common::seam::share_of_open_files;
-use rocksdb::{BlockBasedOptions, Cache, DBCompressionType, DataBlockIndexType, LogLevel, Options, WriteBufferManager};
+use rocksdb::{
+    BlockBasedIndexType, BlockBasedOptions, Cache, DBCompressionType, DataBlockIndexType, LogLevel, Options,
+    WriteBufferManager,
+};
 
 /// Memory that all databases of a process share. Cloning shares it.
 #[derive(Clone)]
@@ -86,6 +89,9 @@ pub(super) fn table(table: Table, memory: &RocksMemory) -> Options {
     blocks.set_cache_index_and_filter_blocks_with_high_priority(true);
     blocks.set_pin_l0_filter_and_index_blocks_in_cache(true);
     blocks.set_bloom_filter(10.0, false);
+    // In pieces of a block: those of a whole file have a megabyte, and a lookup would read them anew once the cache cannot hold all.
+    blocks.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
+    blocks.set_partition_filters(true);
     blocks.set_optimize_filters_for_memory(true);
     blocks.set_format_version(6);
     if is_scanned(table) {
