@@ -1,6 +1,7 @@
 """The measurements of scripts/growth, which runs this: WHAT FOLDER NODES PLOT STEP..."""
 
 import concurrent.futures
+import copy
 import http.client
 import json
 import os
@@ -22,6 +23,9 @@ class Cluster:
         self.fields = dict(field.split("=", 1) for field in last.split())
         self.pids = self.fields["pids"].split(",")
         self.access = {"Authorization": f"Bearer {self.fields['access']}.{self.fields['secret']}"}
+        self.connect()
+
+    def connect(self):
         self.connection = http.client.HTTPConnection(self.fields["api"].split("//")[1], timeout=600, blocksize=1 << 20)
 
     def wipe(self):
@@ -77,6 +81,14 @@ class Cluster:
             time.sleep(2)
             if self.cpu_ms() - before < 200 * len(self.pids):
                 return
+
+    def cli(self, *arguments):
+        """What a command prints, which has to succeed."""
+        return subprocess.run(["scripts/cluster", "cli", self.folder, *arguments], check=True, stdout=subprocess.PIPE, text=True).stdout
+
+    def disk_mib(self):
+        """What the data directories take, without the space that packs have allocated in advance."""
+        return int(subprocess.check_output(["du", "-sm", "--exclude=disk-*", self.folder]).split()[0])
 
     def memory_mib(self, field="VmRSS"):
         """Memory of all servers: now, or their peaks (`VmHWM`)."""
@@ -177,12 +189,18 @@ def name(number):
 
 def fill(cluster, there, total):
     """Copies of one small file, until there are so many. Returns how many a second."""
-    begin, before = time.perf_counter(), there
-    while there < total:
-        batch = range(there, min(there + 1000, total))
-        cluster.ask("POST", "buckets/growth/commit", {"changes": [{"copy": {"from": name(0), "to": name(number)}} for number in batch]})
-        there = batch.stop
-    return (there - before) / (time.perf_counter() - begin)
+    begin = time.perf_counter()
+
+    def some(first):
+        own = copy.copy(cluster)
+        own.connect()
+        for start in range(first, total, 3000):
+            batch = range(start, min(start + 1000, total))
+            own.ask("POST", "buckets/growth/commit", {"changes": [{"copy": {"from": name(0), "to": name(number)}} for number in batch]})
+    with concurrent.futures.ThreadPoolExecutor(3) as pool:
+        list(pool.map(some, range(there, there + 3000, 1000)))
+    cluster.connect()
+    return (total - there) / (time.perf_counter() - begin)
 
 
 def count_listed(cluster):
@@ -241,12 +259,35 @@ def files(folder, nodes, table):
         table.measure(cluster, "PUT 4 KiB into a fork", 100, lambda n: ask("PUT", f"objects/fork-{total}-0/" + spread(n), os.urandom(4096)))
         table.measure(cluster, "list the first 1,000 of a fork", 20, lambda n: ask("GET", f"objects/fork-{total}-0?list"))
         table.note("memory of all servers, MiB", cluster.memory_mib(), digits=0)
+        table.note("the masters' state on disk, MiB", cluster.disk_mib(), digits=0)
         table.note("start after a kill, s", cluster.restart())
-    begin = time.perf_counter()
-    if subprocess.run(["scripts/cluster", "cli", folder, "admin", "audit", "--deep"], stdout=sys.stderr).returncode != 0:
-        sys.exit("the audit did not pass")
-    print(f"audit --deep of everything: {time.perf_counter() - begin:.1f} s, no finding", file=sys.stderr)
+    walk(cluster, "admin audit --deep", lambda: cluster.cli("admin", "audit", "--deep"))
+    backup = os.path.join(folder, "backup")
+    walk(cluster, "admin backup", lambda: cluster.cli("admin", "backup", backup))
+    print(f"the backup has {os.path.getsize(backup) >> 20:,} MiB")
+    os.remove(backup)
+    walk(cluster, "a master joins", lambda: join_master(cluster))
     cluster.wipe()
+
+
+def walk(cluster, what, work):
+    """Something that goes through all files."""
+    cluster.forget_peaks()
+    begin = time.perf_counter()
+    work()
+    print(f"{what}: {time.perf_counter() - begin:.1f} s, peak of memory of all servers {cluster.memory_mib('VmHWM'):.0f} MiB", flush=True)
+
+
+def join_master(cluster):
+    """Returns when a new master has all of the state."""
+    patient = dict(os.environ, CAIRN_CLUSTER_SECONDS="7200")
+    subprocess.run(["scripts/cluster", "add", cluster.folder, "master"], check=True, stdout=subprocess.DEVNULL, env=patient)
+    cluster.pids = [node[1] for node in cluster.listed()]
+    while True:
+        masters = [json.loads(line) for line in cluster.cli("--json", "admin", "master", "ls").splitlines()]
+        if any(master.get("name") == "master-1" and master["matched"] and not master["lag"] for master in masters):
+            return
+        time.sleep(1)
 
 
 def nodes(folder, _, table):
@@ -310,10 +351,7 @@ def removed(folder, nodes, table):
     for total in table.steps:
         print(f"{total} files, and a tenth as many open uploads", file=sys.stderr)
         cluster = Cluster(folder, nodes)
-        ask = cluster.ask
-
-        def run(*arguments):
-            subprocess.run(["scripts/cluster", "cli", folder, *arguments], check=True, stdout=subprocess.DEVNULL)
+        ask, run = cluster.ask, cluster.cli
 
         def timed(what, count, walk):
             cluster.settle()
