@@ -98,6 +98,8 @@ pub(super) async fn switch(session: &CommandContext, args: SwitchArgs) -> Result
                 "the address has to be one that the gateways reach, and the key has to read and list the bucket";
             return Err(failure.at(&to).advise(advice));
         }
+        let next = format!("When none uses the old store: cairn import finish {}", to.bucket);
+        session.out.note(&format!("applications can use {to} now (cairn s3-config). {next}"));
     }
     ActionRecord::from("import_switch", args.source.clone(), to.to_string(), None).print(session)?;
     Ok(Tally::one(0))
@@ -146,6 +148,7 @@ pub(super) async fn finish(session: &CommandContext, args: FinishArgs) -> Result
     if !session.dry_run {
         // From here on the old store can be switched off.
         SystemClock::new().sleep(GATEWAYS_KNOW).await;
+        session.out.note(&format!("the import into {remote} is finished: it needs the old store no longer"));
     }
     ActionRecord::of("import_finish", &remote).print(session)?;
     tally.add(Tally::one(0));
