@@ -3,10 +3,10 @@
 //! What an operation is stands in the table of [`super::operation`]. `s3s` finds the operation by itself; where it finds another one than
 //! the table, nothing is done, so a new release of `s3s` opens nothing.
 
-use super::asking::{self, EXPECTED_OWNER};
 use super::dto;
 use super::error::{self, denied, unsupported};
 use super::operation::{OPERATIONS, Operation};
+use super::request_context::{self, EXPECTED_OWNER};
 use super::signed::SignedRequest;
 use crate::access_log::RequestLog;
 use crate::context::{GatewayContext, Identity};
@@ -62,7 +62,7 @@ impl S3Access for Access {
                 return Err(error::busy());
             }
         }
-        let mut asking = asking::asking(operation, access, context);
+        let mut asking = request_context::of_operation(operation, access, context);
         asking.facts.extend(told_of_events(context, self.0.options.region()));
         let action = asking.action;
         let log = context.extensions_mut().get::<Arc<RequestLog>>();

@@ -7,7 +7,6 @@
 
 mod access;
 mod acl;
-mod asking;
 mod buckets;
 mod copy;
 mod cors;
@@ -39,6 +38,7 @@ mod put;
 mod query_headers;
 mod rename;
 mod render;
+mod request_context;
 mod rest_name;
 mod route;
 mod service;
@@ -55,10 +55,10 @@ mod xml_body;
 mod xml_text;
 
 pub(crate) use access::operations;
-pub(crate) use asking::{of_request, visitor};
 pub(crate) use cors::CrossOrigin;
 pub(crate) use dto::{owner_id, stored_attributes};
 pub(crate) use object_body::report;
+pub(crate) use request_context::{anonymous_context, of_request};
 pub(crate) use rest_name::{in_capitals, rest_name};
 
 use self::head::{RequestAuth, Signer};

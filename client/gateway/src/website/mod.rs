@@ -14,7 +14,7 @@ use crate::kept;
 use crate::limits::URI_MAX_BYTES;
 use crate::native::{self, Outcome, Problem};
 use crate::old_store;
-use crate::s3::{CrossOrigin, visitor};
+use crate::s3::{CrossOrigin, anonymous_context};
 use axum::Router;
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse as _, Response};
@@ -63,7 +63,7 @@ async fn answer(front: Arc<GatewayContext>, parts: Parts, log: &RequestLog) -> R
         notes.set_subject(&bucket, Some(key.as_str()).filter(|key| !key.is_empty()));
     }
     let script = CrossOrigin::to(&parts, || Some(bucket.clone()));
-    let visitor = Identity::new(None, visitor(&parts)).noted_by(log.notes());
+    let visitor = Identity::new(None, anonymous_context(&parts)).noted_by(log.notes());
     let visit = WebsiteRequest { front, parts, visitor, host, bucket };
     let (index, error, rules) = match &*website {
         Website::Elsewhere { host, scheme } => return visit.elsewhere(host, *scheme),

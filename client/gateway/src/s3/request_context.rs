@@ -38,7 +38,11 @@ fn action(operation: &Operation, of_version: bool) -> Option<Action> {
 }
 
 /// Who asks for an operation, and how.
-pub(crate) fn asking(operation: &Operation, access: Option<&str>, context: &mut S3AccessContext<'_>) -> RequestContext {
+pub(crate) fn of_operation(
+    operation: &Operation,
+    access: Option<&str>,
+    context: &mut S3AccessContext<'_>,
+) -> RequestContext {
     let peer = context.extensions_mut().get::<Peer>().copied();
     let query = pairs(context.uri().query().unwrap_or_default());
     let in_query = |wanted: &str| query.iter().find(|(name, _)| name == wanted).map(|(_, value)| value.clone());
@@ -74,7 +78,7 @@ pub(crate) fn asking(operation: &Operation, access: Option<&str>, context: &mut 
 }
 
 /// Somebody who looks at a website.
-pub(crate) fn visitor(parts: &Parts) -> RequestContext {
+pub(crate) fn anonymous_context(parts: &Parts) -> RequestContext {
     RequestContext { access: None, action: None, owner: None, facts: of_request(parts) }
 }
 
