@@ -2,6 +2,7 @@
 
 import datetime
 import json
+import re
 import time
 from email.utils import parsedate_to_datetime
 
@@ -335,3 +336,18 @@ def test_rm_now_leaves_neither_versions_nor_history(cluster, s3, bucket, keeps_v
         cluster.cli("rm", "--now", f"cairn://{bucket}/{key}")
     assert kept() == 0
     cluster.cli("rb", bucket)
+
+
+def test_versions_and_delete_markers_come_in_one_sequence(cluster, bucket):
+    """boto3 makes two lists of them. Other programs go by their order: `mc undo` would remove a version with its marker."""
+    s3, at = cluster.boto3(), {"Bucket": bucket}
+    s3.put_bucket_versioning(**at, VersioningConfiguration={"Status": "Enabled"})
+    for key in ("a", "b"):
+        s3.put_object(**at, Key=key)
+        s3.delete_object(**at, Key=key)
+    s3.put_object(**at, Key="a")
+    documents = []
+    s3.meta.events.register("after-call.s3.ListObjectVersions", lambda http_response, **_: documents.append(http_response.text))
+    s3.list_object_versions(**at)
+    found = re.findall(r"<(Version|DeleteMarker)>.*?<Key>(.)</Key>", documents[0])
+    assert found == [("Version", "a"), ("DeleteMarker", "a"), ("Version", "a"), ("DeleteMarker", "b"), ("Version", "b")]

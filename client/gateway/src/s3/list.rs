@@ -13,10 +13,10 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use cairn_common::limits::LIST_MAX_KEYS;
 use cairn_common::wire::master::{FilesPage, ListAfter, ListRequest, ListingDetails};
 use percent_encoding::utf8_percent_encode;
+use s3s::S3Result;
 use s3s::dto::{
     CommonPrefix, EncodingType, ListObjectsInput, ListObjectsOutput, ListObjectsV2Input, ListObjectsV2Output,
 };
-use s3s::{S3Response, S3Result};
 use std::borrow::Cow;
 
 /// How names are written in an answer.
@@ -77,7 +77,7 @@ pub(crate) async fn list_objects_v2(caller: &Caller, input: ListObjectsV2Input) 
         start_after: input.start_after.map(|name| encoding.name(&name)),
         ..ListObjectsV2Output::default()
     };
-    Ok(with_entries(output, ListEntries::new(&listed.files, &details, encoding, shows_owners)))
+    Ok(ListEntries::new(&listed.files, &details, encoding, shows_owners).answer(output))
 }
 
 /// The first version: markers are names.
@@ -100,7 +100,7 @@ pub(crate) async fn list_objects(caller: &Caller, input: ListObjectsInput) -> An
         encoding_type: input.encoding_type,
         ..ListObjectsOutput::default()
     };
-    Ok(with_entries(output, ListEntries::new(&listed.files, &details, encoding, true)))
+    Ok(ListEntries::new(&listed.files, &details, encoding, true).answer(output))
 }
 
 /// What both versions ask the masters.
@@ -154,12 +154,6 @@ pub(crate) fn shown_limit(wanted: Option<i32>) -> i32 {
 
 fn count(listed: &FilesPage) -> S3Result<i32> {
     i32::try_from(listed.files.len() + listed.prefixes.len()).map_err(s3s::S3Error::internal_error)
-}
-
-fn with_entries<T>(output: T, entries: ListEntries) -> S3Response<T> {
-    let mut answer = S3Response::new(output);
-    answer.extensions.insert(entries);
-    answer
 }
 
 /// Folded prefixes as answers have them.

@@ -1,13 +1,17 @@
-//! The objects of a listing as XML. `s3s` writes the rest of the document; for these thousand entries it would take as long as everything else
-//! about a listing together.
+//! The entries of a listing as XML. `s3s` writes the rest of the document. It would take as long for a thousand entries as everything else about a
+//! listing together, and would put all delete markers before all versions, whereas programs such as `mc` go by their order.
 
 use super::dto;
 use super::list::Encoding;
+use crate::import::origin;
 use crate::kept;
-use cairn_common::ids::TenantId;
-use cairn_common::wire::master::{ListedFile, ListingDetails};
+use cairn_common::file::ETags;
+use cairn_common::ids::{Stamp, TenantId};
+use cairn_common::name::Key;
+use cairn_common::wire::master::{ListedFile, ListingDetails, Version};
 use memchr::memmem;
 use quick_xml::escape::escape;
+use s3s::S3Response;
 use s3s::dto::Owner;
 use std::fmt::Write as _;
 use time::OffsetDateTime;
@@ -15,49 +19,88 @@ use time::OffsetDateTime;
 /// Bytes of an entry with a key of usual length.
 const ENTRY_BYTES: usize = 256;
 
-/// In the extensions of an answer: `Contents` elements that belong into its document.
+/// In the extensions of an answer: elements that belong into its document.
 #[derive(Clone)]
 pub(super) struct ListEntries(String);
 
 impl ListEntries {
+    /// Current objects.
     pub(super) fn new(
         files: &[ListedFile],
         details: &ListingDetails,
         encoding: Encoding,
         shows_owners: bool,
     ) -> ListEntries {
-        let element = |tenant| if shows_owners { owner_element(tenant) } else { String::new() };
+        let element = |tenant| if shows_owners { owner_element(tenant, None) } else { String::new() };
         let usual = element(details.owner);
-        let mut text = String::with_capacity((files.len() + 4) * (ENTRY_BYTES + usual.len()));
+        let mut entries = ListEntries(String::with_capacity((files.len() + 4) * (ENTRY_BYTES + usual.len())));
         for file in files {
-            let key = match encoding {
-                Encoding::Literal => escape(file.key.as_str()),
-                Encoding::Url => encoding.borrowed(file.key.as_str()),
-            };
-            text.extend(["<Contents><Key>", &key, "</Key><LastModified>"]);
-            write_time(&mut text, file.stamp.ms());
-            text.extend(["</LastModified><ETag>\"", &file.tags.s3(), "\"</ETag><Size>"]);
-            write!(text, "{}", file.length).expect("a string takes everything");
             let (owner, class) = details.of(&file.key, file.stamp.0);
             let other = (owner != details.owner).then(|| element(owner));
-            text.extend(["</Size><StorageClass>", kept::class_named(class), "</StorageClass>"]);
-            text.extend([other.as_ref().unwrap_or(&usual), "</Contents>"]);
+            entries.begin("Contents", &file.key, file.stamp, encoding);
+            entries.content(file.length, &file.tags, class);
+            entries.0.extend([other.as_ref().unwrap_or(&usual), "</Contents>"]);
         }
-        ListEntries(text)
+        entries
+    }
+
+    /// Versions and delete markers, in one sequence. `marks_imported`: whether the name of the owner tells what an import has brought.
+    pub(super) fn of_versions(
+        versions: &[Version],
+        details: &ListingDetails,
+        encoding: Encoding,
+        marks_imported: bool,
+    ) -> ListEntries {
+        let mut entries = ListEntries(String::with_capacity(versions.len() * 2 * ENTRY_BYTES));
+        for Version { key, id, stamp, latest, file } in versions {
+            let (owner, class) = details.of(key, stamp.0);
+            let name = if file.is_some() { "Version" } else { "DeleteMarker" };
+            entries.begin(name, key, *stamp, encoding);
+            write!(entries.0, "<VersionId>{id}</VersionId><IsLatest>{latest}</IsLatest>")
+                .expect("a string takes everything");
+            if let Some((length, tags)) = file {
+                entries.content(*length, tags, class);
+            }
+            let called = (marks_imported && stamp.is_imported()).then_some(origin::OWNER);
+            entries.0.extend([&owner_element(owner, called), "</", name, ">"]);
+        }
+        entries
+    }
+
+    fn begin(&mut self, element: &str, key: &Key, stamp: Stamp, encoding: Encoding) {
+        let key = match encoding {
+            Encoding::Literal => escape(key.as_str()),
+            Encoding::Url => encoding.borrowed(key.as_str()),
+        };
+        self.0.extend(["<", element, "><Key>", &key, "</Key><LastModified>"]);
+        write_time(&mut self.0, stamp.ms());
+        self.0.push_str("</LastModified>");
+    }
+
+    fn content(&mut self, length: u64, tags: &ETags, class: Option<&str>) {
+        self.0.extend(["<ETag>\"", &tags.s3(), "\"</ETag><Size>"]);
+        write!(self.0, "{length}").expect("a string takes everything");
+        self.0.extend(["</Size><StorageClass>", kept::class_named(class), "</StorageClass>"]);
+    }
+
+    /// The answer that has them in the document of `output`.
+    pub(super) fn answer<T>(self, output: T) -> S3Response<T> {
+        let mut answer = S3Response::new(output);
+        answer.extensions.insert(self);
+        answer
     }
 
     /// The document of a listing with them in it.
     pub(super) fn into_document(self, document: &[u8]) -> Vec<u8> {
-        let place =
-            [&b"<CommonPrefixes>"[..], b"</ListBucketResult>"].into_iter().find_map(|tag| memmem::find(document, tag));
+        let place = memmem::find(document, b"<CommonPrefixes>").or_else(|| memmem::rfind(document, b"</List"));
         let (before, behind) = document.split_at(place.expect("entries come with the document of a listing"));
         [before, self.0.as_bytes(), behind].concat()
     }
 }
 
-fn owner_element(tenant: TenantId) -> String {
+fn owner_element(tenant: TenantId, called: Option<&str>) -> String {
     let Owner { display_name, id } = dto::owner(tenant);
-    let [name, id] = [display_name, id].map(|text| escape(text.unwrap_or_default()));
+    let [name, id] = [called.map(str::to_owned).or(display_name), id].map(|text| escape(text.unwrap_or_default()));
     format!("<Owner><DisplayName>{name}</DisplayName><ID>{id}</ID></Owner>")
 }
 
@@ -84,10 +127,8 @@ fn write_time(text: &mut String, ms: u64) {
 mod tests {
     use super::*;
     use crate::s3_client::Element;
-    use cairn_common::file::{ETags, S3ETag};
-    use cairn_common::ids::Stamp;
+    use cairn_common::file::S3ETag;
     use cairn_common::manifest::Root;
-    use cairn_common::name::Key;
     use proptest::prelude::{any, prop_assert_eq, proptest};
     use s3s::dto::{Object, ObjectStorageClass};
 

@@ -6,18 +6,16 @@
 use super::buckets::{look, set};
 use super::dto;
 use super::error::{self, error, unsupported};
-use super::get::signed;
 use super::list::{Encoding, limit, prefixes, shown_delimiter, shown_limit};
+use super::list_entries::ListEntries;
 use super::service::{Answer, Caller};
 use crate::import::origin;
-use crate::kept;
 use cairn_common::bucket::BucketChange;
 use cairn_common::version::{VersionId, Versioning};
-use cairn_common::wire::master::{ListVersions, ListingDetails, Version, VersionsPage};
+use cairn_common::wire::master::ListVersions;
 use s3s::dto::{
-    BucketVersioningStatus, DeleteMarkerEntry, GetBucketVersioningInput, GetBucketVersioningOutput,
-    ListObjectVersionsInput, ListObjectVersionsOutput, MFADelete, ObjectVersion, ObjectVersionStorageClass,
-    PutBucketVersioningInput, PutBucketVersioningOutput,
+    BucketVersioningStatus, GetBucketVersioningInput, GetBucketVersioningOutput, ListObjectVersionsInput,
+    ListObjectVersionsOutput, MFADelete, PutBucketVersioningInput, PutBucketVersioningOutput,
 };
 use s3s::{S3ErrorCode, S3Response, S3Result};
 
@@ -47,7 +45,7 @@ pub(crate) async fn put(caller: &Caller, input: PutBucketVersioningInput) -> Ans
     set(caller, &input.bucket, BucketChange { versioning: Some(versioning), ..BucketChange::default() }).await
 }
 
-/// All versions of a bucket, marks of removal among them.
+/// All versions of a bucket, delete markers among them.
 pub(crate) async fn list(caller: &Caller, input: ListObjectVersionsInput) -> Answer<ListObjectVersionsOutput> {
     let encoding = Encoding::parse(input.encoding_type.as_ref())?;
     let request = ListVersions {
@@ -64,13 +62,12 @@ pub(crate) async fn list(caller: &Caller, input: ListObjectVersionsInput) -> Ans
         Some((key, id)) => (Some(encoding.name(key)), id.map(|id| id.to_string())),
     };
     let common_prefixes = Some(prefixes(&page.prefixes, encoding));
-    let (versions, marks) = entries(caller, page, &caller.details(noted.take()), encoding)?;
+    let is_for_import = caller.headers.contains_key(origin::HEADER);
+    let entries = ListEntries::of_versions(&page.versions, &caller.details(noted.take()), encoding, is_for_import);
     let output = ListObjectVersionsOutput {
         is_truncated: Some(next_key_marker.is_some()),
         next_key_marker,
         next_version_id_marker,
-        versions: Some(versions),
-        delete_markers: Some(marks),
         common_prefixes,
         name: Some(input.bucket),
         prefix: Some(encoding.name(input.prefix.as_deref().unwrap_or_default())),
@@ -81,7 +78,7 @@ pub(crate) async fn list(caller: &Caller, input: ListObjectVersionsInput) -> Ans
         encoding_type: input.encoding_type,
         ..ListObjectVersionsOutput::default()
     };
-    Ok(S3Response::new(output))
+    Ok(entries.answer(output))
 }
 
 /// Where a page goes on. A marker of a version counts with that of its key only.
@@ -94,40 +91,6 @@ fn after(key: Option<&str>, version: Option<&str>) -> S3Result<Option<(String, O
     };
     let version = version.map(|version| dto::version(Some(version))).transpose()?.flatten();
     Ok(Some((key.to_owned(), version)))
-}
-
-fn entries(
-    caller: &Caller,
-    page: VersionsPage,
-    details: &ListingDetails,
-    encoding: Encoding,
-) -> S3Result<(Vec<ObjectVersion>, Vec<DeleteMarkerEntry>)> {
-    let is_for_import = caller.headers.contains_key(origin::HEADER);
-    let (mut versions, mut marks) = (Vec::new(), Vec::new());
-    for Version { key, id, stamp, latest, file } in page.versions {
-        let (owner, class) = details.of(&key, stamp.0);
-        let mut owner = dto::owner(owner);
-        if is_for_import && stamp.is_imported() {
-            owner.display_name = Some(origin::OWNER.to_owned());
-        }
-        let (key, version_id) = (Some(encoding.name(key.as_str())), Some(id.to_string()));
-        let (is_latest, last_modified, owner) = (Some(latest), Some(dto::time(stamp)), Some(owner));
-        match file {
-            None => marks.push(DeleteMarkerEntry { is_latest, key, last_modified, owner, version_id }),
-            Some((length, tags)) => versions.push(ObjectVersion {
-                is_latest,
-                key,
-                last_modified,
-                owner,
-                version_id,
-                e_tag: Some(dto::tag(&tags)),
-                size: Some(signed(length)?),
-                storage_class: Some(ObjectVersionStorageClass::from_static(kept::class_named(class))),
-                ..ObjectVersion::default()
-            }),
-        }
-    }
-    Ok((versions, marks))
 }
 
 #[cfg(test)]
