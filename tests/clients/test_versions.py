@@ -351,3 +351,14 @@ def test_versions_and_delete_markers_come_in_one_sequence(cluster, bucket):
     s3.list_object_versions(**at)
     found = re.findall(r"<(Version|DeleteMarker)>.*?<Key>(.)</Key>", documents[0])
     assert found == [("Version", "a"), ("DeleteMarker", "a"), ("Version", "a"), ("DeleteMarker", "b"), ("Version", "b")]
+
+
+def test_no_listing_shows_a_common_prefix_that_its_marker_lies_in(cluster, bucket):
+    s3, at = cluster.boto3(), {"Bucket": bucket, "Delimiter": "/"}
+    for key in ("d/1", "d/2", "e/1"):
+        s3.put_object(Bucket=bucket, Key=key)
+        s3.create_multipart_upload(Bucket=bucket, Key=key)
+    listings = [(s3.list_objects, "Marker"), (s3.list_objects_v2, "StartAfter"), (s3.list_object_versions, "KeyMarker"), (s3.list_multipart_uploads, "KeyMarker")]
+    for listing, parameter in listings:
+        for marker, right in [("d", ["d/", "e/"]), ("d/", ["e/"]), ("d/1", ["e/"])]:
+            assert [it["Prefix"] for it in listing(**at, **{parameter: marker})["CommonPrefixes"]] == right, (parameter, marker)

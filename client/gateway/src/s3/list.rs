@@ -54,12 +54,11 @@ impl Encoding {
 /// The second version: opaque tokens.
 pub(crate) async fn list_objects_v2(caller: &Caller, input: ListObjectsV2Input) -> Answer<ListObjectsV2Output> {
     let encoding = Encoding::parse(input.encoding_type.as_ref())?;
-    let after = match (&input.continuation_token, &input.start_after) {
-        (Some(token), _) => ListAfter::Token(read_token(token)?),
-        (None, Some(name)) if !name.is_empty() => ListAfter::Name(name.clone()),
-        (None, _) => ListAfter::Start,
-    };
     let (prefix, delimiter) = (input.prefix.as_deref(), input.delimiter.as_deref());
+    let after = match &input.continuation_token {
+        Some(token) => ListAfter::Token(read_token(token)?),
+        None => after_marker(input.start_after.as_deref(), prefix, delimiter),
+    };
     let (listed, details) =
         ask(caller, &input.bucket, (prefix, delimiter), after, limit("max-keys", input.max_keys)?).await?;
     let shows_owners = input.fetch_owner.unwrap_or(false);
@@ -128,16 +127,20 @@ pub(crate) fn shown_delimiter(delimiter: Option<String>, encoding: Encoding) -> 
     delimiter.filter(|delimiter| !delimiter.is_empty()).map(|delimiter| encoding.name(&delimiter))
 }
 
-/// Where a listing goes on after a marker of the first version. One that is a folded prefix stands for all that is in it.
+/// Where a listing goes on after a marker or `start-after`.
 fn after_marker(marker: Option<&str>, prefix: Option<&str>, delimiter: Option<&str>) -> ListAfter {
     let Some(marker) = marker.filter(|marker| !marker.is_empty()) else { return ListAfter::Start };
-    let rest = marker.strip_prefix(prefix.unwrap_or_default());
-    let folded =
-        |rest: &str, delimiter: &str| rest.find(delimiter).is_some_and(|at| at + delimiter.len() == rest.len());
-    match (rest, delimiter.filter(|delimiter| !delimiter.is_empty())) {
-        (Some(rest), Some(delimiter)) if folded(rest, delimiter) => ListAfter::Token(marker.to_owned()),
-        _ => ListAfter::Name(marker.to_owned()),
+    match common_prefix(marker, prefix, delimiter) {
+        Some(folded) => ListAfter::Token(folded.to_owned()),
+        None => ListAfter::Name(marker.to_owned()),
     }
+}
+
+/// The common prefix that a marker lies in. S3 shows none that is not greater than the marker, so the listing goes on behind all of it.
+pub(crate) fn common_prefix<'a>(marker: &'a str, prefix: Option<&str>, delimiter: Option<&str>) -> Option<&'a str> {
+    let (prefix, delimiter) = (prefix.unwrap_or_default(), delimiter.filter(|delimiter| !delimiter.is_empty())?);
+    let at = marker.strip_prefix(prefix)?.find(delimiter)?;
+    Some(&marker[..prefix.len() + at + delimiter.len()])
 }
 
 /// How many entries the parameter `name` asks for, at most 1,000.
@@ -177,13 +180,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_marker_that_is_a_folded_prefix_stands_for_all_in_it() {
+    fn a_marker_in_a_common_prefix_stands_for_all_in_it() {
         let after = |marker, prefix, delimiter| after_marker(Some(marker), prefix, delimiter);
         let (name, token) = (|s: &str| ListAfter::Name(s.to_owned()), |s: &str| ListAfter::Token(s.to_owned()));
         assert_eq!(after("a/", None, Some("/")), token("a/"));
         assert_eq!(after("p/a/", Some("p/"), Some("/")), token("p/a/"));
-        assert_eq!(after("a/b/", None, Some("/")), name("a/b/"));
-        assert_eq!(after("a/b", None, Some("/")), name("a/b"));
+        assert_eq!(after("a/b/", None, Some("/")), token("a/"));
+        assert_eq!(after("a/b", None, Some("/")), token("a/"));
         assert_eq!(after("a/", None, None), name("a/"));
         assert_eq!(after("a/", Some("b"), Some("/")), name("a/"));
         assert_eq!(after("axx", None, Some("xx")), token("axx"));

@@ -6,7 +6,7 @@
 use super::buckets::{look, set};
 use super::dto;
 use super::error::{self, error, unsupported};
-use super::list::{Encoding, limit, prefixes, shown_delimiter, shown_limit};
+use super::list::{Encoding, common_prefix, limit, prefixes, shown_delimiter, shown_limit};
 use super::list_entries::ListEntries;
 use super::service::{Answer, Caller};
 use crate::import::origin;
@@ -48,11 +48,14 @@ pub(crate) async fn put(caller: &Caller, input: PutBucketVersioningInput) -> Ans
 /// All versions of a bucket, delete markers among them.
 pub(crate) async fn list(caller: &Caller, input: ListObjectVersionsInput) -> Answer<ListObjectVersionsOutput> {
     let encoding = Encoding::parse(input.encoding_type.as_ref())?;
+    let after = after(input.key_marker.as_deref(), input.version_id_marker.as_deref())?;
+    let folded =
+        after.as_ref().and_then(|(key, _)| common_prefix(key, input.prefix.as_deref(), input.delimiter.as_deref()));
     let request = ListVersions {
         bucket: dto::bucket(&input.bucket)?,
         prefix: input.prefix.clone().unwrap_or_default(),
         delimiter: input.delimiter.clone().filter(|delimiter| !delimiter.is_empty()),
-        after: after(input.key_marker.as_deref(), input.version_id_marker.as_deref())?,
+        after: folded.map(|folded| (folded.to_owned(), None)).or(after),
         limit: limit("max-keys", input.max_keys)?,
     };
     let (client, noted) = caller.client.noting_details();

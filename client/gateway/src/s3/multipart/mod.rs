@@ -11,7 +11,7 @@ use super::dto;
 use super::encryption;
 use super::error::{self, error, unsupported};
 use super::lifecycle;
-use super::list::{Encoding, limit, prefixes, shown_limit};
+use super::list::{Encoding, common_prefix, limit, prefixes, shown_limit};
 use super::service::{Answer, Caller};
 use super::unsupported;
 use crate::checksum::Algorithm;
@@ -126,7 +126,9 @@ pub(crate) async fn list_uploads(
         None => None,
         Some(key) => {
             let upload = input.upload_id_marker.as_deref().filter(|id| !id.is_empty());
-            Some((key.to_owned(), upload.map(upload_id).transpose()?))
+            let upload = upload.map(upload_id).transpose()?;
+            let folded = common_prefix(key, Some(prefix), input.delimiter.as_deref());
+            Some(folded.map_or((key.to_owned(), upload), |folded| (folded.to_owned(), None)))
         }
     };
     let delimiter = input.delimiter.clone().filter(|delimiter| !delimiter.is_empty());
