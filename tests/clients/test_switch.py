@@ -42,7 +42,7 @@ def test_what_was_not_copied_is_there_with_all_that_belongs_to_it(stores):
     new.create_bucket(Bucket="whole")
     large = dice.randbytes(9 << 20)
     old.put_object(Bucket="whole", Key="a b+c/ü&<é>", Body=b"one", ContentType="text/x", Metadata={"colour": "blue"}, Tagging="team=a%26b")
-    old.put_object(Bucket="whole", Key="large", Body=large)
+    old.put_object(Bucket="whole", Key="large", Body=large, StorageClass="STANDARD_IA")
     upload = old.create_multipart_upload(Bucket="whole", Key="parts")["UploadId"]
     parts = []
     for number, size in enumerate([PART + 7, PART, 11], 1):
@@ -55,6 +55,7 @@ def test_what_was_not_copied_is_there_with_all_that_belongs_to_it(stores):
     import_bucket(stores, "switch", f"{stores[0].s3}/whole")
     info = json.loads(stores[1].cli("--json", "bucket", "info", "whole").stdout.splitlines()[0])
     assert info["old_store"] == f"{stores[0].s3}/whole" and stores[0].secret not in json.dumps(info)
+    assert new.list_objects_v2(Bucket="whole", Prefix="large")["Contents"][0]["StorageClass"] == "STANDARD_IA"
     told = ["ETag", "LastModified", "ContentType", "ContentLength", "Metadata"]
     for key in ["a b+c/ü&<é>", "large", "parts"]:
         there = old.head_object(Bucket="whole", Key=key)

@@ -109,8 +109,9 @@ impl<'a> Collector<'a> {
         }
     }
 
-    fn finish(mut self) -> ListingDetails {
-        self.entries.sort_by(|one, other| (&one.key, one.id).cmp(&(&other.key, other.id)));
-        ListingDetails { owner: self.bucket.tenant, entries: self.entries }
+    fn finish(self) -> ListingDetails {
+        let mut details = ListingDetails { owner: self.bucket.tenant, entries: Vec::new() };
+        details.add(self.entries);
+        details
     }
 }

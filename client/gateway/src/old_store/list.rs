@@ -6,6 +6,7 @@
 use super::{OldBucket, OldStoreError, is_newer};
 use crate::context::{GatewayContext, Identity};
 use crate::import::StoredVersion;
+use crate::kept;
 use crate::limits::OLD_STORE_PAGES_MAX;
 use crate::s3_client::{Element, S3Failure, parse_etag};
 use cairn_client::Client;
@@ -15,7 +16,7 @@ use cairn_common::ids::Stamp;
 use cairn_common::limits::LIST_MAX_KEYS;
 use cairn_common::manifest::Root;
 use cairn_common::name::Key;
-use cairn_common::wire::master::{FilesPage, ListAfter, ListRequest, ListedFile};
+use cairn_common::wire::master::{EntryDetails, FilesPage, ListAfter, ListRequest, ListedFile};
 use std::cmp::Ordering;
 
 /// The root of an object that was not fetched yet: nobody knows it.
@@ -46,12 +47,18 @@ struct Side {
     entries: Vec<Entry>,
     /// Up to which name that is all; `None`: to the end.
     end: Option<String>,
+    /// Storage classes that the old store names.
+    classes: Vec<EntryDetails>,
 }
 
 impl From<FilesPage> for Side {
     fn from(page: FilesPage) -> Side {
         let prefixes = page.prefixes.into_iter().map(Entry::Prefix);
-        Side { entries: in_order(page.files.into_iter().map(Entry::File).chain(prefixes).collect()), end: page.next }
+        Side {
+            entries: in_order(page.files.into_iter().map(Entry::File).chain(prefixes).collect()),
+            end: page.next,
+            classes: Vec::new(),
+        }
     }
 }
 
@@ -119,12 +126,14 @@ fn choose(pair: Pair, changed: bool, deletes: bool, now_ms: u64) -> Chosen {
     }
 }
 
-/// A page of what a bucket and its old store have, if it has one, for whoever asks. `pending`: only what has to be taken over.
+/// A page of what a bucket and its old store have, if it has one, for whoever asks. `pending`: only what has to be taken over. `classes` gets
+/// the storage classes of the old store's objects.
 pub(crate) async fn list(
     front: &GatewayContext,
     (client, identity): (&Client, &Identity),
     pending: bool,
     mut request: ListRequest,
+    classes: &mut Vec<EntryDetails>,
 ) -> Result<FilesPage, OldStoreError> {
     let is_now = request.at.is_none() && client.as_of_stamp().is_none();
     let old = if is_now { front.old_store(&request.bucket).await? } else { None };
@@ -138,7 +147,9 @@ pub(crate) async fn list(
     request.limit = request.limit.clamp(PAGE_MIN, LIST_MAX_KEYS);
     for _ in 0..OLD_STORE_PAGES_MAX {
         let (here, there) = tokio::join!(client.list(request.clone()), old.list(&request));
-        let (pairs, end) = merge(here?.into(), there?);
+        let (here, mut there) = (here?, there?);
+        *classes = std::mem::take(&mut there.classes);
+        let (pairs, end) = merge(here.into(), there);
         let names = pairs.iter().filter_map(|(here, there)| there.as_ref().or(here.as_ref()));
         let names = names.map(|entry| (entry.name().to_owned(), matches!(entry, Entry::Prefix(_)))).collect();
         let changed = front.changed_names(&request.bucket, names).await?;
@@ -177,6 +188,21 @@ pub(crate) async fn list(
         request.after = ListAfter::Token(end);
     }
     Ok(page)
+}
+
+/// Of the objects of a page, those that have a storage class of their own.
+fn classes(page: &Element) -> Vec<EntryDetails> {
+    let of = |object: &Element| {
+        let class = object.text_of("StorageClass").filter(|class| kept::is_kept(kept::CLASS, class))?;
+        let key = Key::new(page.listed_name(object.text_of("Key")?)).ok()?;
+        Some(EntryDetails {
+            key,
+            id: Stamp::from_ms(object.modified_ms()).0,
+            owner: None,
+            class: Some(class.to_owned()),
+        })
+    };
+    page.all("Contents").filter_map(of).collect()
 }
 
 impl OldBucket {
@@ -220,7 +246,7 @@ impl OldBucket {
             Entry::Prefix(prefix) => prefix.starts_with(own) || own.starts_with(prefix.as_str()),
         };
         let entries = entries.into_iter().filter(|entry| is_new(entry.name()) && is_own(entry)).collect();
-        Ok(Side { entries: in_order(entries), end })
+        Ok(Side { entries: in_order(entries), end, classes: classes(&page) })
     }
 
     /// What a page names. Keys that cannot be here are left out.
@@ -249,7 +275,7 @@ impl OldBucket {
         let (bucket, prefix, limit) = (request.bucket.clone(), prefix.to_owned(), LIST_MAX_KEYS);
         let mut all = ListRequest { bucket, prefix, delimiter: None, after: ListAfter::Start, limit, at: None };
         for _ in 0..OLD_STORE_PAGES_MAX {
-            let Side { entries, end } = self.list(&all).await?;
+            let Side { entries, end, .. } = self.list(&all).await?;
             let names = entries.iter().map(|entry| (entry.name().to_owned(), false)).collect();
             let changed = front.changed_names(&all.bucket, names).await?;
             if changed.is_some_and(|changed| changed.contains(&false)) {
@@ -280,7 +306,7 @@ mod tests {
     fn side(names: &[&str], end: Option<&str>) -> Side {
         let entry =
             |name: &&str| if name.ends_with('/') { Entry::Prefix((*name).to_owned()) } else { file(name, 1, 1) };
-        Side { entries: names.iter().map(entry).collect(), end: end.map(str::to_owned) }
+        Side { entries: names.iter().map(entry).collect(), end: end.map(str::to_owned), classes: Vec::new() }
     }
 
     fn merged(here: Side, there: Side) -> (String, Option<String>) {

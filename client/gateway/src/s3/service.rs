@@ -114,8 +114,11 @@ impl Caller {
     pub(crate) async fn list(&self, request: ListRequest) -> S3Result<(FilesPage, ListingDetails)> {
         let pending = self.headers.get(PENDING).is_some();
         let (client, noted) = self.client.noting_details();
-        let listed = old_store::list(&self.front, (&client, &self.identity), pending, request).await;
-        Ok((listed.map_err(error::old_store)?, self.details(noted.take())))
+        let mut classes = Vec::new();
+        let listed = old_store::list(&self.front, (&client, &self.identity), pending, request, &mut classes).await;
+        let mut details = self.details(noted.take());
+        details.add(classes);
+        Ok((listed.map_err(error::old_store)?, details))
     }
 
     /// The details that came with a listing. Masters of release 0.1.0 send none, and know of no other owners.

@@ -53,6 +53,12 @@ impl EntryDetails {
 }
 
 impl ListingDetails {
+    /// Adds entries, in any order.
+    pub fn add(&mut self, entries: Vec<EntryDetails>) {
+        self.entries.extend(entries);
+        self.entries.sort_by(|one, other| (&one.key, one.id).cmp(&(&other.key, other.id)));
+    }
+
     /// The owner and the storage class of a version, by its stamp, or of an upload, by its id.
     pub fn of(&self, key: &Key, id: u64) -> (TenantId, Option<&str>) {
         match self.entries.binary_search_by(|entry| (&entry.key, entry.id).cmp(&(key, id))) {
