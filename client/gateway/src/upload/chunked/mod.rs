@@ -126,7 +126,12 @@ impl ChunkedDecoder {
                         self.take_trailer_line()?;
                     }
                 }
-                DecoderState::End => return Err(ChunkedError::Malformed("there are bytes behind its end")),
+                DecoderState::End => {
+                    if !matches!(input.get_u8(), b'\r' | b'\n') {
+                        return Err(ChunkedError::Malformed("there are bytes behind its end"));
+                    }
+                    self.count_trailer_bytes(1)?;
+                }
             }
         }
         Ok(None)
@@ -179,10 +184,13 @@ impl ChunkedDecoder {
         if end.is_none() {
             return Ok(false);
         }
-        if !self.line.ends_with(b"\r\n") {
-            return Err(ChunkedError::Malformed("a line does not end with CR LF"));
-        }
-        self.line.truncate(self.line.len() - 2);
+        let end = match self.state {
+            _ if self.line.ends_with(b"\r\n") => 2,
+            // MinIO's library for Go ends each trailer with a line feed, and all of them with an empty line.
+            DecoderState::Trailers => 1,
+            _ => return Err(ChunkedError::Malformed("a line does not end with CR LF")),
+        };
+        self.line.truncate(self.line.len() - end);
         Ok(true)
     }
 
@@ -226,19 +234,25 @@ impl ChunkedDecoder {
         self.signatures.as_mut().map_or(Ok(()), ChunkSignatures::check_chunk)
     }
 
+    fn count_trailer_bytes(&mut self, bytes: usize) -> Result<(), ChunkedError> {
+        self.trailer_bytes += bytes;
+        if self.trailer_bytes > TRAILERS_MAX_BYTES {
+            return Err(ChunkedError::Malformed("its trailers are too long"));
+        }
+        Ok(())
+    }
+
     fn take_trailer_line(&mut self) -> Result<(), ChunkedError> {
         let line = std::mem::take(&mut self.line);
+        self.count_trailer_bytes(line.len().max(1))?;
         if line.is_empty() {
             // Behind the last chunk some clients end the (empty) data with a line of its own before the trailers.
             let done = self.announced.iter().all(|announced| self.trailers.contains_key(announced));
-            if done {
+            let lacks_signature = self.signatures.is_some() && self.trailer_signature.is_none();
+            if done && (self.announced.is_empty() || !lacks_signature) {
                 self.state = DecoderState::End;
             }
             return Ok(());
-        }
-        self.trailer_bytes += line.len();
-        if self.trailer_bytes > TRAILERS_MAX_BYTES {
-            return Err(ChunkedError::Malformed("its trailers are too long"));
         }
         let line = std::str::from_utf8(&line).map_err(|_| ChunkedError::Malformed("a trailer is not ASCII"))?;
         let (name, value) = line.split_once(':').ok_or(ChunkedError::Malformed("a trailer has no name"))?;

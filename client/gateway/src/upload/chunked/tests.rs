@@ -127,6 +127,8 @@ fn trailers_are_those_that_were_announced() {
         |trailers: &str| decode(unsigned(0), format!("0\r\n{trailers}\r\n").as_bytes(), 9).map(|(_, found)| found);
     assert_eq!(with("x-amz-checksum-crc32: AAAAAA== \r\n").unwrap()[&Algorithm::Crc32], "AAAAAA==");
     // Some clients end the empty data of the last chunk with a line of its own.
+    assert_eq!(with("x-amz-checksum-crc32:AAAAAA==\n\r\n").unwrap().len(), 1, "as mc sends it");
+    assert!(with(&format!("x-amz-checksum-crc32:AAAAAA==\r\n{}", "\r\n".repeat(5000))).is_err());
     assert_eq!(with("\r\nx-amz-checksum-crc32:AAAAAA==\r\n").unwrap().len(), 1);
     for bad in [
         "",
