@@ -122,8 +122,8 @@ pub(crate) fn read(
     if only(&parts.headers, header::HOST.as_str())?.is_none() {
         return Err(error(S3ErrorCode::InvalidRequest, "The Host header is missing"));
     }
-    let is_token = |(name, _): &(String, String)| name.eq_ignore_ascii_case(TOKEN);
-    if parts.headers.contains_key(TOKEN) || query.iter().any(is_token) {
+    let is_token = |(name, value): &(String, String)| name.eq_ignore_ascii_case(TOKEN) && !value.is_empty();
+    if parts.headers.get_all(TOKEN).iter().any(|value| !value.is_empty()) || query.iter().any(is_token) {
         return Err(error(S3ErrorCode::InvalidToken, "There are no session tokens here; use an access key alone"));
     }
     let stated = only(&parts.headers, "x-amz-content-sha256")?;

@@ -31,6 +31,16 @@ const READ_HERE: &[&str] = &[
     "x-amz-copy-source-if-unmodified-since",
 ];
 
+/// Headers that are stored as they were sent, which `s3s` refuses unless they are ASCII.
+const STORED: &[&str] = &[
+    "cache-control",
+    "content-disposition",
+    "content-encoding",
+    "content-language",
+    "content-type",
+    "x-amz-website-redirect-location",
+];
+
 /// A request whose signature is right, or that nobody signed.
 #[derive(Clone, Debug)]
 pub(crate) struct SignedRequest {
@@ -38,7 +48,7 @@ pub(crate) struct SignedRequest {
     pub(crate) access: Option<String>,
     /// How it was signed by Signature Version 2, if it was.
     pub(crate) version_2: Option<&'static str>,
-    /// All headers, as they were sent.
+    /// All headers, as they were signed.
     pub(crate) headers: HeaderMap,
 }
 
@@ -64,7 +74,7 @@ impl SignedRequest {
             }
         }
         let access = signer.access().map(|(access, _)| access.to_owned());
-        Ok(SignedRequest { access, version_2, headers: std::mem::take(&mut parts.headers) })
+        Ok(SignedRequest { access, version_2, headers: joined(std::mem::take(&mut parts.headers)) })
     }
 
     /// The request that is to be judged.
@@ -93,6 +103,21 @@ impl SignedRequest {
         parts.extensions.insert(Arc::new(self));
         http::Request::from_parts(parts, body)
     }
+}
+
+/// With one value for each header of S3 that was sent several times: signatures cover them as a list with commas, and cannot tell the two apart.
+fn joined(mut headers: HeaderMap) -> HeaderMap {
+    if headers.len() == headers.keys_len() {
+        return headers;
+    }
+    let is_list = |name: &str| name.starts_with("x-amz-") || (STORED.contains(&name) && name != "content-type");
+    let names: Vec<_> = headers.keys().filter(|name| is_list(name.as_str())).cloned().collect();
+    for name in names {
+        let values: Vec<&[u8]> = headers.get_all(&name).iter().map(HeaderValue::as_bytes).collect();
+        let value = HeaderValue::from_bytes(&values.join(&b',')).expect("values with commas between them are one");
+        headers.insert(name, value);
+    }
+    headers
 }
 
 /// Whether there is nothing, as far as the caller may know.
@@ -129,8 +154,12 @@ pub(super) fn without(uri: &Uri, is_meant: impl Fn(&str) -> bool) -> Uri {
 /// The headers that `s3s` reads as they are meant.
 fn readable(sent: &HeaderMap) -> HeaderMap {
     let mut headers = sent.clone();
-    for name in sent.keys().filter(|name| *name == header::AUTHORIZATION || READ_HERE.contains(&name.as_str())) {
-        headers.remove(name);
+    for (name, value) in sent {
+        let is_text = !value.as_bytes().is_ascii() && str::from_utf8(value.as_bytes()).is_ok();
+        let is_stored = is_text && STORED.contains(&name.as_str());
+        if name == header::AUTHORIZATION || READ_HERE.contains(&name.as_str()) || is_stored {
+            headers.remove(name);
+        }
     }
     if let Some(source) = headers.get_mut("x-amz-copy-source") {
         // As in a form: a plus that is meant is %2B.

@@ -180,3 +180,20 @@ async fn a_plus_in_the_path_of_what_is_read_may_be_a_space() {
     assert_eq!(send(&gateway, Request::new("GET", "/bucket/a+b")).await.text(), "plus");
     assert_eq!(send(&gateway, Request::new("GET", "/bucket/none+")).await.code(), "NoSuchKey");
 }
+
+#[tokio::test]
+async fn stored_headers_may_be_any_text_and_come_several_times() {
+    let gateway = TestGateway::with_bucket().await;
+    let named = "attachment; filename=\"résumé.pdf\"";
+    for (method, target) in [("PUT", "/bucket/f"), ("POST", "/bucket/m?uploads")] {
+        let request = Request::new(method, target).with("content-disposition", named).with("x-amz-security-token", "");
+        let request = request.with("content-type", "text/plain; name=é").with("x-amz-meta-a", "1,2");
+        let mut signed = Signer::default().sign(request, gateway.s3, &sha256(b""));
+        signed.headers.retain(|(name, _)| name != "x-amz-meta-a");
+        let answer = signed.with("x-amz-meta-a", "1").with("x-amz-meta-a", "2").send(gateway.s3).await;
+        assert_eq!(answer.status, 200, "{}", answer.text());
+    }
+    let found = send(&gateway, Request::new("HEAD", "/bucket/f")).await;
+    let shown = ["content-disposition", "content-type", "x-amz-meta-a"].map(|name| found.header(name));
+    assert_eq!(shown, [named, "text/plain; name=é", "1,2"]);
+}
