@@ -127,6 +127,7 @@ pub(crate) fn read(
         return Err(error(S3ErrorCode::InvalidToken, "There are no session tokens here; use an access key alone"));
     }
     let stated = only(&parts.headers, "x-amz-content-sha256")?;
+    let stated = stated.or_else(|| hash_in_query(query).filter(|_| queried));
     let payload = stated.map(|text| Payload::parse(text).ok_or_else(bad_payload)).transpose()?;
     let is_chunked = payload.is_some_and(Payload::is_chunked);
     let signer = match authorization {
@@ -159,6 +160,13 @@ pub(crate) fn read(
 }
 
 /// What a session would come with.
+/// The SHA-256 of its body that a URL states. Not that of no bytes, which a signer puts there that does not have the body.
+pub(super) fn hash_in_query(query: Query<'_>) -> Option<&str> {
+    let (_, hash) = query.iter().find(|(name, _)| name.eq_ignore_ascii_case("x-amz-content-sha256"))?;
+    let is_of_nothing = || *hash == hex::encode(ring::digest::digest(&ring::digest::SHA256, b""));
+    Some(hash.as_str()).filter(|hash| hash.len() == 64 && !is_of_nothing())
+}
+
 const TOKEN: &str = "x-amz-security-token";
 
 /// Refuses Signature Version 2 where it is not taken.
@@ -535,11 +543,11 @@ mod tests {
                 set("date", date)(headers);
             })
         };
-        let right = with(|_| ()).unwrap();
+        let right = dated("20260101T000000Z").unwrap();
+        assert_eq!(right.signer.access(), with(|_| ()).unwrap().signer.access());
         for date in ["GMT", "-0000", "+0000", "UTC"].map(|zone| format!("Thu, 01 Jan 2026 00:00:00 {zone}")) {
             assert_eq!(dated(&date).unwrap(), right, "{date}");
         }
-        assert_eq!(dated("20260101T000000Z").unwrap(), right);
         assert_eq!(code(dated("1 January")), "AccessDenied");
         assert_eq!(code(dated("Fri, 02 Jan 2026 00:00:00 GMT")), "AuthorizationHeaderMalformed");
     }

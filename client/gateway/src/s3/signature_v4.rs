@@ -2,6 +2,7 @@
 //! Amazon S3 API Reference). [`super::head`] has read it, and has refused heads that do not sign all that they must.
 
 use super::error::{self, MISMATCH, error};
+use super::head::hash_in_query;
 use super::operation::Query;
 use crate::context::GatewayContext;
 use crate::credentials::AccessKey;
@@ -10,7 +11,7 @@ use crate::upload::SignedHead;
 use cairn_common::limits::CLOCK_SKEW_MS;
 use http::request::Parts;
 use percent_encoding::{percent_decode_str, percent_encode, utf8_percent_encode};
-use ring::digest::{SHA256, digest};
+use ring::digest::{Context, SHA256};
 use ring::hmac;
 use s3s::{S3ErrorCode, S3Result};
 use std::borrow::Cow;
@@ -29,14 +30,41 @@ pub(crate) struct Signature {
     pub(super) expires: Option<u32>,
 }
 
+/// What a plus in a path stood for when it was signed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum SignedPlus {
+    /// Itself.
+    Plus,
+    /// A space.
+    Space,
+    /// Either: the path was signed as it was sent.
+    Either,
+}
+
+/// One way to write the query and the headers that are signed. The first is Amazon's; signers in use have the others.
+#[derive(Clone, Copy)]
+struct Dialect {
+    /// Names of headers, and the values of a repeated parameter, stay in the order in which they were sent (Go).
+    keeps_order: bool,
+    /// Tabs and the spaces of Unicode count as spaces (botocore).
+    folds_white_space: bool,
+}
+
+impl Dialect {
+    const ALL: [Dialect; 4] = [
+        Dialect { keeps_order: false, folds_white_space: false },
+        Dialect { keeps_order: false, folds_white_space: true },
+        Dialect { keeps_order: true, folds_white_space: false },
+        Dialect { keeps_order: true, folds_white_space: true },
+    ];
+}
+
 impl Signature {
     /// Whether the access key signed this request, for now.
-    pub(super) async fn verify(&self, front: &GatewayContext, parts: &Parts, query: Query<'_>) -> S3Result<()> {
+    pub(super) async fn verify(&self, front: &GatewayContext, parts: &Parts, query: Query<'_>) -> S3Result<SignedPlus> {
         self.check_time(front.clock.wall_ms())?;
         let key = front.credentials.find(&self.access).await.map_err(error::credential)?;
-        self.is_made_by(&key, parts, query)
-            .then_some(())
-            .ok_or_else(|| error(S3ErrorCode::SignatureDoesNotMatch, MISMATCH))
+        self.made_by(&key, parts, query).ok_or_else(|| error(S3ErrorCode::SignatureDoesNotMatch, MISMATCH))
     }
 
     fn check_time(&self, now_ms: u64) -> S3Result<()> {
@@ -54,67 +82,101 @@ impl Signature {
         }
     }
 
-    /// Takes as long for every wrong signature.
-    fn is_made_by(&self, key: &AccessKey, parts: &Parts, query: Query<'_>) -> bool {
+    /// `None`: it was not. Takes as long for every wrong signature.
+    fn made_by(&self, key: &AccessKey, parts: &Parts, query: Query<'_>) -> Option<SignedPlus> {
         let SignedHead { time, region, signature } = &self.head;
-        let mut given = [0; 32];
-        let (Some(day), Ok(())) = (time.get(..8), hex::decode_to_slice(signature, &mut given)) else { return false };
+        let (day, mut given) = (time.get(..8)?, [0; 32]);
+        hex::decode_to_slice(signature, &mut given).ok()?;
         let key = key.signing_key(day, region);
-        let is_of = |path: &str| {
-            let mut text =
-                ["AWS4-HMAC-SHA256\n", time, "\n", day, "/", region, "/s3/aws4_request\n"].concat().into_bytes();
+        let is_of = |canonical: &[&[u8]]| {
+            let mut hasher = Context::new(&SHA256);
+            canonical.iter().for_each(|piece| hasher.update(piece));
             let mut hash = [0; 64];
-            hex::encode_to_slice(digest(&SHA256, &self.canonical(parts, path, query)), &mut hash)
-                .expect("two digits a byte");
-            text.extend_from_slice(&hash);
-            hmac::verify(&key, &text, &given).is_ok()
+            hex::encode_to_slice(hasher.finish(), &mut hash).expect("two digits a byte");
+            let scope = ["AWS4-HMAC-SHA256\n", time, "\n", day, "/", region, "/s3/aws4_request\n"].concat();
+            hmac::verify(&key, &[scope.as_bytes(), &hash].concat(), &given).is_ok()
         };
-        let sent = parts.uri.path();
-        let decoded = Cow::from(percent_decode_str(sent));
-        let path = Cow::from(percent_encode(&decoded, UNRESERVED_IN_PATH));
-        // Some clients sign the path as they send it, with characters such as `=` left as they are.
-        is_of(&path) || (path != sent && is_of(sent))
+        let (paths, mut tried) = (paths(parts.uri.path()), Vec::new());
+        for dialect in Dialect::ALL {
+            let middle = self.query_and_headers(parts, query, dialect);
+            if tried.contains(&middle) {
+                continue;
+            }
+            for payload in self.payloads(parts, query) {
+                let method = parts.method.as_str().as_bytes();
+                let found = paths.iter().find(|(path, _)| is_of(&[method, b"\n", path.as_bytes(), &middle, payload]));
+                if let Some((_, plus)) = found {
+                    return Some(*plus);
+                }
+            }
+            tried.push(middle);
+        }
+        None
     }
 
-    /// What is hashed: the request in the one form that client and server both come to.
-    fn canonical(&self, parts: &Parts, path: &str, query: Query<'_>) -> Vec<u8> {
+    /// What may stand for the body at the end of what is signed. A URL need not sign the hash that it states there.
+    fn payloads<'a>(&self, parts: &'a Parts, query: Query<'a>) -> impl Iterator<Item = &'a [u8]> + use<'a> {
+        let stated = parts.headers.get("x-amz-content-sha256").map(http::HeaderValue::as_bytes);
+        let unsigned = self.expires.map(|_| &b"UNSIGNED-PAYLOAD"[..]);
+        unsigned.into_iter().chain(stated.or_else(|| self.expires.and(hash_in_query(query)).map(str::as_bytes)))
+    }
+
+    /// The canonical request between its path and its payload.
+    fn query_and_headers(&self, parts: &Parts, query: Query<'_>, dialect: Dialect) -> Vec<u8> {
         let mut text = Vec::with_capacity(1024);
         let mut write = |pieces: &[&[u8]]| pieces.iter().for_each(|piece| text.extend_from_slice(piece));
-        write(&[parts.method.as_str().as_bytes(), b"\n", path.as_bytes(), b"\n"]);
         let encode = |text| Cow::from(utf8_percent_encode(text, UNRESERVED));
         let signed = query.iter().filter(|(name, _)| name != "X-Amz-Signature");
         let mut pairs: Vec<_> = signed.map(|(name, value)| (encode(name), encode(value))).collect();
-        pairs.sort_unstable();
+        let mut names: Vec<&str> = Vec::new();
+        // Each header once, so that what is hashed is no longer than the head.
+        for name in self.headers.split(';').filter(|name| *name != "authorization") {
+            if !names.iter().any(|known| known.eq_ignore_ascii_case(name)) {
+                names.push(name);
+            }
+        }
+        if dialect.keeps_order {
+            pairs.sort_by(|one, other| one.0.cmp(&other.0));
+        } else {
+            pairs.sort_unstable();
+            names.sort_unstable();
+        }
+        write(&[b"\n"]);
         for (index, (name, value)) in pairs.iter().enumerate() {
             write(&[if index > 0 { b"&" } else { b"" }, name.as_bytes(), b"=", value.as_bytes()]);
         }
         write(&[b"\n"]);
-        let mut names: Vec<&str> = self.headers.split(';').filter(|name| *name != "authorization").collect();
-        names.sort_unstable();
-        names.dedup();
         for name in &names {
             write(&[name.as_bytes(), b":"]);
             for (index, value) in parts.headers.get_all(*name).iter().enumerate() {
-                write(&[if index > 0 { b"," } else { b"" }, &with_single_spaces(value.as_bytes())]);
+                write(&[if index > 0 { b"," } else { b"" }, &with_single_spaces(value.as_bytes(), dialect)]);
             }
             write(&[b"\n"]);
         }
-        let payload = parts.headers.get("x-amz-content-sha256").filter(|_| self.expires.is_none());
-        write(&[
-            b"\n",
-            names.join(";").as_bytes(),
-            b"\n",
-            payload.map_or(b"UNSIGNED-PAYLOAD", |stated| stated.as_bytes()),
-        ]);
+        write(&[b"\n", names.join(";").as_bytes(), b"\n"]);
         text
     }
 }
 
+/// The forms in which a path may have been signed.
+fn paths(sent: &str) -> Vec<(String, SignedPlus)> {
+    let canonical = |path| percent_encode(&Cow::from(percent_decode_str(path)), UNRESERVED_IN_PATH).to_string();
+    let mut paths = vec![(canonical(sent), SignedPlus::Plus)];
+    // Some clients sign the path as they send it, with characters such as `=` left as they are.
+    if paths[0].0 != sent {
+        paths.push((sent.to_owned(), SignedPlus::Either));
+    }
+    let spaced = sent.contains('+').then(|| sent.replace('+', "%20"));
+    paths.extend(spaced.as_deref().map(|spaced| (canonical(spaced), SignedPlus::Space)));
+    paths
+}
+
 /// The value of a header as it is signed. Bytes that are no UTF-8 count as they are.
-fn with_single_spaces(value: &[u8]) -> Cow<'_, [u8]> {
+fn with_single_spaces(value: &[u8], dialect: Dialect) -> Cow<'_, [u8]> {
+    let is_space = |letter: char| letter == ' ' || (dialect.folds_white_space && letter.is_whitespace());
     match str::from_utf8(value) {
-        Ok(text) if text.contains(char::is_whitespace) => {
-            text.split_whitespace().collect::<Vec<_>>().join(" ").into_bytes().into()
+        Ok(text) if text.contains(is_space) => {
+            text.split(is_space).filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ").into_bytes().into()
         }
         _ => value.into(),
     }
@@ -152,7 +214,7 @@ mod tests {
             let request =
                 http::Request::builder().method(method).uri(url).header("host", format!("{bucket}.s3.amazonaws.com"));
             let (parts, ()) = request.body(()).unwrap().into_parts();
-            signature.is_made_by(&key, &parts, &pairs(parts.uri.query().unwrap()))
+            signature.made_by(&key, &parts, &pairs(parts.uri.query().unwrap())).is_some()
         };
         let (signed, mut elsewhere) = (signature(Some(86_400)), signature(Some(86_400)));
         elsewhere.head.region = "eu-west-1".to_owned();
@@ -165,6 +227,29 @@ mod tests {
         {
             assert!(!is_right(&signed, "GET", &url, "examplebucket"), "{url}");
         }
+    }
+
+    #[test]
+    fn what_signers_write_in_their_own_way_is_understood() {
+        let key = AccessKey::none();
+        let request = http::Request::builder().uri("/a+b?p=2&p=1").header("host", "h").header("a", "x \u{3000} y");
+        let (parts, ()) = request.body(()).unwrap().into_parts();
+        let made = |names: &str, path: &str, middle: &str| {
+            let canonical = format!("GET\n{path}\n{middle}\n\n{names}\nUNSIGNED-PAYLOAD");
+            let hash = hex::encode(ring::digest::digest(&SHA256, canonical.as_bytes()));
+            let text = format!("AWS4-HMAC-SHA256\n20130524T000000Z\n20130524/us-east-1/s3/aws4_request\n{hash}");
+            let mut signed = Signature { headers: names.to_owned(), ..signature(Some(1)) };
+            signed.head.signature = crate::upload::signature_of(text.as_bytes(), "", "20130524", "us-east-1");
+            signed.made_by(&key, &parts, &pairs(parts.uri.query().unwrap()))
+        };
+        let amazon = "p=1&p=2\na:x \u{3000} y\nhost:h";
+        for (path, plus) in [("/a%2Bb", SignedPlus::Plus), ("/a%20b", SignedPlus::Space), ("/a+b", SignedPlus::Either)]
+        {
+            assert_eq!(made("a;host", path, amazon), Some(plus));
+        }
+        assert!(made("a;host", "/a%2Bb", "p=1&p=2\na:x y\nhost:h").is_some());
+        assert!(made("host;a", "/a%2Bb", "p=2&p=1\nhost:h\na:x y").is_some());
+        assert_eq!(made("a;host", "/a%2Bb", "p=1&p=2\na:xy\nhost:h"), None);
     }
 
     #[test]

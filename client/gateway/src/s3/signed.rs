@@ -7,6 +7,7 @@ use super::error;
 use super::head::Signer;
 use super::operation::Query;
 use super::signature_v2;
+use super::signature_v4::SignedPlus;
 use super::xml_body::XmlBody;
 use crate::context::GatewayContext;
 use http::request::Parts;
@@ -64,8 +65,13 @@ impl SignedRequest {
         match signer {
             Signer::Nobody => {}
             Signer::Version4(signature) => {
-                signature.verify(front, parts, query).await?;
-                parts.uri = without_signature(&parts.uri);
+                // The key that is served is the key that was signed.
+                let spelt = match signature.verify(front, parts, query).await? {
+                    SignedPlus::Plus => with_plus_as(&parts.uri, "%2B"),
+                    SignedPlus::Space => with_plus_as(&parts.uri, "%20"),
+                    SignedPlus::Either => None,
+                };
+                parts.uri = without_signature(spelt.as_ref().unwrap_or(&parts.uri));
             }
             Signer::Version2(text) => {
                 text.verify(front).await?;
@@ -128,9 +134,14 @@ fn is_missing(answer: &HttpResponse) -> bool {
 /// The address of what is read with a space for each plus in its path, as Amazon's console writes links. Files whose names have a plus are found
 /// by both `+` and `%2B`, and before these.
 fn with_spaces(method: &Method, uri: &Uri) -> Option<Uri> {
-    let is_read = matches!(*method, Method::GET | Method::HEAD) && uri.path().contains('+');
+    matches!(*method, Method::GET | Method::HEAD).then(|| with_plus_as(uri, "%20")).flatten()
+}
+
+/// An address with this for each plus in its path; `None`: it has none.
+fn with_plus_as(uri: &Uri, escape: &str) -> Option<Uri> {
+    let path = uri.path().contains('+').then(|| uri.path().replace('+', escape))?;
     let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
-    is_read.then(|| format!("{}{query}", uri.path().replace('+', "%20")).parse().ok()).flatten()
+    format!("{path}{query}").parse().ok()
 }
 
 /// An address without the parameters of its signature.

@@ -197,3 +197,24 @@ async fn stored_headers_may_be_any_text_and_come_several_times() {
     let shown = ["content-disposition", "content-type", "x-amz-meta-a"].map(|name| found.header(name));
     assert_eq!(shown, [named, "text/plain; name=é", "1,2"]);
 }
+
+#[tokio::test]
+async fn a_url_reads_the_key_that_it_was_signed_for() {
+    let gateway = TestGateway::with_bucket().await;
+    put(&gateway, "/bucket/a%20b", "space").await;
+    for (signed, status) in [("%2B", 404), ("%20", 200)] {
+        let mut url = Signer::default().presign("GET", &format!("/bucket/a{signed}b"), gateway.s3, 60);
+        url.target = url.target.replacen(signed, "+", 1);
+        assert_eq!(url.send(gateway.s3).await.status, status, "{signed}");
+    }
+}
+
+#[tokio::test]
+async fn a_url_with_a_hash_takes_no_other_body() {
+    let gateway = TestGateway::with_bucket().await;
+    let target = format!("/bucket/f?X-Amz-Content-Sha256={}", sha256(b"good"));
+    for (body, status) in [("evil", 400), ("good", 200)] {
+        let url = Signer::default().presign("PUT", &target, gateway.s3, 60);
+        assert_eq!(url.body(body).send(gateway.s3).await.status, status, "{body}");
+    }
+}
