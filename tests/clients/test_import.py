@@ -107,6 +107,22 @@ def test_what_was_written_here_stays_and_what_was_removed_there_goes_if_asked(st
     assert new.get_object(Bucket="plain", Key="c")["Body"].read() == b"written here"
 
 
+def test_another_source_does_not_empty_a_bucket(stores):
+    old, new = (store.boto3() for store in stores)
+    for bucket, count in [("right", 5), ("wrong", 1)]:
+        old.create_bucket(Bucket=bucket)
+        for number in range(count):
+            old.put_object(Bucket=bucket, Key=f"{bucket}/{number}", Body=b"x")
+    import_bucket(stores, f"{stores[0].s3}/right")
+    mistake = [f"{stores[0].s3}/wrong", "--to", "right", "--delete"]
+    for verb in [[], ["switch"]]:
+        code, lines = import_bucket(stores, *verb, *mistake, check=False)
+        assert code == 2 and any("5 of 5" in line.get("message", "") for line in lines), lines
+        assert new.list_objects_v2(Bucket="right")["KeyCount"] == 5
+    import_bucket(stores, *mistake, "--yes")
+    assert [entry["Key"] for entry in new.list_objects_v2(Bucket="right")["Contents"]] == ["wrong/0"]
+
+
 def test_a_version_that_was_removed_there_is_current_no_more(stores):
     old, new = (store.boto3() for store in stores)
     old.create_bucket(Bucket="returned")

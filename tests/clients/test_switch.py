@@ -86,6 +86,9 @@ def test_what_was_not_copied_is_there_with_all_that_belongs_to_it(stores):
         assert import_bucket(stores, *options[:-1], f"{stores[0].s3}/whole", options[-1], check=False)[0] not in (0, 101)
     import_bucket(stores, stores[0].s3, "--all", "--delete")
     assert "later" in keys(new, "whole") and "removed" not in keys(new, "whole")
+    old.put_object(Bucket="whole", Key="late", Body=b"")
+    import_bucket(stores, f"{stores[0].s3}/whole", "--again")
+    assert {"late", "later"} <= set(keys(new, "whole"))
 
 
 def test_what_is_fetched_brings_its_earlier_versions_and_its_acl(stores):

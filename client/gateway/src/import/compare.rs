@@ -1,7 +1,7 @@
 //! The listings of both sides, walked side by side. Memory: a page of each.
 
 use super::listing::{Listing, StoredKey};
-use super::{Difference, S3Bucket};
+use super::{Difference, KeyState, S3Bucket};
 use crate::s3_client::S3Failure;
 use cairn_common::seam::{Clock as _, SystemClock};
 use futures::Stream;
@@ -72,6 +72,30 @@ impl Comparison {
             self.last = Some(key.clone());
         }
         Ok(Some(Difference::of(StoredKey { key, versions: there }, here, versions, now_ms)))
+    }
+
+    /// Of the first imported keys here, at most `limit`: how many the old store does not have, and how many they are.
+    pub async fn imported_keys_gone(mut self, limit: u64) -> Result<(u64, u64), S3Failure> {
+        let (mut gone, mut imported) = (0, 0);
+        while imported < limit
+            && let Some(difference) = self.next().await?
+        {
+            let is_gone =
+                matches!(difference.state, KeyState::OnlyHere | KeyState::Deleted) && !difference.gone.is_empty();
+            gone += u64::from(is_gone);
+            imported += u64::from(is_gone || !difference.pairs.is_empty());
+            if difference.was_only_here {
+                // It was counted as gone before the old store listed it out of order.
+                (gone, imported) = (gone.saturating_sub(1), imported.saturating_sub(1));
+            }
+            if self.next.1.is_none() {
+                self.next.1 = self.target.next().await?;
+                if self.next.1.is_none() && gone * 2 <= imported {
+                    break;
+                }
+            }
+        }
+        Ok((gone, imported))
     }
 
     /// All keys; it ends behind an error.

@@ -5,6 +5,7 @@ mod accounts;
 mod grants;
 mod job;
 mod minio;
+mod mistakes;
 mod pass;
 mod report;
 mod settings;
@@ -73,9 +74,12 @@ struct ImportArgs {
     /// Also remove the objects and versions that an import has brought, and that were removed there since
     #[arg(long)]
     delete: bool,
-    /// Really remove everything, if the old store has no objects
+    /// Really remove more than half of them
     #[arg(long)]
     yes: bool,
+    /// Although the import was finished: what applications have deleted since comes back
+    #[arg(long, conflicts_with = "all")]
+    again: bool,
     /// Settings of the bucket that stay behind
     #[arg(long, value_parser = settings::parser(), value_delimiter = ',', value_name = "SETTING,…")]
     without: Vec<Setting>,
@@ -142,7 +146,7 @@ async fn copy(session: &CommandContext, args: ImportArgs) -> Result<Tally, Failu
         let to = to.clone().unwrap_or_else(|| name.clone());
         let from = S3Bucket { client: Arc::clone(&source), address: format!("{endpoint_text}/{name}"), name };
         let to = stores::in_cairn(&target, &to);
-        if args.all && switch::is_finished(&to).await? {
+        if args.all && mistakes::is_finished(&to).await? {
             session.out.note(&format!("{to} stays as it is: its import was finished"));
             tally.count(ItemOutcome::Skipped);
             continue;

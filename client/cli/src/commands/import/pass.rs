@@ -2,11 +2,11 @@
 
 use super::minio::MinioAdmin;
 use super::report::{self, ImportRecord};
-use super::{ImportArgs, of_key, settings, stores, switch};
+use super::{ImportArgs, mistakes, of_key, settings, stores};
 use crate::address::Remote;
 use crate::commands::records::ActionRecord;
 use crate::context::CommandContext;
-use crate::failure::{AtPath as _, Exit, Failure};
+use crate::failure::{AtPath as _, Failure};
 use crate::s3_client::{S3Failure, S3FailureAt as _};
 use crate::transfer::{ItemOutcome, Tally, each};
 use cairn_common::import::{Hours, ImportOptions, ImportPass};
@@ -16,10 +16,9 @@ use cairn_gateway::import::{Applied, Difference, Flow, Importer, KeyState, S3Buc
 use chrono::{Local, TimeZone as _};
 use futures::{FutureExt as _, TryStreamExt as _};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
-/// What to look at when a store lets its key do nothing.
-const OLD_KEY: &str =
-    "check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or --source-profile: the key has to read and list the bucket";
+/// What to look at when Cairn lets its key do nothing.
 const CAIRN_KEY: &str = "check --key-file, and that CAIRN_S3_ENDPOINT is the address of the S3 API";
 
 /// What all buckets of a command have in common.
@@ -36,7 +35,8 @@ impl Pass<'_> {
     /// Imports a bucket, says what that would do, or has the gateways do it.
     pub(super) async fn run(&self, source: Arc<S3Bucket>, target: Arc<S3Bucket>) -> Result<Tally, Failure> {
         let Pass { session, args, .. } = self;
-        self.refuse_mistakes(&source, &target).await?;
+        mistakes::refuse_switched(&target, args.again).await?;
+        mistakes::refuse_unreadable(&source, self.prefix).await?;
         let versions = !args.current
             && self.wants(Setting::Versioning)
             && Setting::Versioning.read(&source).await.map_err(|failure| failure.at(&source))?.is_some();
@@ -44,6 +44,9 @@ impl Pass<'_> {
         let options = ImportOptions { versions, deletes: args.delete, details: args.details, acls, encryption };
         let exists = prepare(session, (&source, &target)).await?;
         let importer = Importer::new(source, target, self.prefix, options).with_flow(flow(session));
+        if args.delete && exists && !args.yes && !session.dry_run {
+            mistakes::refuse_removing_most(&importer).await?;
+        }
         let mut tally = Tally::default();
         for setting in Setting::ALL.into_iter().filter(|setting| self.wants(*setting) && !setting.follows_objects()) {
             if versions || setting != Setting::Versioning {
@@ -75,25 +78,6 @@ impl Pass<'_> {
         let hours = self.args.hours?;
         let now = Local.timestamp_millis_opt(SystemClock::new().wall_ms().cast_signed()).earliest();
         Some(hours.in_zone(now.map_or(0, |now| now.offset().local_minus_utc())))
-    }
-
-    async fn refuse_mistakes(&self, source: &S3Bucket, target: &S3Bucket) -> Result<(), Failure> {
-        let Pass { session, args, prefix, .. } = self;
-        switch::refuse_switched(target).await?;
-        let is_empty = source.is_empty(prefix).await.map_err(|failure| of_key(failure.at(source), OLD_KEY))?;
-        if is_empty && !prefix.is_empty() {
-            return Err(
-                Failure::new(Exit::NotFound, "there is nothing below that prefix").at(format!("{source}/{prefix}"))
-            );
-        }
-        let removes_all = is_empty && args.delete && !args.yes && !session.dry_run;
-        // A bucket that does not exist has nothing to remove.
-        if removes_all && !target.is_empty(prefix).await.unwrap_or(true) {
-            let failure =
-                Failure::new(Exit::Usage, "the old store has no objects: --delete would remove everything here");
-            return Err(failure.at(target).advise("if that is meant: --yes"));
-        }
-        Ok(())
     }
 
     /// The quota that the bucket has in MinIO, in bytes.
@@ -167,13 +151,23 @@ impl Pass<'_> {
             }
             std::future::pending().await
         };
-        tokio::select! {
-            copied = each(session, differences, |difference| self.apply(importer, difference)) => copied,
+        let removals = AtomicU64::new(0);
+        let copied = tokio::select! {
+            copied = each(session, differences, |difference| self.apply(importer, difference, &removals)) => copied,
             never = summing => never,
+        };
+        if let removals @ 1.. = removals.into_inner() {
+            session.out.note(&format!("{}: objects or versions of {removals} keys were removed", importer.target));
         }
+        copied
     }
 
-    async fn apply(&self, importer: &Importer, difference: Difference) -> Result<ItemOutcome, Failure> {
+    async fn apply(
+        &self,
+        importer: &Importer,
+        difference: Difference,
+        removals: &AtomicU64,
+    ) -> Result<ItemOutcome, Failure> {
         if let Some(hours) = self.hours() {
             hours.wait(&SystemClock::new()).await;
         }
@@ -185,6 +179,7 @@ impl Pass<'_> {
             out.note(&format!("{from}: of its ACL, only what it lets everybody read or write comes along"));
         }
         if removed {
+            removals.fetch_add(1, Ordering::Relaxed);
             out.action(&ActionRecord::of("rm", &to), false)?;
         } else if difference.state == KeyState::NewerHere {
             out.note(&format!("{to} is newer than all that {} has of it, and stays", importer.source));

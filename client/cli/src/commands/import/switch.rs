@@ -1,5 +1,6 @@
 //! `import switch` and `import finish`: from the one to the other applications work with Cairn, and gateways fetch what was not copied yet.
 
+use super::mistakes::{self, FINISHED};
 use super::settings;
 use super::stores::{self, OldStoreArgs};
 use crate::address::Remote;
@@ -14,7 +15,7 @@ use cairn_common::import::ImportOptions;
 use cairn_common::old_store::OldStore;
 use cairn_common::seam::{Clock as _, SystemClock};
 use cairn_common::version::Versioning;
-use cairn_gateway::import::{S3Bucket, Setting};
+use cairn_gateway::import::{Importer, S3Bucket, Setting};
 use clap::Args;
 use futures::StreamExt as _;
 use std::sync::Arc;
@@ -28,10 +29,6 @@ const FETCHING: Duration = Duration::from_secs(1);
 const WALKS: usize = 3;
 /// Header of listings that name only what has to be taken over from the old store.
 const PENDING: &str = "x-cairn-pending";
-/// Header of an answer about a bucket that goes on with an old store.
-const SWITCHED: &str = "x-cairn-switched";
-/// Tag of a bucket whose import was finished, and its value.
-const FINISHED: (&str, &str) = ("cairn-import", "finished");
 
 /// Arguments of `import switch`.
 #[derive(Args, Debug)]
@@ -46,6 +43,12 @@ pub(super) struct SwitchArgs {
     /// Also remove the objects that an import has brought, and that are deleted there
     #[arg(long)]
     delete: bool,
+    /// Really remove more than half of them
+    #[arg(long)]
+    yes: bool,
+    /// Although the import was finished: what applications have deleted since comes back
+    #[arg(long)]
+    again: bool,
     /// What stays behind of objects that are fetched: earlier versions (versioning), acl, encryption
     #[arg(long, value_parser = settings::parser(), hide_possible_values = true, value_delimiter = ',', value_name = "SETTING,…")]
     without: Vec<Setting>,
@@ -78,13 +81,31 @@ pub(super) async fn switch(session: &CommandContext, args: SwitchArgs) -> Result
     let name = name.ok_or_else(|| missing().advise("write http://HOST:PORT/BUCKET"))?;
     let to = Remote::parse_bucket(args.to.as_deref().unwrap_or(name))?;
     let here = here(session, &to, &args.region)?;
-    refuse_finished(&here).await?;
+    if !args.again {
+        mistakes::refuse_finished(&here).await?;
+    }
     let client = session.clients.of(&to).await?;
     let [versions, acls, encryption] =
         [Setting::Versioning, Setting::Acl, Setting::Encryption].map(|setting| !args.without.contains(&setting));
     let versions = versions && client.bucket(&to.bucket).await.at(&to)?.settings.versioning == Versioning::Enabled;
     let options = ImportOptions { versions, deletes: args.delete, details: false, acls, encryption };
     let store = stores::for_gateways(&args.old, (endpoint_text, name, prefix), options)?;
+    let source = S3Bucket {
+        client: Arc::new(stores::old_store(&args.old, endpoint_text)?),
+        name: name.to_owned(),
+        address: format!("{endpoint_text}/{name}"),
+    };
+    let advice = "what --delete removes cannot be counted from this machine. If the gateways reach the address: --yes";
+    let counts_removals = args.delete && !args.yes;
+    match super::reach(&source.client, endpoint_text, advice).await {
+        Ok(()) => mistakes::refuse_unreadable(&source, prefix).await?,
+        Err(failure) if counts_removals => return Err(failure),
+        // It is enough that the gateways do.
+        Err(_) => {}
+    }
+    if counts_removals {
+        mistakes::refuse_removing_most(&Importer::new(Arc::new(source), Arc::clone(&here), prefix, options)).await?;
+    }
     let (before, _) = client.old_store(&to.bucket).await.at(&to)?;
     client.set_old_store(&to.bucket, Some(store)).await.at(&to)?;
     if !session.dry_run {
@@ -212,40 +233,4 @@ async fn pending(here: &S3Bucket, limit: Option<&str>, after: Option<String>) ->
 /// The bucket here, as S3 has it.
 fn here(session: &CommandContext, remote: &Remote, region: &RegionArgs) -> Result<Arc<S3Bucket>, Failure> {
     Ok(stores::in_cairn(&stores::cairn(session, remote.profile.as_deref(), region)?, remote.bucket.as_str()))
-}
-
-/// Whether the import of a bucket was finished: what is in it is what applications made of it since.
-pub(super) async fn is_finished(target: &S3Bucket) -> Result<bool, Failure> {
-    match target.tags("", &[]).await {
-        Ok(tags) => Ok(tags.iter().any(|(name, value)| (name.as_str(), value.as_str()) == FINISHED)),
-        Err(failure) if failure.is_absent() => Ok(false),
-        Err(failure) => Err(failure.at(target)),
-    }
-}
-
-/// Refuses to import into a bucket once more: that would bring back what applications deleted, and remove what they added.
-async fn refuse_finished(target: &S3Bucket) -> Result<(), Failure> {
-    if !is_finished(target).await? {
-        return Ok(());
-    }
-    let message = "its import was finished, and another one would undo what applications have changed since";
-    let advice = format!(
-        "if that is meant, take off its tag {}: cairn bucket set {} --no-tags, or --tag with all others",
-        FINISHED.0, target.name
-    );
-    Err(Failure::new(Exit::Conflict, message).at(target).advise(advice))
-}
-
-/// Refuses to copy into a bucket that applications use: gateways copy what is left, and leave alone what was changed.
-pub(super) async fn refuse_switched(target: &S3Bucket) -> Result<(), Failure> {
-    match target.ask("HEAD", "", &[], &[]).await {
-        Ok(answer) if answer.headers().contains_key(SWITCHED) => {
-            let failure =
-                Failure::new(Exit::Conflict, "applications use the bucket since `cairn import switch`").at(target);
-            Err(failure.advise(format!("copy what is left with: cairn import finish {}", target.name)))
-        }
-        Ok(_) => refuse_finished(target).await,
-        // Whether it exists and may be used is told where it is.
-        Err(_) => Ok(()),
-    }
 }
