@@ -3,6 +3,7 @@
 import json
 import random
 import threading
+import uuid
 
 import boto3
 import pytest
@@ -114,6 +115,26 @@ def test_mistakes_are_told_and_leave_nothing_behind(stores):
         status, lines = import_bucket(stores, "switch", source, "--to", "mistaken", check=False)
         assert status not in (0, 101) and any(line["type"] == "error" for line in lines), lines
     assert "old_store" not in json.loads(stores[1].cli("--json", "bucket", "info", "mistaken").stdout.splitlines()[0])
+    status, lines = import_bucket(stores, "finish", "mistaken", check=False)
+    assert status not in (0, 101) and any("not switched" in line.get("message", "") for line in lines), lines
+    import_bucket(stores, "switch", f"{stores[0].s3}/mistaken")
+
+    # An application that was forgotten.
+    stop = threading.Event()
+
+    def write():
+        while not stop.wait(1):
+            old.put_object(Bucket="mistaken", Key=uuid.uuid4().hex, Body=b"")
+
+    writer = threading.Thread(target=write)
+    writer.start()
+    status, lines = import_bucket(stores, "finish", "mistaken", check=False)
+    stop.set()
+    writer.join()
+    assert status not in (0, 101) and any("still changes" in line.get("message", "") for line in lines), lines
+    for _ in range(2):
+        import_bucket(stores, "finish", "mistaken")
+    assert keys(new, "mistaken") == keys(old, "mistaken")
 
 
 class Application:

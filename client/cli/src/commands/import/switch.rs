@@ -26,7 +26,9 @@ const GATEWAYS_KNOW: Duration = Duration::from_secs(2);
 /// Pause before it is asked again whether a large object is there.
 const FETCHING: Duration = Duration::from_secs(1);
 /// Walks over the bucket, if applications still write to the old store.
-const WALKS: usize = 3;
+const WALKS: usize = 4;
+/// For so long at least nothing may have changed in the old store.
+const QUIET: Duration = Duration::from_secs(3);
 /// Header of listings that name only what has to be taken over from the old store.
 const PENDING: &str = "x-cairn-pending";
 
@@ -137,12 +139,19 @@ pub(super) async fn finish(session: &CommandContext, args: FinishArgs) -> Result
         );
         return Err(Failure::new(Exit::Conflict, "the gateways still copy").at(&remote).advise(advice));
     }
+    let tags = client.bucket(&remote.bucket).await.at(&remote)?.settings.tags;
+    if store.is_none() && !args.force && tags.get(FINISHED.0).is_none_or(|value| value != FINISHED.1) {
+        let message = "it was not switched, so what is left in the old store is not known";
+        let advice = "first: cairn import switch URL. Or, if the last pass was complete, add --force";
+        return Err(Failure::new(Exit::Conflict, message).at(&remote).advise(advice));
+    }
     let mut tally = Tally::default();
     if let Some(store) = store.filter(|_| !args.force) {
-        let here = here(session, &remote, &args.region)?;
+        let (here, clock) = (here(session, &remote, &args.region)?, SystemClock::new());
         for walk in 1.. {
             let fetched = fetch_all(session, &here, &store).await?;
-            let (is_done, failed) = (fetched.is_nothing(), fetched.failed > 0);
+            // One walk that finds nothing may have fallen between two writes.
+            let (is_done, failed) = (fetched.is_nothing() && walk > 1, fetched.failed > 0);
             tally.add(fetched);
             if failed || (walk == WALKS && !is_done) {
                 let message = match failed {
@@ -156,6 +165,7 @@ pub(super) async fn finish(session: &CommandContext, args: FinishArgs) -> Result
             if is_done || session.dry_run {
                 break;
             }
+            clock.sleep(QUIET).await;
         }
     }
     if !session.dry_run {
