@@ -183,6 +183,17 @@ def test_a_setting_that_is_refused_is_told_and_everything_else_comes(stores):
     assert new.get_object(Bucket="refused", Key="a")["Body"].read() == b"a"
 
 
+def test_a_policy_that_was_removed_there_is_named(stores):
+    old = stores[0].boto3()
+    old.create_bucket(Bucket="closed")
+    policy = {"Statement": {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::closed/*"}}
+    old.put_bucket_policy(Bucket="closed", Policy=json.dumps(policy))
+    import_bucket(stores, f"{stores[0].s3}/closed")
+    old.delete_bucket_policy(Bucket="closed")
+    _, lines = import_bucket(stores, f"{stores[0].s3}/closed")
+    assert [line["state"] for line in lines if line.get("setting") == "policy"] == ["only here"]
+
+
 def test_mistakes_are_told_at_once(stores):
     for source, word in [("/mnt/disks", "start its server"), (stores[0].s3, "--all"), (f"{stores[0].s3}/absent", "NoSuchBucket")]:
         code, lines = import_bucket(stores, source, check=False)

@@ -33,7 +33,7 @@ pub enum Setting {
     Logging,
 }
 
-/// What became of a setting that the old bucket has.
+/// What became of a setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SettingState {
     /// It was set here, or would be.
@@ -42,6 +42,8 @@ pub enum SettingState {
     Same,
     /// It is otherwise here, and stays: it may have been changed on purpose.
     Kept,
+    /// It is set here alone, and stays: it may have been set on purpose.
+    OnlyHere,
     /// It cannot come along, for this reason.
     LeftOut(&'static str),
 }
@@ -134,7 +136,7 @@ impl Setting {
 }
 
 impl Importer {
-    /// Sets here what is set there, unless it is set here or this is a dry run. `None`: it is not set there. Not for [`Setting::Quota`].
+    /// Sets here what is set there, unless it is set here or this is a dry run. `None`: there is nothing to say. Not for [`Setting::Quota`].
     pub async fn copy_setting(&self, setting: Setting, dry_run: bool) -> Result<Option<SettingState>, S3Failure> {
         if setting == Setting::Acl {
             return self.copy_bucket_acl(dry_run).await;
@@ -144,7 +146,11 @@ impl Importer {
             // Nobody needs the right to read what stays behind anyway.
             return Ok(original.ok().flatten().map(|_| SettingState::LeftOut(obstacle)));
         }
-        let Some(original) = original? else { return Ok(None) };
+        let Some(original) = original? else {
+            // These let strangers in, or remove objects.
+            let is_risky = matches!(setting, Setting::Policy | Setting::Cors | Setting::Website | Setting::Lifecycle);
+            return Ok((is_risky && setting.read(&self.target).await?.is_some()).then_some(SettingState::OnlyHere));
+        };
         let document = match setting {
             Setting::Policy => renamed(&original, &self.source.name, &self.target.name),
             // Every version that is copied has to be kept; `suspend_versioning` does the rest.

@@ -47,7 +47,10 @@ pub(super) fn tell(
         Ok(None) => return Ok(()),
         Ok(Some(SettingState::Copied)) => (if session.dry_run { "would be copied" } else { "copied" }, None),
         Ok(Some(SettingState::Same)) => ("the same", None),
-        Ok(Some(SettingState::Kept)) => ("kept as it is here", None),
+        Ok(Some(SettingState::Kept)) => ("kept as it is here", Some("the old store has another one".to_owned())),
+        Ok(Some(SettingState::OnlyHere)) => {
+            ("only here", Some("if it was removed in the old store, remove it here too".to_owned()))
+        }
         Ok(Some(SettingState::LeftOut(reason))) => ("left out", Some((*reason).to_owned())),
         Err(failure) => ("not copied", Some(failure.to_string())),
     };
