@@ -118,6 +118,10 @@ def test_mistakes_are_told_and_leave_nothing_behind(stores):
     status, lines = import_bucket(stores, "finish", "mistaken", check=False)
     assert status not in (0, 101) and any("not switched" in line.get("message", "") for line in lines), lines
     import_bucket(stores, "switch", f"{stores[0].s3}/mistaken")
+    old.put_object(Bucket="mistaken", Key="unfetched", Body=b"")
+    assert [stores[1].cli("rm", "cairn://mistaken/unfetched", check=False).returncode == 0 for _ in range(2)] == [True, False]
+    assert keys(new, "mistaken") == []
+    old.delete_object(Bucket="mistaken", Key="unfetched")
 
     # An application that was forgotten.
     stop = threading.Event()

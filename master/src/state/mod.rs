@@ -155,8 +155,8 @@ fn execute(tx: &mut Tx<'_>, envelope: &Envelope) -> Result<CommandResult, StoreE
 
 /// Executes a command of somebody, and notes which names it has changed where that counts.
 fn dispatch_noted(tx: &mut Tx<'_>, command: &Command) -> ApplyResult<CommandOutput> {
-    let output = dispatch(tx, command)?;
-    old_store::note(tx, command, &output)?;
+    let mut output = dispatch(tx, command)?;
+    old_store::note(tx, command, &mut output)?;
     Ok(output)
 }
 

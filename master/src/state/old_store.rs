@@ -96,11 +96,21 @@ fn of(tx: &Tx<'_>, id: BucketId) -> Result<Option<OldStore>, StoreError> {
 }
 
 /// Remembers the names that a command has changed, if their bucket has an old store.
-pub(super) fn note(tx: &mut Tx<'_>, command: &Command, output: &CommandOutput) -> Result<(), StoreError> {
+pub(super) fn note(tx: &mut Tx<'_>, command: &Command, output: &mut CommandOutput) -> Result<(), StoreError> {
     let Some((name, keys)) = changed(command, output) else { return Ok(()) };
     // One that is gone by now had no old store.
     let Some(row) = tx.get(&BucketKey(name))? else { return Ok(()) };
     let Some(store) = of(tx, row.id)? else { return Ok(()) };
+    if let (Command::DeleteFiles { files, .. }, CommandOutput::Deleted(outcomes)) = (command, output) {
+        for ((key, condition), outcome) in files.iter().zip(outcomes) {
+            let name = ChangedNameKey { bucket: row.id, key: key.as_str().to_owned() };
+            let is_open = condition.is_empty() && key.as_str().starts_with(&store.prefix);
+            // If the old store has it, applications saw it until now.
+            if *outcome == DeleteOutcome::Absent && is_open && tx.get(&name)?.is_none() {
+                *outcome = DeleteOutcome::Removed;
+            }
+        }
+    }
     for key in keys.into_iter().filter(|key| key.as_str().starts_with(&store.prefix)) {
         let is_expiry = matches!(command, Command::Expire { .. });
         // The lifecycle looks at more than it ends.
