@@ -11,6 +11,7 @@ use crate::units::{moment, printable, size};
 use cairn_client::Client;
 use cairn_common::error::ErrorKind;
 use cairn_common::import::{Amount, Hours, ImportJob, ImportTask};
+use cairn_common::old_store::OldStore;
 use cairn_common::seam::{Clock as _, SystemClock};
 use clap::Args;
 use serde::Serialize;
@@ -115,6 +116,13 @@ pub(super) async fn status(session: &CommandContext, args: StatusArgs) -> Result
     };
     let mut tally = Tally::default();
     for bucket in buckets {
+        if let Some(store) = client.old_store(&bucket).await.at(&bucket)?.0.filter(OldStore::is_switched) {
+            let next = format!("cairn import finish {bucket} --dry-run lists what is left");
+            session.out.note(&format!("cairn://{bucket} is switched, and goes on with {store}: {next}"));
+            tally.count(ItemOutcome::Skipped);
+            tally.differs();
+            continue;
+        }
         let Some(job) = client.import_job(&bucket).await.at(&bucket)? else { continue };
         let job = if args.wait { wait(session, &client, job).await? } else { job };
         for (key, reason) in &job.failures {
