@@ -2,7 +2,7 @@
 //! they tell it: which chunks are lost.
 
 use super::tx::{ApplyResult, Tx};
-use crate::store::key::{CollectionKey, LostKey, RebalanceKey};
+use crate::store::key::{CollectionKey, Due, DueKey, LostKey, RebalanceKey};
 use cairn_common::chunk::ChunkAddress;
 use cairn_common::limits::{LOST_KNOWN_MAX, OPEN_TICKET_TTL_MS};
 use cairn_common::wire::command::{CommandOutput, Refusal};
@@ -20,6 +20,9 @@ pub(super) fn set(
     }
     let mut row = tx.get(&CollectionKey)?.unwrap_or_default();
     row.paused = paused.unwrap_or(row.paused);
+    if read_grace_ms.is_some_and(|grace_ms| grace_ms < row.read_grace_ms) && tx.all_have_level(3)? {
+        tx.put(&DueKey { due: tx.stamp(), what: Due::ShorterGrace }, &tx.stamp());
+    }
     row.read_grace_ms = read_grace_ms.unwrap_or(row.read_grace_ms);
     if approve {
         row.approved = tx.stamp();

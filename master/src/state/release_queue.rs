@@ -12,7 +12,8 @@ use super::hold::HeldStamp;
 use super::tx::{ApplyResult, Tx};
 use super::{chunks, hold, manifest, multipart, past, staging, window};
 use crate::store::key::{
-    Due, DueKey, FilePartsKey, FinishedKey, ManifestKey, RowKey, SegmentKey, StagingKey, TotalsKey, WindowKey,
+    CollectionKey, Due, DueKey, FilePartsKey, FinishedKey, ManifestKey, RowKey, SegmentKey, StagingKey, TotalsKey,
+    WindowKey,
 };
 use crate::store::{KeyRange, StoreError, successor};
 use cairn_common::backup::pieces;
@@ -30,7 +31,7 @@ const STEP_ROWS_MAX: usize = 3 * SEGMENT_ENTRIES + 16;
 // then counters, and when the bucket is looked at next.
 const _: () = assert!(3 * past::FORGOTTEN_AT_ONCE + 8 <= STEP_ROWS_MAX);
 
-/// Manifests that are looked at again at once when what held them has ended.
+/// Manifests that are looked at again at once when what held them has ended, or the grace is lowered.
 const HELD_AT_ONCE: usize = 1000;
 
 /// Due rows that are looked at together.
@@ -141,8 +142,32 @@ fn step(tx: &mut Tx<'_>, key: &DueKey, left: Stamp, holds: &[HeldStamp]) -> Resu
             }
             tx.delete(key);
         }
+        Due::ShorterGrace => return shorten_grace(tx, key, holds),
     }
     Ok(StepProgress::Done)
+}
+
+/// Gives some of the releases that wait the grace that counts now, if it is shorter than theirs.
+fn shorten_grace(tx: &mut Tx<'_>, key: &DueKey, holds: &[HeldStamp]) -> Result<StepProgress, StoreError> {
+    let grace_ms = tx.get(&CollectionKey)?.unwrap_or_default().read_grace_ms;
+    let from = tx.expect(key)?.max(tx.stamp().next(1));
+    let waiting = KeyRange { start: DueKey::from(from), end: successor(&DueKey::all()) };
+    let waiting = tx.list::<DueKey>(waiting, HELD_AT_ONCE)?;
+    let mut moved = false;
+    for (release, left) in waiting.iter().filter(|(key, _)| matches!(key.what, Due::Release(_))) {
+        let due = left.plus_ms(grace_ms).max(tx.stamp());
+        if due < release.due && !holds.iter().any(|held| held.until == release.due) {
+            requeue(tx, release, *left, due);
+            moved = true;
+        }
+    }
+    let Some((last, _)) = waiting.last().filter(|_| waiting.len() == HELD_AT_ONCE) else {
+        tx.delete(key);
+        return Ok(StepProgress::Done);
+    };
+    // More rows than are read at once may share a stamp: where none of them moves, the others do not either.
+    tx.put(key, &if moved || last.due > from { last.due } else { from.next(1) });
+    Ok(StepProgress::Yield)
 }
 
 /// Whether a manifest is one that a backup needs. Uploads that were given up have no row, nor has what is being let go already;

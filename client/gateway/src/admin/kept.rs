@@ -39,7 +39,10 @@ impl KeptRecord {
         }
         if status.releasing > 0 {
             let until = format!("{} s after they left the history, and no backup needs them", grace_ms / 1000);
-            let why = format!("{} files that somebody may still read", status.releasing);
+            let why = format!(
+                "{} files that somebody may still read (`cairn admin collect set --read-grace`)",
+                status.releasing
+            );
             all.push(record("readers", None, &until, &why));
         }
         for hold in &status.holds {

@@ -131,7 +131,7 @@ fn alarm(room: DiskRoom, policy: RoomPolicy, is_empty: bool) -> String {
         ),
         _ => format!(
             "the disks are {full} % full, and there is no history left that may give way: add a disk or a node, or remove files with `cairn rm \
-             --now`"
+             --now`. Their space is free after the grace for readers, which `cairn admin collect set --read-grace` shortens"
         ),
     }
 }

@@ -184,3 +184,23 @@ fn masters_of_the_release_before_come_to_the_same_state() {
     world.release();
     assert_eq!(query::released(world.view(), &[address(1)]).unwrap(), [false]);
 }
+
+#[test]
+fn a_lower_grace_counts_for_files_that_were_removed_before() {
+    let mut world = world();
+    world.set_history("one", 0);
+    let keys: Vec<String> = (0..2_500).map(|number| number.to_string()).collect();
+    for key in &keys {
+        world.put_chunks(key, &[1]);
+    }
+    for some in keys.chunks(1_000) {
+        purge(&mut world, &some.iter().map(String::as_str).collect::<Vec<_>>());
+    }
+    world.bare(Command::SetCollection { paused: None, approve: false, read_grace_ms: Some(60_000) }).unwrap();
+    world.wait_ms(50_000);
+    world.release();
+    assert_eq!(world.references(1), 2_500);
+    world.wait_ms(11_000);
+    world.release();
+    assert_eq!(world.references(1), 0);
+}

@@ -33,6 +33,8 @@ pub enum Due {
     Past(BucketId),
     /// A hold ended before its time: what is due at this stamp, when it would have ended, is looked at now.
     Held(Stamp),
+    /// The grace for readers was lowered: releases that wait for longer are brought forward. Value: the due stamp that is looked at next.
+    ShorterGrace,
 }
 
 impl DueKey {
@@ -63,6 +65,7 @@ impl RowKey for DueKey {
             Due::Hold(stamp) => writer.byte(8).u64(stamp.0),
             Due::Past(bucket) => writer.byte(9).u64(bucket.0),
             Due::Held(until) => writer.byte(10).u64(until.0),
+            Due::ShorterGrace => writer.byte(11),
         }
         .finish()
     }
@@ -81,6 +84,7 @@ impl ScannedKey for DueKey {
             8 => Due::Hold(Stamp(reader.u64()?)),
             9 => Due::Past(BucketId(reader.u64()?)),
             10 => Due::Held(Stamp(reader.u64()?)),
+            11 => Due::ShorterGrace,
             _ => return None,
         };
         reader.end(DueKey { due, what })

@@ -105,6 +105,7 @@ fn keys_are_pinned() {
     assert_eq!(hex::encode(due(Due::Finished(upload))), "1e0000000000000007030102030405060708");
     assert_eq!(hex::encode(due(Due::Appended(upload))), "1e0000000000000007070102030405060708");
     assert_eq!(hex::encode(due(Due::Held(Stamp(ID)))), "1e00000000000000070a0102030405060708");
+    assert_eq!(hex::encode(due(Due::ShorterGrace)), "1e00000000000000070b");
 }
 
 fn current(s3: S3ETag, body: BodyLocation, attributes: bool) -> CurrentRow {
