@@ -150,7 +150,8 @@ impl MasterServer {
     pub(crate) async fn hold_upgrade(&self, hold: bool) -> Result<(), MasterError> {
         let releases = self.releases().await?;
         if hold && releases.level >= feature_level() {
-            let reason = "the upgrade is finished: masters of an earlier release do not start in this cluster any more";
+            let reason = "no upgrade is under way: all masters run this release, and earlier ones do not start in this cluster. Hold the next \
+                          upgrade when its first master runs the new release";
             return Err(Refusal::Invalid(reason.to_owned()).into());
         }
         let level = if hold { releases.level } else { 0 };

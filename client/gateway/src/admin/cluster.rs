@@ -114,10 +114,15 @@ fn health(status: &Status) -> String {
 
 /// What needs an operator, a line each.
 pub fn alarms(status: &Status) -> impl Iterator<Item = String> {
-    let silent = silent_nodes(status).map(|(node, seconds)| {
-        format!(
-            "node {node} is silent for {seconds} s; see whether it runs and reaches the masters, its log says why not"
-        )
+    let silent = status.membership.nodes.values().filter_map(|node| {
+        let (name, seconds) = (&node.name, status.silent_ms(node)? / 1000);
+        let advice = match node.state {
+            NodeState::Draining => "it is leaving, and its chunks are restored from other replicas".to_owned(),
+            _ => format!(
+                "see whether it runs and reaches the masters, its log says why not. If it is gone for good: cairn admin node replace {name}"
+            ),
+        };
+        Some(format!("node {name} is silent for {seconds} s; {advice}"))
     });
     status.alarms.iter().cloned().chain(silent)
 }
