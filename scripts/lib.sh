@@ -52,6 +52,10 @@ need_rust() {
   command -v cargo > /dev/null || fail "there is no Rust toolchain; install rustup's stable one first"
 }
 
+# Cargo's options for whatever is built together with tests.
+# shellcheck disable=SC2034
+with_tests=(--release --locked --workspace --config "$top/tests/profile.toml")
+
 target_dir() { echo "${CARGO_TARGET_DIR:-$top/target}"; }
 
 # Everything that cargo needs, and RocksDB from scripts/rocksdb-library. Cargo compiles RocksDB anew whenever these variables change, so what is
