@@ -71,7 +71,8 @@ fn a_node_is_ready_while_a_majority_of_masters_answers_it() {
     let (own, others): (Vec<_>, Vec<_>) =
         cluster.processes().unwrap().into_iter().partition(|process| process.name == "node-1");
     cluster.kill_all(&others).unwrap();
-    soon("it is ready without a majority", || says(&doors, "majority"));
+    soon("it is ready without a majority", || says(&doors[1..], "majority"));
+    soon("its master does not name the others", || says(&doors[..1], "Missing: node-2"));
     assert_eq!(ask(&doors[1].0, "/livez", None).0, 200);
     cluster.start_process("node-2").unwrap();
     soon("it is not ready again", || is_ready(&doors));
