@@ -9,8 +9,8 @@ use std::time::Duration;
 
 const MIB: u64 = 1 << 20;
 
-fn three_nodes() -> Cluster {
-    let cluster = Cluster::start(Plan { replicas: Some(3), ..Plan::new(Shape::Nodes(3)) }).unwrap();
+fn three_nodes(replicas: u32) -> Cluster {
+    let cluster = Cluster::start(Plan { replicas: Some(replicas), ..Plan::new(Shape::Nodes(3)) }).unwrap();
     cluster.cli_json(&["mb", "abc"]).unwrap();
     cluster
 }
@@ -34,7 +34,7 @@ fn sent(cluster: &Cluster) -> u64 {
 
 #[test]
 fn a_file_of_which_one_percent_was_changed_is_stored_again_with_less_than_five() {
-    let cluster = three_nodes();
+    let cluster = three_nodes(3);
     let folder = new_folder().unwrap();
     let file = folder.join("f");
     let length = 128 * MIB;
@@ -110,7 +110,7 @@ fn an_upload_of_the_same_file_heals_what_a_reader_found_damaged() {
 
 #[test]
 fn an_upload_that_is_killed_sends_the_rest_when_it_is_repeated() {
-    let cluster = three_nodes();
+    let cluster = three_nodes(3);
     let folder = new_folder().unwrap();
     let file = folder.join("f");
     let length = 400 * MIB;
@@ -136,7 +136,8 @@ fn an_upload_that_is_killed_sends_the_rest_when_it_is_repeated() {
 
 #[test]
 fn a_download_that_is_killed_fetches_the_rest_when_it_is_repeated() {
-    let cluster = three_nodes();
+    // With more replicas, a busy machine makes the client hedge reads, which would count as fetched again.
+    let cluster = three_nodes(1);
     let folder = new_folder().unwrap();
     let (file, out) = (folder.join("f"), folder.join("out"));
     let length = 400 * MIB;
@@ -172,7 +173,7 @@ fn a_download_that_is_killed_fetches_the_rest_when_it_is_repeated() {
 
 #[test]
 fn an_upload_through_the_http_api_that_is_killed_sends_the_rest_when_it_is_repeated() {
-    let cluster = three_nodes();
+    let cluster = three_nodes(3);
     let folder = new_folder().unwrap();
     let (file, state) = (folder.join("f"), folder.join("state"));
     let length = 400 * MIB;
