@@ -13,13 +13,13 @@ use std::process::Command;
 
 /// Thousands of instructions of one request. Whoever changes one of them on purpose writes the new figure here.
 const KNOWN: [(&str, u64); 7] = [
-    ("PUT 4 KiB", 590),
-    ("HEAD", 286),
-    ("GET 4 KiB", 317),
-    ("LIST of 300", 2600),
-    ("DELETE", 475),
+    ("PUT 4 KiB", 518),
+    ("HEAD", 207),
+    ("GET 4 KiB", 234),
+    ("LIST of 300", 2250),
+    ("DELETE", 392),
     ("PUT 1 MiB", 15600),
-    ("GET 1 MiB", 3600),
+    ("GET 1 MiB", 3110),
 ];
 
 /// How much more than that fails: far above what varies from run to run, and above what other processors of this kind make of it, on
