@@ -4,7 +4,6 @@
 //! younger than a floor stays, whatever happens. What was given up takes some minutes to be free; until then it counts as if it were, so that no
 //! more goes than must. A new leader does not know of it, and may give up as much once more.
 
-use super::decide::DiskRoom;
 use crate::query::{self, HeldByBucket};
 use crate::server::MasterServer;
 use crate::store::MetaView;
@@ -80,8 +79,8 @@ impl RoomKeeper {
         let floor_ms = u64::try_from(policy.history_floor.as_millis()).unwrap_or(u64::MAX);
         let floor = Stamp::from_ms(server.clock.wall_ms().saturating_sub(floor_ms));
         let next = self.next(&held, floor).filter(|_| missing > 0);
-        let is_empty = missing > 0 && next.is_none();
-        server.watch.note_room(Some(alarm(room, policy, is_empty && self.coming.is_empty())));
+        let gives_way = missing == 0 || next.is_some() || !self.coming.is_empty();
+        server.watch.note_room(Some(alarm(100 - room.free_percent(), policy, gives_way, &held)));
         let Some(HeldByBucket { bucket, .. }) = next else { return Ok(()) };
         let copies = u64::from(server.members()?.membership.replicas.max(1));
         let look = move |view: &dyn MetaView| query::history_to_give_up(view, bucket, floor, missing / copies);
@@ -119,20 +118,25 @@ impl RoomKeeper {
     }
 }
 
-/// What an administrator is told.
-fn alarm(room: DiskRoom, policy: RoomPolicy, is_empty: bool) -> String {
-    let full = 100 - room.free_percent();
-    let hours = policy.history_floor.as_secs() / 3600;
-    match (is_empty, policy.free_percent) {
-        (false, 1..) => format!(
-            "the disks are {full} % full: history gives way, the oldest first, until {} % are free; that of the last {hours} hours stays. Add a disk \
-             or a node to keep more",
+/// What an administrator is told of disks that are `full` percent full.
+fn alarm(full: u64, policy: RoomPolicy, gives_way: bool, held: &[HeldByBucket]) -> String {
+    let grace = "Space is free after the grace for readers, which `cairn admin collect set --read-grace` shortens";
+    if gives_way {
+        format!(
+            "the disks are {full} % full: history that is older than `--history-floor` gives way, the oldest first, until {} % are free. Add a \
+             disk or a node to keep more",
             policy.free_percent
-        ),
-        _ => format!(
+        )
+    } else if held.iter().any(|bucket| bucket.oldest.is_some()) {
+        format!(
+            "the disks are {full} % full, and the history of deleted files is younger than `--history-floor`: add a disk or a node, or end \
+             the history of a bucket with `cairn bucket set BUCKET --history 0s`. `cairn bucket info BUCKET` says how much it keeps. {grace}"
+        )
+    } else {
+        format!(
             "the disks are {full} % full, and there is no history left that may give way: add a disk or a node, or remove files with `cairn rm \
-             --now`. Their space is free after the grace for readers, which `cairn admin collect set --read-grace` shortens"
-        ),
+             --now`. {grace}"
+        )
     }
 }
 
@@ -156,6 +160,13 @@ mod tests {
         assert_eq!(next(&keeper, 4), None);
         keeper.before.clear();
         assert_eq!(next(&keeper, 100), Some(1), "it is not known who wrote");
+    }
+
+    #[test]
+    fn the_alarm_names_the_command_that_frees_what_is_there() {
+        let told = |oldest| alarm(95, RoomPolicy::default(), false, &[held(1, 1, 100, oldest)]);
+        assert!(told(Some(5)).contains("--history 0s"), "the files are removed already");
+        assert!(told(None).contains("cairn rm --now"));
     }
 
     #[test]
