@@ -77,10 +77,10 @@ impl ChunkserverMonitor {
     /// Replaces the alarms; those that begin and end are logged.
     fn set_alarms(&self, alarms: Vec<String>) {
         let mut seen = self.seen();
-        for new in alarms.iter().filter(|alarm| !seen.alarms.contains(alarm)) {
+        for new in alarms.iter().filter(|alarm| !is_among(alarm, &seen.alarms)) {
             tracing::warn!(alarm = new, "needs attention");
         }
-        for over in seen.alarms.iter().filter(|alarm| !alarms.contains(alarm)) {
+        for over in seen.alarms.iter().filter(|alarm| !is_among(alarm, &alarms)) {
             tracing::info!(alarm = over, "is over");
         }
         seen.alarms = alarms;
@@ -96,6 +96,14 @@ impl ChunkserverMonitor {
         }
         leads
     }
+}
+
+/// Whether one of `alarms` says the same, whatever its figures are.
+fn is_among(alarm: &str, alarms: &[String]) -> bool {
+    fn words(alarm: &str) -> impl Iterator<Item = &str> {
+        alarm.split([' ', '(']).filter(|word| word.parse::<u64>().is_err())
+    }
+    alarms.iter().any(|other| words(other).eq(words(alarm)))
 }
 
 /// Runs until the master stops.
@@ -272,5 +280,17 @@ impl MasterServer {
             collect_approved: collection.approved,
             rebalance: self.read(query::rebalance)?,
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_alarm_whose_figure_changes_is_not_a_new_one() {
+        let alarms = ["node node-1 is draining: 20 chunks to go (4096 bytes)".to_owned()];
+        assert!(is_among("node node-1 is draining: 7 chunks to go (512 bytes)", &alarms));
+        assert!(!is_among("node node-2 is draining: 20 chunks to go (4096 bytes)", &alarms));
     }
 }
