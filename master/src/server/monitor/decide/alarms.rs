@@ -103,10 +103,15 @@ fn draining(membership: &Membership, facts: &ClusterFacts<'_>, limits: SilenceLi
     if upkeep.emptied >= membership.epoch() && membership.rings.len() == 1 {
         return format!("node {name} is drained: it can be unplugged, and forgotten with `cairn admin node rm {name}`");
     }
-    // What its disks hold now, and not what its last round counted, which begins anew with each.
-    let held: u64 = heard.heartbeat.volumes.iter().map(|volume| volume.chunks).sum();
-    let left = held.saturating_sub(upkeep.unreferenced.chunks);
-    format!("node {name} is draining: {left} chunks to go; {}", waits_for(membership, facts, limits, node))
+    let waits_for = waits_for(membership, facts, limits, node);
+    // A heartbeat from before the drain lacks the last writes: its number would rise.
+    let has_begun = upkeep.complete >= membership.epoch() || upkeep.foreign.chunks > 0 || upkeep.dropped.chunks > 0;
+    if !has_begun {
+        return format!("node {name} begins draining, and has yet to count its chunks; {waits_for}");
+    }
+    // What its disks hold now, and nothing that a round counted, which begins anew with each.
+    let left: u64 = heard.heartbeat.volumes.iter().map(|volume| volume.chunks).sum();
+    format!("node {name} is draining: {left} chunks to go; {waits_for}")
 }
 
 /// What keeps a node from getting rid of its chunks.

@@ -302,3 +302,14 @@ fn a_disk_that_is_to_be_taken_out_is_retired_when_its_node_says_that_it_is_empty
     report(&mut scene, 0, true);
     assert_eq!(scene.decide().emptied, [(NodeId(2), VolumeId(7))]);
 }
+
+#[test]
+fn a_drain_shows_no_number_from_before_it_began() {
+    let mut scene = Scene::new(&[0, 0, 0, 0], 3, 2);
+    scene.membership.nodes.get_mut(&NodeId(4)).unwrap().state = NodeState::Draining;
+    *scene.upkeep(4) = UpkeepReport { complete: Epoch(1), ..UpkeepReport::default() };
+    assert!(scene.alarm().contains("node-4 begins draining"), "{}", scene.alarm());
+    scene.upkeep(4).complete = Epoch(2);
+    scene.upkeep(4).unreferenced.add(30);
+    assert!(scene.alarm().contains("node-4 is draining: 4 chunks to go"), "{}", scene.alarm());
+}
