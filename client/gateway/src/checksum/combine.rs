@@ -45,12 +45,13 @@ pub(crate) fn full_object(algorithm: Algorithm, parts: &[PartSum<'_>]) -> Result
         Algorithm::Crc64Nvme => CrcAlgorithm::Crc64Nvme,
         Algorithm::Sha1 | Algorithm::Sha256 => return Err(CombineError::NotACrc),
     };
-    let mut sum = crc_fast::checksum(crc, b"");
+    let mut sum = None;
     for part in parts {
         let value = number(part.value, algorithm).ok_or(CombineError::Length)?;
-        sum = crc_fast::checksum_combine(crc, sum, value, part.length);
+        // Joining costs more than the rest of a small request, so the first part is taken as it is.
+        sum = Some(sum.map_or(value, |sum| crc_fast::checksum_combine(crc, sum, value, part.length)));
     }
-    let bytes = sum.to_be_bytes();
+    let bytes = sum.unwrap_or_else(|| crc_fast::checksum(crc, b"")).to_be_bytes();
     Ok(Checksum { value: bytes[bytes.len() - algorithm.bytes()..].to_vec(), parts: None })
 }
 
