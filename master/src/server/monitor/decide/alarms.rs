@@ -52,6 +52,10 @@ fn disk(node: &Node, report: &VolumeReport) -> Option<String> {
     match &report.fault {
         _ if !state.is_in_service() => None,
         Some(fault) => Some(format!("disk {label} of {name} is out of service: {fault}")),
+        // Until its node knows, it may get more.
+        None if state == VolumeState::Draining && !report.draining => {
+            Some(format!("disk {label} of {name} begins draining"))
+        }
         None if state == VolumeState::Draining => {
             Some(format!("disk {label} of {name} is draining: {} chunks to go", report.chunks))
         }

@@ -296,6 +296,7 @@ fn a_disk_that_is_to_be_taken_out_is_retired_when_its_node_says_that_it_is_empty
         VolumeState::Draining;
     report(&mut scene, 0, false);
     assert_eq!(scene.decide().emptied, [], "it may yet get chunks");
+    assert!(scene.alarm().contains("disk disk-1 of node-2 begins draining"), "{}", scene.alarm());
     report(&mut scene, 3, true);
     assert_eq!(scene.decide().emptied, []);
     assert!(scene.alarm().contains("disk disk-1 of node-2 is draining: 3 chunks to go"), "{}", scene.alarm());
