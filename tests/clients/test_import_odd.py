@@ -1,6 +1,7 @@
 """`cairn import` from stores that do what they should not, and from MinIO with its users."""
 
 import configparser
+import hashlib
 import json
 import os
 import random
@@ -92,6 +93,36 @@ def test_nothing_is_stored_that_is_not_as_the_old_store_says(new):
     assert "500 bytes, and sends 5" in told["listed too long"]
     assert "do not match its ETag" in told["spoilt"] and "do not match its ETag" in told["spoilt in parts"]
     assert not new.boto3().list_multipart_uploads(Bucket="spoilt").get("Uploads")
+
+
+def test_small_objects_of_one_part_are_verified_and_need_no_upload(new):
+    def of_one_part(body, digest=None):
+        found = Object(body)
+        found.etag = (digest or hashlib.md5(hashlib.md5(body).digest()).hexdigest()) + "-1"
+        return found
+
+    largest = random.Random(7).randbytes(1 << 20)
+    # The ETags of objects that are encrypted there say nothing about their bytes.
+    good = {"plain": of_one_part(b"plain"), "empty": of_one_part(b""), "opaque": of_one_part(b"opaque", "ab" * 16)}
+    good |= {"largest": of_one_part(largest), "larger": of_one_part(largest + b"!")}
+    objects, asked = {**good, "spoilt": of_one_part(b"spoilt")}, {}
+
+    def spoil(request):
+        if request.key:
+            asked.setdefault(request.key, []).append(request.method)
+        if request.key == "spoilt":
+            return 200, {"ETag": f'"{objects["spoilt"].etag}"'}, random.randbytes(6)
+
+    with MockStore(objects) as old:
+        old.faults = [spoil]
+        code, printed = import_from(old, new, "--to", "one-part", "--sample", "0")
+    assert code == 8 and [line["path"].rpartition("/")[2] for line in printed["error"]] == ["spoilt"], printed
+    assert stored(new, "one-part") == {key: found.parts[0] for key, found in good.items()}
+    once, twice = ["GET"], ["GET", "GET"]
+    assert asked == {"plain": once, "empty": once, "largest": once, "opaque": twice, "spoilt": twice, "larger": ["HEAD", "GET"]}
+    for key, found in good.items():
+        head = new.boto3().head_object(Bucket="one-part", Key=key, PartNumber=1)
+        assert (head["ETag"], head["PartsCount"], head["ContentLength"]) == (f'"{found.etag}"', 1, len(found.parts[0]))
 
 
 def test_what_changes_meanwhile_comes_as_it_is_then(new):

@@ -178,7 +178,8 @@ impl Importer {
         Part::new(etag_of(stored.headers()), length).ok_or_else(|| S3Failure::local("a part has no ETag"))
     }
 
-    async fn verify_part(
+    /// Reads a part again, where the ETag does not tell whether it came whole.
+    pub(super) async fn verify_part(
         &self,
         transfer: &Transfer<'_>,
         cut: Cut,

@@ -1,13 +1,19 @@
 //! Copies a version from one S3 store to another, with everything that is stored with it.
 
+use super::acl::KeptAcl;
+use super::cut::{Cut, etag_of_parts};
 use super::listing::{Listing, StoredVersion};
 use super::{Applied, Importer, Setting, origin, patiently};
 use crate::checksum::Algorithm;
 use crate::s3_client::{Headers, S3Body, S3Failure, encoded_query, etag_of, is_tagged, kept, length_of, md5_of};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use bytes::{Bytes, BytesMut};
 use cairn_common::limits::PART_MAX_BYTES;
 use cairn_common::seam::{BodyStream, Clock as _, SystemClock};
-use futures::StreamExt as _;
+use futures::{StreamExt as _, TryStreamExt as _};
 use http::HeaderMap;
+use md5::{Digest as _, Md5};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,6 +21,8 @@ use std::time::Duration;
 const AGAIN_MAX: usize = 2;
 /// A time that is at most so many milliseconds in the future is waited for, so that the copy can have it.
 const AHEAD_MAX_MS: u64 = 5_000;
+/// An object of one part and at most so many bytes is verified in memory, and stored by one request instead of an upload's five.
+const ONE_PART_MAX_BYTES: u64 = 1 << 20;
 const ENCRYPTION: &str = "x-amz-server-side-encryption";
 
 /// A version on its way.
@@ -31,6 +39,14 @@ impl Transfer<'_> {
     /// The header that gives it its time and its ETag.
     pub(super) fn origin(&self) -> (String, String) {
         origin::header(self.time_ms, if self.version.is_marker { "" } else { &self.version.etag })
+    }
+
+    /// Whether it is stored by a multipart upload.
+    fn needs_upload(&self) -> bool {
+        match self.version.parts() {
+            None => self.version.size > PART_MAX_BYTES,
+            Some(parts) => parts > 1 || self.version.size > ONE_PART_MAX_BYTES,
+        }
     }
 
     /// Refuses an answer that is about other bytes than were listed. Not every store looks at conditions.
@@ -86,7 +102,7 @@ impl Importer {
         let transfer = Transfer { key, time_ms: version.time_here(after_ms, clock.wall_ms()), version, acl };
         let is_stored = if transfer.version.is_marker {
             origin::unless_overtaken(self.target.ask("DELETE", key, &[], &[transfer.origin()]).await)?
-        } else if transfer.version.parts().is_some() || transfer.version.size > PART_MAX_BYTES {
+        } else if transfer.needs_upload() {
             self.copy_parts(&transfer).await?
         } else {
             patiently(|| self.copy_whole(&transfer)).await?
@@ -107,10 +123,40 @@ impl Importer {
         }
         let mut headers = self.described(transfer, &answer.headers).await?;
         headers.push(transfer.origin());
-        headers.extend(md5_of(&answer.headers).map(|md5| ("content-md5".to_owned(), md5)));
         headers.extend(checksum(&answer.headers));
-        let body = S3Body::Stream(self.flowing(body), length);
+        let (body, md5) = match version.parts() {
+            None => (self.flowing(body), md5_of(&answer.headers)),
+            Some(_) => self.only_part(transfer, body).await.map(|(body, md5)| (body, Some(md5)))?,
+        };
+        headers.extend(md5.map(|md5| ("content-md5".to_owned(), md5)));
+        let body = S3Body::Stream(body, length);
         origin::unless_overtaken(self.target.client.send(&self.target.call("PUT", key, &[], &headers), body).await)
+    }
+
+    /// The verified bytes of an object of one part, and their `Content-MD5`. Its ETag does not tell that beforehand.
+    async fn only_part(&self, transfer: &Transfer<'_>, body: BodyStream) -> Result<(BodyStream, String), S3Failure> {
+        let (mut body, mut bytes, size) = (self.flowing(body), BytesMut::new(), transfer.version.size);
+        while bytes.len() as u64 <= size
+            && let Some(piece) = body.try_next().await?
+        {
+            bytes.extend_from_slice(&piece);
+        }
+        if bytes.len() as u64 != size {
+            return Err(S3Failure::other_length(size, bytes.len() as u64));
+        }
+        let md5: [u8; 16] = Md5::digest(&bytes).into();
+        if etag_of_parts(&[md5]) != transfer.version.etag {
+            self.verify_part(transfer, Cut::Every { bytes: size, count: 1 }, 1, md5).await?;
+        }
+        Ok((futures::stream::iter([Ok(bytes.freeze())]).boxed(), STANDARD.encode(md5)))
+    }
+
+    /// Asks the old store what a copy of a version would ask, and stores nothing. Returns its bytes while they arrive.
+    pub async fn read(&self, key: &str, version: &StoredVersion) -> Result<BodyStream, S3Failure> {
+        if self.copies_acls().await? {
+            KeptAcl::read(&self.source, key, &version.query()).await?;
+        }
+        Ok(self.source.ask("GET", key, &version.query(), &[]).await?.into_body())
     }
 
     /// The headers that store an object as it was, out of those that it was answered with.
@@ -134,8 +180,8 @@ impl Importer {
     /// A body that is counted as it flows, and no faster than the import may go.
     pub(super) fn flowing(&self, body: BodyStream) -> BodyStream {
         let flow = Arc::clone(&self.flow);
-        let pass = move |piece: Result<bytes::Bytes, _>| {
-            let passed = flow(piece.as_ref().map_or(0, bytes::Bytes::len));
+        let pass = move |piece: Result<Bytes, _>| {
+            let passed = flow(piece.as_ref().map_or(0, Bytes::len));
             async move {
                 passed.await;
                 piece

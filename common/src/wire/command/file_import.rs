@@ -11,7 +11,7 @@ pub struct Origin {
     /// When it was written there, in milliseconds since 1970. It has to be later than every version that its key has here: so nothing is
     /// imported twice, and nothing over what was written here since. A time in the future counts as now.
     pub modified_ms: u64,
-    /// Its ETag there. It is kept if it names as many parts as the version has here.
+    /// Its ETag there. It is kept if it names as many parts as the version has here, where one that came whole is one part.
     pub etag: Option<S3ETag>,
     /// Whether a gateway fetched it for a bucket that was switched. Then it is refused once the import is finished.
     pub is_fetched: bool,
@@ -64,7 +64,7 @@ impl Origin {
     /// The ETag of a version that would have `own` without an origin.
     pub fn etag_for(&self, own: S3ETag) -> S3ETag {
         match (self.etag, own) {
-            (Some(kept @ S3ETag::Md5(_)), S3ETag::Md5(_)) => kept,
+            (Some(kept @ (S3ETag::Md5(_) | S3ETag::Multipart(_, 1))), S3ETag::Md5(_)) => kept,
             (Some(kept @ S3ETag::Multipart(_, there)), S3ETag::Multipart(_, here)) if there == here => kept,
             _ => own,
         }
