@@ -7,7 +7,7 @@ use crate::s3_client::{S3Failure, S3FailureAt as _};
 use crate::units::size;
 use cairn_common::import::ImportReport;
 use cairn_common::seam::{Clock as _, OsRandom, Random as _, SystemClock};
-use cairn_gateway::import::{Importer, S3Bucket, StoredVersion};
+use cairn_gateway::import::{Importer, StoredVersion};
 use futures::{StreamExt as _, TryStreamExt as _};
 use serde::Serialize;
 use std::fmt::Display;
@@ -17,8 +17,8 @@ use std::time::Duration;
 pub(super) const COMPARING: &str = "comparing both stores";
 /// How long a dry run reads from the old store, to see how fast it is.
 const MEASURED: Duration = Duration::from_secs(5);
-/// Versions that it reads at most.
-const MEASURED_MAX: usize = 256;
+/// Versions that it reads at most: enough small ones that making connections does not count.
+const MEASURED_MAX: usize = 4096;
 
 /// Both sides of an import.
 #[derive(Debug, Serialize)]
@@ -27,14 +27,14 @@ pub(super) struct ImportRecord {
     target: String,
     #[serde(flatten)]
     report: ImportReport,
-    /// Of a dry run: about how long it takes, in seconds, at the speed with which the old store was read.
+    /// Of a dry run: about how long listing and reading take, in seconds. It writes nothing, so it cannot measure that.
     seconds: Option<u64>,
 }
 
 impl OutputRecord for ImportRecord {
     const KIND: &'static str = "import_report";
     const COLUMNS: &'static str =
-        "FROM, TO, THE SAME, MISSING HERE, NEWER HERE, ONLY HERE, READ IN FULL, TAKES ABOUT, STATE";
+        "FROM, TO, THE SAME, MISSING HERE, NEWER HERE, ONLY HERE, READ IN FULL, READING TAKES, STATE";
 
     fn cells(&self, exact: bool) -> Vec<String> {
         let report = &self.report;
@@ -82,12 +82,13 @@ pub(super) fn duration(seconds: u64) -> String {
     }
 }
 
-/// What an import would move, and how long that takes. `exists`: whether the bucket here does.
+/// What an import would move, and how long it takes to read that. `exists`: whether the bucket here does.
 pub(super) async fn expected(
     session: &CommandContext,
     importer: &Importer,
     exists: bool,
 ) -> Result<ImportRecord, Failure> {
+    let listing = SystemClock::new();
     let mut comparison = if exists { importer.compare() } else { importer.compare().without_target() };
     let (mut report, mut sample, mut versions) = (ImportReport::default(), Vec::new(), 0);
     while let Some(difference) = comparison.next().await.map_err(|failure| failure.at(COMPARING))? {
@@ -101,10 +102,11 @@ pub(super) async fn expected(
             sample.truncate(MEASURED_MAX);
         }
     }
-    let clock = SystemClock::new();
+    // Both sides are listed for the copy, and again for the report.
+    let (listings, clock) = (listing.monotonic() * 2, SystemClock::new());
     let (source, clock) = (&*importer.source, &clock);
     let read = |(key, version): (String, StoredVersion)| async move {
-        let read = read(source, &key, &version, clock).await;
+        let read = read(importer, &key, &version, clock).await;
         read.inspect_err(|failure| session.out.note(&format!("{source}/{key} will not come along: {failure}"))).ok()
     };
     let in_time = futures::stream::iter(sample).take_while(|_| std::future::ready(clock.monotonic() < MEASURED));
@@ -112,15 +114,15 @@ pub(super) async fn expected(
     // Every request costs as much as some bytes do.
     let weight = |bytes: u64, requests: u64| bytes as f64 + requests as f64 * 100_000.0;
     let measured = weight(read.iter().flatten().sum(), read.len().max(1) as u64);
-    let seconds = clock.monotonic().as_secs_f64() * weight(report.missing_bytes, versions) / measured;
+    let reading = clock.monotonic().as_secs_f64() * weight(report.missing_bytes, versions) / measured;
     let least = session.pace.bytes_per_second().map_or(0, |limit| report.missing_bytes / limit);
-    let seconds = Some(least.max(seconds.ceil() as u64));
+    let seconds = Some(least.max((listings.as_secs_f64() + reading).ceil() as u64));
     Ok(ImportRecord { seconds, ..ImportRecord::new(source, &importer.target, report) })
 }
 
 /// Reads a version until its end, or that of the measurement; returns how many bytes that were.
-async fn read(source: &S3Bucket, key: &str, version: &StoredVersion, clock: &SystemClock) -> Result<u64, S3Failure> {
-    let (mut body, mut bytes) = (source.ask("GET", key, &version.query(), &[]).await?.into_body(), 0);
+async fn read(importer: &Importer, key: &str, version: &StoredVersion, clock: &SystemClock) -> Result<u64, S3Failure> {
+    let (mut body, mut bytes) = (importer.read(key, version).await?, 0);
     while clock.monotonic() < MEASURED
         && let Some(piece) = body.try_next().await?
     {
