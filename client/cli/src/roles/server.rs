@@ -56,6 +56,8 @@ const DISK_READERS: usize = 16;
 /// Memory for blocks of the chunk indexes, and for rows of theirs that are not on disk yet.
 const INDEX_CACHE_BYTES: usize = 16 << 20;
 const INDEX_BUFFER_BYTES: usize = 8 << 20;
+/// Chunks that a gateway has in flight for one upload. Each takes memory here and on its replicas' nodes, which are near.
+const UPLOAD_CHUNKS: usize = 3;
 
 /// What every part of the process shares.
 pub(super) struct Shared {
@@ -470,7 +472,7 @@ async fn embedded_client(
         node: identity.node,
         chunkserver: Arc::clone(chunkserver.service()) as Arc<dyn ChunkService>,
     });
-    let config = ClientConfig::new(Vec::<String>::new());
+    let config = ClientConfig { parallel: UPLOAD_CHUNKS, ..ClientConfig::new(Vec::<String>::new()) };
     let (caller, transport) = (Caller::Node(identity.node), Arc::clone(&shared.transport));
     Ok(Client::embedded(master, Some(remote), caller, local, transport, &config).await?)
 }
