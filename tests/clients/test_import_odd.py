@@ -105,6 +105,8 @@ def test_small_objects_of_one_part_are_verified_and_need_no_upload(new):
     # The ETags of objects that are encrypted there say nothing about their bytes.
     good = {"plain": of_one_part(b"plain"), "empty": of_one_part(b""), "opaque": of_one_part(b"opaque", "ab" * 16)}
     good |= {"largest": of_one_part(largest), "larger": of_one_part(largest + b"!")}
+    # A checksum of the part's checksum, which does not say so by a number behind it.
+    good["plain"].headers = {"x-amz-checksum-crc32": "AAAAAA==", "x-amz-checksum-type": "COMPOSITE"}
     objects, asked = {**good, "spoilt": of_one_part(b"spoilt")}, {}
 
     def spoil(request):

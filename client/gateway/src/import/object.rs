@@ -123,7 +123,9 @@ impl Importer {
         }
         let mut headers = self.described(transfer, &answer.headers).await?;
         headers.push(transfer.origin());
-        headers.extend(checksum(&answer.headers));
+        // That of an object of parts is one of their checksums unless it says otherwise, and not every store ends it with their number.
+        let is_of_bytes = answer.headers.get("x-amz-checksum-type").is_some_and(|kind| kind == "FULL_OBJECT");
+        headers.extend(checksum(&answer.headers).filter(|_| is_of_bytes || version.parts().is_none()));
         let (body, md5) = match version.parts() {
             None => (self.flowing(body), md5_of(&answer.headers)),
             Some(_) => self.only_part(transfer, body).await.map(|(body, md5)| (body, Some(md5)))?,
