@@ -142,6 +142,17 @@ def test_a_version_that_was_removed_there_is_current_no_more(stores):
     assert versions(new, "returned") == versions(old, "returned")
 
 
+def test_a_bucket_that_is_here_gets_locks_also_without_a_default_retention(stores):
+    old, new = (store.boto3() for store in stores)
+    old.create_bucket(Bucket="held", ObjectLockEnabledForBucket=True)
+    old.put_object(Bucket="held", Key="k", Body=b"1", ObjectLockLegalHoldStatus="ON")
+    new.create_bucket(Bucket="held")
+    for options, state in [(["--dry-run"], "would be copied"), ([], "copied"), ([], "the same")]:
+        _, lines = import_bucket(stores, f"{stores[0].s3}/held", *options)
+        assert [line["state"] for line in lines if line.get("setting") == "object-lock"] == [state]
+    assert new.head_object(Bucket="held", Key="k")["ObjectLockLegalHoldStatus"] == "ON"
+
+
 def test_objects_without_a_lock_get_none_in_any_pass(stores):
     old, new = (store.boto3() for store in stores)
     old.create_bucket(Bucket="locks", ObjectLockEnabledForBucket=True)

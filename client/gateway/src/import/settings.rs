@@ -127,7 +127,7 @@ impl Setting {
             // Some stores answer with the list of objects where they do not know what is asked for.
             (_, Ok(document)) if document.name == "ListBucketResult" => false,
             (Setting::Versioning, Ok(document)) => document.text_of("Status").is_some_and(|status| !status.is_empty()),
-            (Setting::ObjectLock, Ok(document)) => document.get("Rule").is_some(),
+            (Setting::ObjectLock, Ok(document)) => document.text_of("ObjectLockEnabled") == Some("Enabled"),
             (Setting::PublicAccessBlock, Ok(document)) => document.elements.iter().any(|rule| rule.text() == "true"),
             (_, Ok(document)) => has_text(&document),
         };
@@ -159,9 +159,10 @@ impl Importer {
         };
         Ok(Some(match setting.read(&self.target).await? {
             Some(here) if same(&here, &document) || same(&here, &original) => SettingState::Same,
-            Some(_) => SettingState::Kept,
-            None if dry_run => SettingState::Copied,
-            None => self.target.put("", &[(setting.parameter(), "")], document).await.map(|()| SettingState::Copied)?,
+            Some(here) if !(setting == Setting::ObjectLock && has_no_rule(&here)) => SettingState::Kept,
+            Some(_) if has_no_rule(&original) => SettingState::Same,
+            _ if dry_run => SettingState::Copied,
+            _ => self.target.put("", &[(setting.parameter(), "")], document).await.map(|()| SettingState::Copied)?,
         }))
     }
 
@@ -214,6 +215,11 @@ impl Importer {
         }
         Ok(())
     }
+}
+
+/// Whether a document about object locks has no default retention, as that of a bucket which was just made with locks.
+fn has_no_rule(document: &[u8]) -> bool {
+    Element::parse(document).is_ok_and(|document| !document.get("Rule").is_some_and(has_text))
 }
 
 fn has_text(element: &Element) -> bool {
