@@ -186,6 +186,7 @@ def test_a_bucket_encrypts_what_comes_in_by_every_way(cluster, s3, bucket, tmp_p
     # The command line fetches it through a gateway, or says that it cannot.
     cluster.cli(*endpoint, "get", f"cairn://{bucket}/s3", tmp_path / "back")
     assert (tmp_path / "back").read_bytes() == data
+    cluster.cli(*endpoint, "verify", f"cairn://{bucket}/s3", tmp_path / "back")
     alone = cluster.cli(*endpoint, "--direct", "always", "get", f"cairn://{bucket}/s3", tmp_path / "raw", check=False)
     assert alone.returncode == 7 and b"encrypted" in alone.stderr and not (tmp_path / "raw").exists()
     alone = cluster.cli(*endpoint, "--direct", "always", "put", file, f"cairn://{bucket}/raw", check=False)

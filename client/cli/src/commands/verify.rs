@@ -1,7 +1,7 @@
 //! `verify`: stored files are read to their end and thrown away. Every byte is checked against its hash on the way; with a local
 //! file beside them, also against that.
 
-use super::reading::folder_hint;
+use super::reading::{folder_hint, read};
 use super::sources::{Source, SourceFile};
 use crate::address::Remote;
 use crate::context::CommandContext;
@@ -12,7 +12,7 @@ use crate::output::OutputRecord;
 use crate::transfer::{ItemOutcome, Tally, each};
 use crate::units::{printable, size};
 use bytes::Bytes;
-use cairn_client::{Client, GetOptions};
+use cairn_client::Client;
 use clap::Args;
 use futures::TryStreamExt as _;
 use futures::stream::StreamExt as _;
@@ -98,8 +98,7 @@ pub(crate) async fn run(session: &CommandContext, args: VerifyArgs) -> Result<Ta
 
 async fn one(session: &CommandContext, item: Item) -> Result<ItemOutcome, Failure> {
     let Item { client, from, local } = item;
-    let mut file = client.get(&from.file()?, GetOptions::default()).await?.into_file()?;
-    let info = file.info().clone();
+    let (info, mut file) = read(session, &client, from.profile.as_deref(), &from.file()?).await?;
     let mut beside = match &local {
         Some(path) => Some(LocalComparison::open(path, info.length)?),
         None => None,
