@@ -34,7 +34,7 @@ pub(super) struct ImportRecord {
 impl OutputRecord for ImportRecord {
     const KIND: &'static str = "import_report";
     const COLUMNS: &'static str =
-        "FROM, TO, THE SAME, MISSING HERE, NEWER HERE, ONLY HERE, READ IN FULL, READING TAKES, STATE";
+        "FROM, TO, THE SAME, MISSING HERE, READING TAKES, NEWER HERE, ONLY HERE, READ IN FULL, STATE";
 
     fn cells(&self, exact: bool) -> Vec<String> {
         let report = &self.report;
@@ -42,6 +42,7 @@ impl OutputRecord for ImportRecord {
         let state = match (report.read_different, report.missing, report.versions_left_out) {
             (0, 0, 0) => "complete".to_owned(),
             (0, 0, left) => format!("complete, but for {left} earlier versions of keys that had later ones here"),
+            (0, 1, _) if self.seconds.is_some() => "1 object to copy".to_owned(),
             (0, missing, _) if self.seconds.is_some() => format!("{missing} objects to copy"),
             (0, ..) => "not complete: repeat it".to_owned(),
             (different, ..) => format!("{different} objects have other bytes here"),
@@ -51,10 +52,10 @@ impl OutputRecord for ImportRecord {
             self.target.clone(),
             objects(report.same, report.same_bytes),
             objects(report.missing, report.missing_bytes),
+            self.seconds.map_or_else(|| "-".to_owned(), duration),
             report.newer_here.to_string(),
             report.only_here.to_string(),
             report.read.to_string(),
-            self.seconds.map_or_else(|| "-".to_owned(), duration),
             state,
         ]
     }
