@@ -72,7 +72,9 @@ fn a_node_is_ready_while_a_majority_of_masters_answers_it() {
         cluster.processes().unwrap().into_iter().partition(|process| process.name == "node-1");
     cluster.kill_all(&others).unwrap();
     soon("it is ready without a majority", || says(&doors[1..], "majority"));
-    soon("its master does not name the others", || says(&doors[..1], "Missing: node-2"));
+    // In the order in which they joined, which is either.
+    let names = ["Missing: node-", "node-2 (", "node-3 ("];
+    soon("its master does not name the others", || names.iter().all(|name| says(&doors[..1], name)));
     assert_eq!(ask(&doors[1].0, "/livez", None).0, 200);
     cluster.start_process("node-2").unwrap();
     soon("it is not ready again", || is_ready(&doors));
