@@ -7,6 +7,7 @@ use crate::server::lifecycle::LifecycleWalk;
 use crate::server::master_metrics;
 use crate::server::{MasterServer, periodic};
 use cairn_common::ids::Stamp;
+use cairn_common::membership::{Membership, NodeState, VolumeState};
 use cairn_common::wire::command::{Command, CommandOutput};
 use cairn_common::wire::master::MasterError;
 use std::sync::{Arc, Weak};
@@ -56,13 +57,20 @@ pub(crate) async fn run(server: Weak<MasterServer>, stop: Arc<Notify>) {
 async fn look(server: &MasterServer) -> Result<(), MasterError> {
     let now = Stamp::from_ms(server.clock.wall_ms());
     let sessions = server.read_on_pool(move |view| query::sessions_due(view, now, SESSIONS_AT_ONCE)).await?;
-    if !sessions.is_empty() {
+    // With no session to end, the command only gives the state a newer stamp.
+    if !sessions.is_empty() || is_any_disk_draining(&server.members()?.membership) {
         server.execute(Command::ExpireSessions { sessions }).await?;
     }
     while server.read(|view| query::release_due(view, now))? {
         let CommandOutput::Released { more: true, .. } = server.execute(Command::RunReleaseQueue).await? else { break };
     }
     Ok(())
+}
+
+/// A replica that was confirmed at the newest stamp leaves its disk only after a newer one, which an idle cluster would never have.
+fn is_any_disk_draining(membership: &Membership) -> bool {
+    let in_service = membership.nodes.values().filter(|node| node.state != NodeState::Removed);
+    in_service.flat_map(|node| node.volumes.values()).any(|volume| volume.state == VolumeState::Draining)
 }
 
 /// Brings the members of the group to what the membership asks for, one change at a time.

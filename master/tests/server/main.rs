@@ -4,6 +4,7 @@
 
 mod audit;
 mod denials;
+mod drain;
 mod dry_run;
 mod matrix;
 mod members;
@@ -16,7 +17,7 @@ use cairn_common::auth::{ClusterKey, JoinToken, NodeKey, Secret};
 use cairn_common::chunk::ChunkAddress;
 use cairn_common::encryption::{Encryption, GatewayKey, KeyHolder, SEALED_BYTES, StreamSalt};
 use cairn_common::file::{Attributes, Condition, S3ETag};
-use cairn_common::ids::{ClusterId, Domain, Generation, NodeId, SessionId, TenantId};
+use cairn_common::ids::{BootCount, ClusterId, Domain, Generation, NodeId, SessionId, TenantId, VolumeId};
 use cairn_common::lifecycle::DayLength;
 use cairn_common::listen::{Certificate, LeafKey};
 use cairn_common::manifest::{Entry, RootHasher};
@@ -97,6 +98,25 @@ fn admin() -> Caller {
 
 async fn ask(server: &MasterServer, caller: &Caller, request: MasterRequest) -> Result<MasterReply, MasterError> {
     server.call(caller, MasterCall { actor: None, request }).await
+}
+
+/// Starts a run of the first node as a chunkserver with these disks.
+async fn boot_with_disks(server: &MasterServer, disks: &[&str]) -> (BootCount, Vec<VolumeId>) {
+    let node = NodeId(1);
+    let boot = Command::Boot {
+        node,
+        address: "http://127.0.0.1:1".to_owned(),
+        weight: 1,
+        zone: "z1".to_owned(),
+        volumes: Vec::new(),
+        new_disks: disks.iter().map(ToString::to_string).collect(),
+    };
+    let by_itself = |command| MasterRequest::Write { session: None, command };
+    let reply = ask(server, &Caller::Node(node), by_itself(boot)).await.unwrap();
+    let MasterReply::Done(CommandOutput::Boot { boot, new_volumes: volumes, .. }) = reply else { panic!("{reply:?}") };
+    let serve = Command::ConfirmBoot { node, boot, volumes: volumes.clone() };
+    ask(server, &Caller::Node(node), by_itself(serve)).await.unwrap();
+    (boot, volumes)
 }
 
 /// A session, and commands in it.

@@ -1,7 +1,7 @@
 //! What proves that a chunk may be referred to.
 
 use super::policies::policy;
-use super::{Talk, admin, ask, bucket, key, start};
+use super::{Talk, admin, boot_with_disks, bucket, key, start};
 use cairn_common::auth::{ClusterKey, Receipt, Secret, TokenKeys};
 use cairn_common::chunk::{ChunkAddress, Chunking};
 use cairn_common::file::{Attributes, Condition, S3ETag};
@@ -11,7 +11,6 @@ use cairn_common::name::{BucketName, FilePath};
 use cairn_common::wire::command::{
     ChunkReceipts, Command, CommandOutput, CommitFile, Grant, NewChunks, NewContent, Refusal, Rights,
 };
-use cairn_common::wire::master::{Caller, MasterReply, MasterRequest};
 
 const LENGTH: u32 = 1000;
 
@@ -35,19 +34,7 @@ async fn only_who_may_read_everything_refers_to_a_chunk_by_its_name_alone() {
     let folder = tempfile::tempdir().unwrap();
     let server = start(folder.path()).await;
     let node = NodeId(1);
-    let boot = Command::Boot {
-        node,
-        address: "http://127.0.0.1:1".to_owned(),
-        weight: 1,
-        zone: "z1".to_owned(),
-        volumes: Vec::new(),
-        new_disks: vec!["disk".to_owned()],
-    };
-    let by_itself = |command| MasterRequest::Write { session: None, command };
-    let reply = ask(&server, &Caller::Node(node), by_itself(boot)).await.unwrap();
-    let MasterReply::Done(CommandOutput::Boot { boot, new_volumes: volumes, .. }) = reply else { panic!("{reply:?}") };
-    let serve = Command::ConfirmBoot { node, boot, volumes: volumes.clone() };
-    ask(&server, &Caller::Node(node), by_itself(serve)).await.unwrap();
+    let (boot, volumes) = boot_with_disks(&server, &["disk"]).await;
 
     let mut talk = Talk::open(&server, admin()).await;
     talk.say(bucket("photos")).await.unwrap();
