@@ -21,5 +21,8 @@ fn a_run_compares_what_it_reads_and_leaves_nothing() {
         }
         assert_eq!(cluster.cli_json(&["du", "load"]).unwrap()[0]["files"], 0, "objects were left");
     }
+    let empty = ["bench", "--phases", "put", "--size", "0", "--count", "4", "load"];
+    let lines = cluster.cli_json(&[&endpoint[..], &empty].concat()).unwrap();
+    assert!(lines.iter().any(|line| line["phase"] == "put" && line["errors"] == 0), "{lines:?}");
     cluster.wipe().unwrap();
 }

@@ -170,8 +170,12 @@ impl Transport for HttpTransport {
         address: &str,
         request: http::Request<Bytes>,
     ) -> Result<http::Response<BodyStream>, CallError> {
-        let (head, body) = request.into_parts();
+        let (mut head, body) = request.into_parts();
         let length = body.len() as u64;
+        // RFC 9110, 8.6. hyper leaves it out for an empty body, which S3 servers answer with 411.
+        if [http::Method::PUT, http::Method::POST].contains(&head.method) {
+            head.headers.insert(http::header::CONTENT_LENGTH, length.into());
+        }
         self.send(address, head, body.into(), length).await
     }
 }
