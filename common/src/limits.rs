@@ -36,23 +36,23 @@ pub const PARTS_MAX: u32 = 10_000;
 pub const PART_MIN_BYTES: u64 = 5 << 20;
 /// Largest part of a multipart upload and largest single S3 PUT.
 pub const PART_MAX_BYTES: u64 = 5 << 30;
-/// Parts of an upload that is appended to. All of them are let go in one step when it ends by itself.
+/// Parts of an appendable upload. All of them are released in one step when it expires.
 pub const APPENDED_PARTS_MAX: u32 = 1_000;
 /// Length of an upload that is appended to: parts of 2 GiB take half of its parts, and leave the others to broken connections.
 pub const APPENDED_MAX_BYTES: u64 = 1 << 40;
 /// Keys in one list page, one batch delete, one atomic rename or batch.
 pub const LIST_MAX_KEYS: u32 = 1000;
-/// Names of which masters say at once whether applications have changed them: those of a page from each of two stores.
+/// Names that one query checks for changes by applications: those of a page from each of two stores.
 pub const CHANGED_NAMES_MAX: usize = 2 * LIST_MAX_KEYS as usize;
-/// Imports that gateways work on at once; others wait until one has ended.
+/// Imports that gateways run concurrently; others wait until one has ended.
 pub const IMPORT_JOBS_MAX: usize = 8;
-/// Changes of files that are made in one step.
+/// File changes in one atomic batch.
 pub const CHANGES_MAX: usize = LIST_MAX_KEYS as usize;
 /// Bytes of all of them, as the log has them.
 pub const CHANGES_MAX_BYTES: usize = 4 << 20;
 /// Buckets in one page of a list of them.
 pub const BUCKETS_PAGE_MAX: usize = 1000;
-/// Such a page ends where labels and public prefixes of its buckets come to this, in bytes.
+/// Such a page ends when the tags and public prefixes of its buckets reach this many bytes.
 pub const BUCKETS_PAGE_BYTES: usize = 1 << 20;
 /// Buckets of a tenant.
 pub const BUCKETS_MAX: u32 = 10_000;
@@ -64,11 +64,11 @@ pub const LIFECYCLE_RULES_MAX: usize = 1000;
 pub const LIFECYCLE_ID_MAX_CHARS: usize = 255;
 /// Days that such a rule can wait for: a hundred years.
 pub const LIFECYCLE_DAYS_MAX: u32 = 36_500;
-/// Earlier versions that such a rule can keep, as S3.
+/// Noncurrent versions that such a rule can keep, as S3.
 pub const LIFECYCLE_KEPT_MAX: u32 = 100;
-/// Versions of one key that the rules are asked about at once, the newest of them.
+/// Versions of one key, the newest, that the rules are evaluated on in one pass.
 pub const LIFECYCLE_WALK_MAX: usize = 100_000;
-/// Versions that one command ends by the rules of a lifecycle.
+/// Versions that one command expires under lifecycle rules.
 pub const EXPIRED_AT_ONCE_MAX: usize = 1000;
 /// Rules for cross-origin access of a bucket, as S3.
 pub const CORS_RULES_MAX: usize = 100;
@@ -84,11 +84,11 @@ pub const WEBHOOKS_MAX: usize = 100;
 pub const WEBHOOK_URL_MAX_BYTES: usize = 2048;
 /// The token that a webhook is called with.
 pub const WEBHOOK_TOKEN_MAX_BYTES: usize = 4096;
-/// Events of a bucket that are sent to a webhook before it is noted that it has them.
+/// Events of a bucket that are sent to a webhook before their delivery is recorded.
 pub const DELIVERED_AT_ONCE: u32 = 100;
-/// Requests of which a leader remembers who made them, for the events that webhooks are told of.
+/// Requests whose caller a leader remembers, for the events sent to webhooks.
 pub const REQUESTS_REMEMBERED_MAX: usize = 16_384;
-/// Of those, events of different files that are under way at a time.
+/// Concurrent webhook deliveries of events of different files.
 pub const DELIVERIES_MAX: usize = 8;
 /// How long a webhook may take to answer.
 pub const WEBHOOK_ANSWER_MS: u64 = 10_000;
@@ -96,42 +96,42 @@ pub const WEBHOOK_ANSWER_MS: u64 = 10_000;
 pub const WEBHOOK_RETRY_MS: u64 = 1_000;
 /// Longest pause between two tries.
 pub const WEBHOOK_RETRY_MAX_MS: u64 = 60_000;
-/// Events that a webhook does not have yet are kept for so long at least, however much the past of their bucket takes, and as long as
-/// that goes back at most.
+/// Undelivered events are kept at least this long, however large their bucket's history is, and at most as far
+/// back as that history goes.
 pub const UNDELIVERED_KEPT_MS: u64 = 3_600_000;
-/// How long an administrator is told that events were lost.
+/// How long lost events are reported to administrators.
 pub const LOST_EVENTS_TOLD_MS: u64 = 24 * 3_600_000;
 /// Routing rules of a bucket's website, as S3.
 pub const WEBSITE_RULES_MAX: usize = 50;
 /// Bytes of all of them.
 pub const WEBSITE_MAX_BYTES: usize = 64 << 10;
-/// What keys of access logs begin with: the longest of what follows it fits into a key.
+/// Key prefix of access logs: the longest suffix still fits into a key.
 pub const LOG_PREFIX_MAX_BYTES: usize = KEY_MAX_BYTES / 2;
 /// Bytes of a bucket's policy, as S3.
 pub const POLICY_MAX_BYTES: usize = 20 << 10;
-/// Work that judging one request by policies may take, in comparisons of a character: some ten milliseconds. Who needs more is denied.
+/// Budget for evaluating policies for one request, in character comparisons: some ten milliseconds. Beyond it, access is denied.
 pub const POLICY_STEPS_MAX: u32 = 10_000_000;
-/// Labels of a file, as S3.
+/// Tags of a file, as S3.
 pub const FILE_TAGS_MAX: u32 = 10;
-/// Labels of a bucket, as S3.
+/// Tags of a bucket, as S3.
 pub const BUCKET_TAGS_MAX: u32 = 50;
-/// Characters of the name of a label, as S3.
+/// Characters of a tag's name, as S3.
 pub const TAG_NAME_MAX_CHARS: usize = 128;
-/// Characters of the value of a label, as S3.
+/// Characters of a tag's value, as S3.
 pub const TAG_VALUE_MAX_CHARS: usize = 256;
 /// Grants of an access control list, as S3.
 pub const ACL_GRANTS_MAX: usize = 100;
-/// Prefixes of a bucket that anybody may read.
+/// Publicly readable prefixes of a bucket.
 pub const PUBLIC_PREFIXES_MAX: usize = 100;
 /// Access keys of a cluster.
 pub const ACCESS_KEYS_MAX: u64 = 10_000;
-/// Join tokens that are neither used nor over.
+/// Join tokens that are neither used nor expired.
 pub const JOIN_TOKENS_MAX: usize = 1000;
 /// Secrets that one command seals under another key.
 pub const RESEALED_MAX: usize = 500;
-/// Before the key that a cluster had is forgotten, what was made with it runs out: open tickets live the longest.
+/// The previous cluster key is kept until everything made with it has expired: open tickets live the longest.
 pub const KEY_OVERLAP_MS: u64 = OPEN_TICKET_TTL_MS;
-/// How long nodes have to store the key that a cluster got before it can get another one.
+/// How long nodes have to store a new cluster key before it can be rotated again.
 pub const KEY_SETTLE_MS: u64 = 60_000;
 /// How often a node asks whether its key is being replaced.
 pub const NODE_KEYS_PAUSE_MS: u64 = 5_000;
@@ -148,10 +148,10 @@ pub const PROPOSALS_QUEUED_MAX: usize = 8192;
 pub const RELEASE_ROWS_MAX: usize = 4096;
 /// Largest frame between nodes.
 pub const FRAME_MAX_BYTES: usize = 8 << 20;
-/// The same from a client that has proved nothing: what it may ask for is named by keys of files.
+/// The same from an unauthenticated client: its requests only name keys of files.
 pub const ANONYMOUS_FRAME_MAX_BYTES: usize = 64 << 10;
-/// A framed connection of such a client is closed when it asked for nothing for this long, or for twice as long at most; any other when a frame that
-/// has begun does not go on for as long.
+/// A framed connection of such a client is closed after being idle for this long, or twice as long at most; any other
+/// when a partly received frame stalls for as long.
 pub const FRAME_IDLE_MS: u64 = 30_000;
 /// Requests in flight on one framed connection.
 pub const FRAME_REQUESTS_MAX: usize = 1024;
@@ -159,7 +159,7 @@ pub const FRAME_REQUESTS_MAX: usize = 1024;
 /// How far a master's clock may be from what most masters have.
 pub const CLOCKS_APART_MAX_MS: u64 = 5 * 60_000;
 
-/// Days that a master without others may have been off before its clock is doubted.
+/// Days that a single master may have been off before its clock is distrusted.
 pub const CLOCK_JUMP_MAX_DAYS: u64 = 180;
 
 /// Life of a session without a renewal. Until the session of a client that died has ended, nothing that was written after its windows were opened is
@@ -177,19 +177,19 @@ pub const WINDOWS_MAX: usize = 1024;
 pub const SESSION_UNANSWERED_MAX: u64 = 4096;
 /// Life of an upload window.
 pub const WINDOW_MAX_MS: u64 = 60 * 60_000;
-/// Age at which a session replaces its standing window, or closes it if nobody uses it: what is removed waits for all that were open before.
+/// Age at which a session replaces its standing window, or closes it if unused: removal waits for all windows opened before.
 pub const WINDOW_REPLACE_MS: u64 = 60_000;
 /// Chunks written under one window before it is replaced.
 pub const WINDOW_CHUNKS_MAX: u64 = 4096;
 /// Bytes that may be written to one node under one window.
 pub const WINDOW_LIMIT_BYTES: u64 = 64 << 30;
-/// How long an opened file may be read on.
+/// How long an opened file stays readable.
 pub const OPEN_TICKET_TTL_MS: u64 = 24 * 60 * 60_000;
 /// Entries in a page of a manifest.
 pub const PAGE_ENTRIES_MAX: usize = 256;
 /// Nodes named for a chunk in a page; more are named when asked for.
 pub const PAGE_NODES_MAX: usize = 4;
-/// A request that waits for a leader longer than this is answered that there is none.
+/// A request that waits longer than this for a leader fails with a no-leader error.
 pub const BARRIER_TIMEOUT_MS: u64 = 5_000;
 /// Life of a read token.
 pub const READ_TOKEN_TTL_MS: u64 = 60 * 60_000;
@@ -197,33 +197,33 @@ pub const READ_TOKEN_TTL_MS: u64 = 60 * 60_000;
 pub const READ_GRACE_MS: u64 = 60 * 60_000;
 /// How far the history of a bucket goes back unless it is set otherwise.
 pub const HISTORY_MS: u64 = 7 * 24 * 60 * 60_000;
-/// What of it stays however full the disks are, unless it is set otherwise.
+/// How much of it is kept however full the disks are, by default.
 pub const HISTORY_FLOOR_MS: u64 = 24 * 60 * 60_000;
-/// Share of the disks, in percent, that is to be free, unless it is set otherwise: below it, history is given up for its room.
+/// Default target for free disk space, in percent: below it, history is dropped to free space.
 pub const FREE_PERCENT: u8 = 20;
-/// Of history that is given up, how long references are kept: it stopped being current long ago, so only readers of the past can be at it.
+/// How long references of dropped history are kept: it stopped being current long ago, so only history reads can use it.
 pub const GIVEN_UP_GRACE_MS: u64 = 5 * 60_000;
-/// Changes whose room is added up at once, to see how much history has to go.
+/// Changes whose size is summed in one pass, to see how much history to drop.
 pub const GIVEN_UP_LOOKS_MAX: usize = 65_536;
-/// How far it can go back.
+/// How far history can go back.
 pub const HISTORY_MAX_MS: u64 = 366 * 24 * 60 * 60_000;
 /// Replaced and removed files that the history of a bucket keeps; with more of them it does not go back as far.
 pub const HISTORY_FILES_MAX: u64 = 10_000_000;
-/// The same for the small bodies among them, which are kept by the masters.
+/// The same for the inline objects among them, which the masters store.
 pub const HISTORY_INLINE_MAX_BYTES: u64 = 4 << 30;
 /// Snapshots of a bucket.
 pub const SNAPSHOTS_MAX: usize = 1000;
 /// Forks of a snapshot.
 pub const FORKS_MAX: usize = 100;
-/// Buckets that a key of a fork may have to be looked up in behind it.
+/// Ancestor buckets in which a key of a fork may have to be looked up.
 pub const FORK_DEPTH_MAX: usize = 8;
-/// Keys that a page of an earlier state looks at: most may be newer than that.
+/// Keys that one page of a point-in-time listing scans: most may be newer than that.
 pub const LIST_AT_LOOKS_MAX: usize = 10_000;
 /// Stamps that are held at a time: backups whose files keep their bytes.
 pub const HOLDS_MAX: usize = 100;
-/// How long a stamp can be held at once.
+/// Longest single hold on a stamp.
 pub const HOLD_MAX_MS: u64 = 366 * 24 * 60 * 60_000;
-/// How long a backup that is begun holds its stamp by itself. Who has it whole says for how long it is needed.
+/// How long a started backup holds its stamp automatically. The holder of the full backup then sets the duration.
 pub const BACKUP_BEGUN_HOLD_MS: u64 = 6 * 60 * 60_000;
 /// How long a finished multipart upload answers a repeated Complete or Abort.
 pub const UPLOAD_RESULT_MS: u64 = 24 * 60 * 60_000;
@@ -238,9 +238,9 @@ pub const JOIN_TOKEN_TTL_MS: u64 = 24 * 60 * 60_000;
 
 /// Earlier epochs that stay readable while their moves are unfinished; further changes queue.
 pub const EPOCHS_KEPT_MAX: usize = 8;
-/// Copies a bucket may ask for.
+/// Highest replica count of a bucket.
 pub const REPLICAS_MAX: u8 = 9;
-/// Copies that a cluster rises to by itself.
+/// Replica count that a cluster rises to automatically.
 pub const REPLICAS_DEFAULT: u8 = 3;
 /// Masters that vote unless another number is set: the loss of one stops nothing.
 pub const VOTERS_DEFAULT: u8 = 3;
@@ -249,13 +249,13 @@ pub const NODES_MAX: usize = 1024;
 /// Disks of a node.
 pub const VOLUMES_MAX: usize = 256;
 
-/// A framed call without an answer after this long is given up, with an unknown outcome.
+/// A framed call without an answer times out after this long, with an unknown outcome.
 pub const CALL_TIMEOUT_MS: u64 = 10_000;
-/// A chunk write or read without progress for this long is given up on that replica.
+/// A chunk write or read without progress for this long is aborted on that replica.
 pub const CHUNK_STALL_MS: u64 = 10_000;
-/// A framed connection on which nothing has come for this long, while a call waits, is asked for a sign of life.
+/// A framed connection that has received nothing for this long, while a call waits, is pinged.
 pub const SILENCE_MS: u64 = 250;
-/// A framed connection that gives no sign of life for this long, while a call waits, is given up with all its calls.
+/// A framed connection that is unresponsive for this long, while a call waits, is dropped and all its calls fail.
 pub const SILENCE_MAX_MS: u64 = 3_000;
 /// The same for calls to masters, of which another may lead by then.
 pub const MASTER_SILENCE_MAX_MS: u64 = 800;
@@ -263,14 +263,14 @@ pub const MASTER_SILENCE_MAX_MS: u64 = 800;
 pub const CONNECT_TIMEOUT_MS: u64 = 3_000;
 /// Connecting to a master while others could be asked.
 pub const MASTER_CONNECT_MS: u64 = 800;
-/// A master that was silent is not asked, nor believed to lead, for this long: longer than the others need to notice the same
-/// and to elect another.
+/// An unresponsive master is neither called nor taken for the leader for this long: longer than the others need to
+/// notice the same and to elect another.
 pub const MASTER_SUSPECT_MS: u64 = 1_500;
 /// Reading the head of an HTTP request, from its first byte on; of a new connection's first one, from the start.
 pub const HEADER_TIMEOUT_MS: u64 = 10_000;
-/// A connection without a request is closed after this: later than proxies in front of it give up theirs (60 s in nginx, 120 s in Caddy).
+/// An idle connection is closed after this: later than proxies in front close theirs (60 s in nginx, 120 s in Caddy).
 pub const IDLE_TIMEOUT_MS: u64 = 200_000;
-/// A connection whose peer takes nothing of what is sent to it is closed after this.
+/// A connection whose peer reads nothing of what is sent is closed after this.
 pub const STALLED_SEND_MS: u64 = 60_000;
 /// Memory of all chunk buffers of one client or gateway.
 pub const BUFFER_BUDGET_BYTES: usize = 96 << 20;
@@ -292,9 +292,9 @@ pub const APPEND_QUEUE_MAX: usize = 256;
 pub const APPEND_GROUP_BYTES: usize = 16 << 20;
 /// Pack files that a volume keeps open for reading.
 pub const PACK_FILES_OPEN_MAX: usize = 128;
-/// Chunks whose place and outboard a volume remembers, so that reading on does not look them up again.
+/// Chunks whose location and outboard a volume caches, so that further reads skip the lookup.
 pub const LOCATIONS_CACHED_MAX: usize = 2048;
-/// Records set aside that a volume remembers to have read, so that it does not read them for everybody who asks.
+/// Quarantined records that a volume remembers having read, so that it does not read them for every request.
 pub const SET_ASIDE_KNOWN_MAX: usize = 8192;
 /// Upload windows whose written bytes a chunkserver counts at a time.
 pub const WINDOWS_COUNTED_MAX: usize = 1 << 16;
@@ -308,7 +308,7 @@ pub const INCOMING_BODY_MS: u64 = 60_000;
 pub const OUTGOING_MAX: usize = 512;
 /// A piece of a chunk body on its way out.
 pub const OUTGOING_PIECE_BYTES: u32 = 128 << 10;
-/// Re-verifications on behalf of readers at a time; more are dropped, the next reader reports again.
+/// Concurrent re-verifications on behalf of readers; more are dropped, the next reader reports again.
 pub const REPORTED_CHECKS_MAX: usize = 4;
 /// Chunks in one page of an inventory.
 pub const INVENTORY_PAGE_MAX: usize = 1000;
@@ -320,39 +320,39 @@ pub const PLACEMENT_MAX: usize = 256;
 pub const FETCHES_MAX: usize = 4;
 /// Bytes that a chunkserver fetches in a second, so that its clients come first.
 pub const FETCH_BYTES_PER_SECOND: u64 = 64 << 20;
-/// Bytes that a chunkserver reads back from its disks in a second.
+/// Bytes that a chunkserver scrubs per second.
 pub const SCRUB_BYTES_PER_SECOND: u64 = 8 << 20;
 /// Pause between two rounds of a chunkserver's upkeep when the last one found nothing to do.
 pub const UPKEEP_PAUSE_MS: u64 = 60_000;
 /// Pause when there is more to do.
 pub const UPKEEP_RETRY_MS: u64 = 2_000;
-/// Chunks that one pass of collection removes; the next pass goes on.
+/// Chunks that one pass of collection removes; the next pass continues.
 pub const COLLECTED_MAX: usize = 100_000;
 /// Share of a node's bytes, in percent, above which a pass of collection stops and asks (P7).
 pub const COLLECT_FUSE_PERCENT: u64 = 10;
-/// How long masters know of a chunk that it was let go. A node that was away for longer has to ask a person before it removes many of those.
+/// How long masters remember that a chunk was released. A node that was down for longer needs an operator's approval to remove many.
 pub const RELEASED_KEPT_MS: u64 = 7 * 24 * 60 * 60_000;
-/// Such chunks that are forgotten at once.
+/// Such chunks that are forgotten in one batch.
 pub const RELEASED_FORGOTTEN_MAX: usize = 1000;
-/// Earlier contents of files that one command removes for good.
+/// Earlier contents of files that one command removes permanently.
 pub const PURGED_MAX: usize = 1000;
 /// Lost chunks that a node names.
 pub const LOST_NAMED_MAX: usize = 100;
-/// Lost chunks that the masters keep in mind, to say which files are damaged.
+/// Lost chunks that the masters track, to report which files are damaged.
 pub const LOST_KNOWN_MAX: usize = 1_000;
-/// Confirmations that a chunkserver reads back for others at the same time.
+/// Confirmations for others that a chunkserver verifies on disk concurrently.
 pub const CONFIRMS_MAX: usize = 4;
 /// Findings in one answer of an audit.
 pub const FINDINGS_MAX: usize = 1000;
 /// Misplaced rows that the leader looks at together.
 pub const MISPLACED_PAGE_MAX: usize = 256;
-/// A node that was not heard from for this long is called down.
+/// A node without a heartbeat for this long counts as down.
 pub const DOWN_AFTER_MS: u64 = 10_000;
-/// The same for a node without disks, which tells the masters every second that it runs.
+/// The same for a node without disks, which reports to the masters every second.
 pub const DISKLESS_DOWN_AFTER_MS: u64 = 5_000;
-/// A node that was not heard from for this long leaves the ring.
+/// A node without a heartbeat for this long leaves the ring.
 pub const DEAD_AFTER_MS: u64 = 10 * 60_000;
-/// How often a chunkserver tells the masters how it is.
+/// How often a chunkserver sends the masters a heartbeat.
 pub const HEARTBEAT_MS: u64 = 2_000;
 /// Names in one certificate of a node.
 pub const CERTIFICATE_NAMES_MAX: usize = 32;
@@ -379,7 +379,7 @@ const _: () = assert!(SILENCE_MAX_MS < CALL_TIMEOUT_MS && MASTER_SILENCE_MAX_MS 
 pub const MASTER_ANSWER_MS: u64 = 4_000;
 /// How long a stretch of an audit may take: the first recomputes counters from all rows.
 pub const AUDIT_ANSWER_MS: u64 = 10 * 60_000;
-/// Time after which a stretch of an audit ends, so that whoever asked sees that it goes on.
+/// Time after which one batch of an audit ends, so that the caller sees progress.
 pub const AUDIT_STRETCH_MS: u64 = 2_000;
-/// How long an audit waits for a node to say what it holds, or to read a copy back.
+/// How long an audit waits for a node to report what it holds, or to verify a replica.
 pub const AUDIT_WAIT_MS: u64 = 5_000;
