@@ -1,10 +1,10 @@
-//! Who should be in the masters' group, from who is in the cluster: pure, one step at a time.
+//! Plans the Raft group's membership from the cluster's: pure, one step at a time.
 //!
-//! Every entry of the log costs every member, so the group does not grow with the cluster: as many as vote, and one that follows and
-//! can take over a vote at once (docs/decisions/0028-a-group-that-stays-small.md). The other nodes with the master role wait, and
-//! ask the group like nodes without it. Votes come in odd numbers: a group of two would be worse than one, since either's loss
-//! stops it. So two members get their votes together, or lose them together, by joint consensus (Raft dissertation, 4.3). A
-//! leader is never taken out: it hands over first, so that the group does not wait for an election.
+//! Every entry of the log costs every member, so the group does not grow with the cluster: the voters, and one learner that can be
+//! promoted immediately (docs/decisions/0028-a-group-that-stays-small.md). The other nodes with the master role are standby, and
+//! query the group like nodes without it. The number of voters is odd: a group of two would be worse than one, since either's loss
+//! stops it. So two members are promoted or demoted together, by joint consensus (Raft dissertation, 4.3). A leader is never
+//! removed: it transfers leadership first, so that the group does not wait for an election.
 
 use crate::raft::GroupMembers;
 use cairn_common::ids::NodeId;
@@ -21,7 +21,7 @@ pub(crate) enum GroupChange {
     Promote(Vec<NodeId>),
     /// Makes these voters learners.
     Demote(Vec<NodeId>),
-    /// These are no members any more.
+    /// Removes these members.
     Remove(Vec<NodeId>),
 }
 
@@ -56,7 +56,7 @@ impl GroupChange {
     }
 }
 
-/// Members that follow without a vote while nobody needs one.
+/// Learners that are kept while no voter is needed.
 const SPARES: usize = 1;
 
 /// The leader's next step towards the wanted group.
@@ -73,9 +73,9 @@ pub(crate) struct GroupView<'a> {
     pub(crate) conf: &'a ConfState,
     /// Members without a vote that have all but the last entries.
     pub(crate) caught_up: &'a [NodeId],
-    /// Members that were heard from lately.
+    /// Recently active members.
     pub(crate) active: &'a BTreeSet<NodeId>,
-    /// Who looks, if it leads.
+    /// This member, if it is the leader.
     pub(crate) leader: Option<NodeId>,
 }
 
@@ -98,7 +98,7 @@ pub(crate) fn next_step(membership: &Membership, group: &GroupView<'_>) -> Optio
     let (voters, learners) = (ids(&group.conf.voters), ids(&group.conf.learners));
     let wanted = masters(membership);
     let gone: Vec<NodeId> = voters.union(&learners).filter(|node| !wanted.contains(node)).copied().collect();
-    // All at once, but the leader last.
+    // All in one change, but the leader last.
     let others: Vec<NodeId> = gone.iter().filter(|node| group.leader != Some(**node)).copied().collect();
     if !others.is_empty() {
         return Some(GroupStep::Change(GroupChange::Remove(others)));
@@ -106,7 +106,7 @@ pub(crate) fn next_step(membership: &Membership, group: &GroupView<'_>) -> Optio
     let votes = usize::from(membership.voters);
     let new = wanted.iter().find(|node| !voters.contains(node) && !learners.contains(node));
     let staying = voters.intersection(&wanted).count();
-    // While a vote is free, or soon will be, everybody follows: nobody knows who will have caught up first.
+    // While a voter is missing, or soon will be, every master becomes a learner: any of them may catch up first.
     if let Some(new) = new.filter(|_| staying < votes || learners.len() < SPARES) {
         return Some(GroupStep::Change(GroupChange::AddLearners(vec![*new])));
     }
@@ -128,12 +128,12 @@ pub(crate) fn next_step(membership: &Membership, group: &GroupView<'_>) -> Optio
     Some(GroupStep::Change(GroupChange::Promote(group.caught_up[..step].to_vec())))
 }
 
-/// The leader is to go: somebody else who votes takes over.
+/// The leader must leave: another voter takes over.
 fn leave(gone: &[NodeId], voters: &BTreeSet<NodeId>, group: &GroupView<'_>) -> Option<GroupStep> {
     let stays = |node: &&NodeId| !gone.contains(node);
     match voters.iter().filter(stays).find(|node| group.active.contains(node)) {
         Some(heir) => Some(GroupStep::TransferLeader(*heir)),
-        // Nobody else may vote yet: one gets a vote first.
+        // There is no other voter yet: promote one first.
         None if !voters.iter().any(|node| !gone.contains(node)) => {
             group.caught_up.first().map(|heir| GroupStep::Change(GroupChange::Promote(vec![*heir])))
         }
@@ -141,7 +141,7 @@ fn leave(gone: &[NodeId], voters: &BTreeSet<NodeId>, group: &GroupView<'_>) -> O
     }
 }
 
-/// Those who are needed least: who does not answer, then the newest; never the leader.
+/// The least needed members: unresponsive ones, then the newest; never the leader.
 fn least_needed(members: &BTreeSet<NodeId>, group: &GroupView<'_>, count: usize) -> Vec<NodeId> {
     let mut candidates: Vec<NodeId> = members.iter().filter(|node| group.leader != Some(**node)).copied().collect();
     candidates.sort_by_key(|node| (group.active.contains(node), std::cmp::Reverse(*node)));
@@ -207,7 +207,7 @@ mod tests {
         nodes.iter().copied().map(NodeId).collect()
     }
 
-    /// The step of leader 1, who hears all voters.
+    /// The step of leader 1, with all voters active.
     fn next(membership: &Membership, conf: &ConfState, caught_up: &[u32]) -> Option<GroupStep> {
         let active = ids(&conf.voters);
         next_step(

@@ -1,4 +1,4 @@
-//! The masters: which files there are, what they consist of, and who is in the cluster.
+//! The masters: which files exist, what they consist of, and which nodes are in the cluster.
 //!
 //! Read in this order: [`store`] keeps rows; [`state`] decides what a command does to them, and nothing else does; [`query`]
 //! answers questions from them. These three are pure: no clock, no network, no order of hashing. [`raft`] brings commands into

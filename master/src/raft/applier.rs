@@ -1,4 +1,4 @@
-//! Applying committed entries, in order, on a thread of its own: while one entry is applied the next is being synced.
+//! Applies committed entries in order, on its own thread: while one entry is applied the next is being synced.
 
 use super::batch::Batch;
 use super::node::{GroupError, Waiter};
@@ -16,15 +16,15 @@ const FLUSH_BYTES: usize = 32 << 20;
 
 /// Work for the applier.
 pub(super) enum ApplierTask {
-    /// A committed entry, with the batch and those who wait for it if it was proposed here.
+    /// A committed entry, with the batch and its waiters if it was proposed here.
     Entry(Entry, Option<LocalBatch>),
     /// A committed change of members, which raft-rs has made already.
     Conf { index: u64, term: u64, conf: ConfState, waiter: Option<oneshot::Sender<Result<(), GroupError>>> },
-    /// Replace the state by the fetched one of this position, and tell the last stamp in it.
+    /// Replace the state by the fetched one of this position, and return its last stamp.
     Install { index: u64, term: u64, done: oneshot::Sender<Result<Stamp, String>> },
-    /// Tell these when everything up to this index is applied.
+    /// Notify these waiters when everything up to this index is applied.
     Barrier(u64, Vec<oneshot::Sender<()>>),
-    /// Flush now and tell.
+    /// Flush now and report the result.
     Flush(oneshot::Sender<Result<u64, String>>),
 }
 
@@ -34,7 +34,7 @@ pub(super) struct LocalBatch {
     pub(super) waiters: Vec<Waiter>,
 }
 
-/// What the applier tells the core.
+/// What the applier reports to the core.
 pub(super) enum ApplierEvent {
     /// Everything up to this index is applied; the last stamp in the state.
     Applied(u64, Stamp),
@@ -118,7 +118,7 @@ impl<M: StateMachine> Applier<M> {
         progress(ApplierEvent::Applied(index, self.stamp));
     }
 
-    /// Applies one entry and answers those who wait.
+    /// Applies one entry and answers its waiters.
     fn apply(&mut self, entry: &Entry, local: Option<LocalBatch>) -> Result<(), ApplyError> {
         if entry.data.is_empty() {
             // A new leader's first entry.
@@ -139,7 +139,7 @@ impl<M: StateMachine> Applier<M> {
     }
 }
 
-/// Tells waiters that nobody knows what becomes of their commands.
+/// Notifies waiters that the outcome of their commands is unknown.
 pub(super) fn give_up(waiters: Vec<Waiter>) {
     for waiter in waiters {
         let _ = waiter.send(Err(GroupError::Unknown));

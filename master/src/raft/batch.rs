@@ -62,8 +62,8 @@ impl Batch {
         Batch::assemble(self.level, self.base, &commands)
     }
 
-    /// The bytes of the log entry of this level with these commands, each encoded by [`encode_command`]: whoever proposes a command encodes
-    /// it, and the one thread that drives the log only puts them together.
+    /// The bytes of the log entry of this level with these commands, each encoded by [`encode_command`]: the proposer encodes it, and the
+    /// one thread that drives the log only joins them.
     pub fn assemble(level: u16, base: Stamp, commands: &[Vec<u8>]) -> Bytes {
         let bytes: usize = commands.iter().map(Vec::len).sum();
         let mut entry = Vec::with_capacity(bytes + 32);

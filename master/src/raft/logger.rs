@@ -1,4 +1,4 @@
-//! raft-rs logs through slog; here its records go where all others go.
+//! raft-rs logs through slog; this forwards its records to the process's log.
 
 use slog::{Drain, KV, Key, Level, Logger, OwnedKVList, Record, Serializer};
 use std::fmt::{Arguments, Write as _};
@@ -33,7 +33,7 @@ impl Drain for ToTracing {
             return Ok(());
         }
         let mut text = Text(record.msg().to_string());
-        // A value that cannot be written is left out; there is nobody to tell.
+        // A value that cannot be written is left out; the error cannot be reported.
         let _ = record.kv().serialize(record, &mut text);
         let _ = values.serialize(record, &mut text);
         match record.level() {

@@ -1,7 +1,7 @@
 //! The replicated log: raft-rs decides, one thread drives it, another applies what is committed.
 //!
 //! A command is answered after its entry was fsynced on a majority of masters and applied here. An entry is a batch of all
-//! commands that waited while the last one was being synced, so that the cost of a sync is shared by those who wait for it.
+//! commands that waited while the last one was being synced, so that the cost of a sync is shared by its waiters.
 //!
 //! - [`log`](EngineLog): where entries and votes are kept (raft-engine), fsynced before any message that relies on them.
 //! - `core`: raft-rs and all that waits for it, without threads or time. `node` is the thread that drives it.

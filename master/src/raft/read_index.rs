@@ -1,16 +1,16 @@
-//! Read rounds: who waits for the next one, and who for the one that is under way. One at a time, so that everybody who comes
-//! while a round is under way shares the next (Raft thesis, 6.4): on the leader the other members' rounds as well, each of which
-//! would have it ask the whole group.
+//! Read rounds: the waiters of the next one and of the current one. One at a time, so that all readers that arrive during a
+//! round share the next (Raft thesis, 6.4). On the leader so do the other members' rounds, each of which would make it query the
+//! whole group.
 
 use raft::eraftpb::Message;
 use tokio::sync::oneshot;
 
 /// Ticks after which an unanswered round is begun anew.
 const ROUND_TICKS: u32 = 20;
-/// Ticks without a leader after which those who wait are told to ask another member.
+/// Ticks without a leader after which waiters are sent to another member.
 const LEADERLESS_TICKS: u32 = 4;
 
-/// Whom a round asks, by raft-rs's number (0: nobody leads), and in which term.
+/// The leader that a round queries, by raft-rs id (0: none), and its term.
 pub(super) type Asked = (u64, u64);
 
 #[derive(Default)]
@@ -18,13 +18,13 @@ pub(super) struct ReadIndexQueue {
     waiting: Vec<oneshot::Sender<()>>,
     /// Members that want to know from this one, which leads, how far the log is committed.
     asking: Vec<Message>,
-    /// Number of the round under way, and who waits for it.
+    /// Number of the round under way, and its waiters.
     round: Option<(u64, Vec<oneshot::Sender<()>>)>,
     last: u64,
     age_ticks: u32,
     /// Whom the last round asked.
     asked: Asked,
-    /// For how many ticks there was nobody to ask.
+    /// Ticks without a leader.
     leaderless_ticks: u32,
 }
 
@@ -44,24 +44,24 @@ impl ReadIndexQueue {
         std::mem::take(&mut self.asking)
     }
 
-    /// Whether a round is under way: nobody joins it.
+    /// Whether a round is under way: no reader joins it.
     pub(super) fn is_under_way(&self) -> bool {
         self.round.is_some()
     }
 
-    /// Tells who leads now. The answer of one who leads no more will not come.
+    /// Records the current leader. A former leader's answer will not come.
     pub(super) fn led_by(&mut self, leader: Asked) {
         if leader.0 != 0 && leader != self.asked {
             self.give_up_round();
         }
     }
 
-    /// Whether somebody waits and no round is under way.
+    /// Whether there are waiters and no round is under way.
     pub(super) fn is_due(&self) -> bool {
         self.round.is_none() && !(self.waiting.is_empty() && self.asking.is_empty())
     }
 
-    /// Begins a round for all who wait; its number.
+    /// Begins a round for all waiters; returns its number.
     pub(super) fn begin(&mut self, asked: Asked) -> u64 {
         self.last += 1;
         (self.age_ticks, self.asked) = (0, asked);
@@ -69,12 +69,12 @@ impl ReadIndexQueue {
         self.last
     }
 
-    /// Ends the round of this number, if it is still under way; who waited for it.
+    /// Ends the round of this number, if it is still under way; returns its waiters.
     pub(super) fn end(&mut self, number: u64) -> Option<Vec<oneshot::Sender<()>>> {
         self.round.take_if(|round| round.0 == number).map(|(_, waiters)| waiters)
     }
 
-    /// Everybody who waits for the next round, which will not be.
+    /// Takes the waiters of the next round, which will not run.
     pub(super) fn take_waiting(&mut self) -> Vec<oneshot::Sender<()>> {
         std::mem::take(&mut self.waiting)
     }
@@ -89,13 +89,13 @@ impl ReadIndexQueue {
         self.waiting.retain(|waiter| !waiter.is_closed());
         self.leaderless_ticks = if is_leaderless { self.leaderless_ticks + 1 } else { 0 };
         if self.leaderless_ticks >= LEADERLESS_TICKS {
-            // Another member may know more, if this one is cut off. Dropping the waiters tells them.
+            // Another member may know more, if this one is cut off. Dropping the waiters notifies them.
             self.waiting.clear();
             self.round = None;
         }
     }
 
-    /// A round may be lost with a message or a leader; those who wait join the next.
+    /// A round may be lost with a message or a leader; its waiters join the next.
     fn give_up_round(&mut self) {
         self.waiting.extend(self.round.take().into_iter().flat_map(|(_, waiters)| waiters));
     }

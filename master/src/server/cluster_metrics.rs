@@ -1,4 +1,4 @@
-//! What the leader knows of the cluster, as metrics. Pure: what there is comes in, a text goes out.
+//! What the leader knows of the cluster, as metrics. Pure: state in, text out.
 
 use crate::query::BucketSizes;
 use cairn_common::ids::NodeId;
@@ -7,7 +7,7 @@ use cairn_common::telemetry::Exposition;
 use cairn_common::wire::master::{Heartbeat, MasterRole, MastersStatus, Usage};
 use std::collections::BTreeMap;
 
-/// Buckets that are shown by name, so that no number of them is too much for who keeps the metrics.
+/// Buckets that are shown by name, so that many buckets cannot overload the metrics store.
 pub(super) const BUCKETS_NAMED: usize = 50;
 /// Stands for all others. No bucket has such a name.
 const OTHER_BUCKETS: &str = "(others)";
@@ -71,7 +71,7 @@ fn masters(metrics: &mut Exposition, masters: &MastersStatus) {
     metrics.set("cairn_cluster_lag_entries", &[], lag as f64);
 }
 
-/// `heard`: what it last said, if it still says something. What a silent one said would be taken for what there is.
+/// `heard`: its last heartbeat, if it still sends any. That of an unresponsive node would be mistaken for current.
 fn chunkserver(metrics: &mut Exposition, node: &Node, heard: Option<&Heartbeat>) {
     let of_node = [("node", node.name.as_str())];
     let flag = |is_so: bool| f64::from(u8::from(is_so));

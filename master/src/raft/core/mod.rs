@@ -1,6 +1,5 @@
-//! One member's part in the group: raft-rs, its log, and what waits for either. No threads, no channels, no clock: whoever drives
-//! it says what happened and what time it is, and carries out what it asks for. The running member (`node`) and the simulation
-//! drive the same code.
+//! One member's part in the group: raft-rs, its log, and what waits for either. No threads, no channels, no clock: the caller supplies events and the time, and
+//! carries out the effects. The running member (`node`) and the simulation drive the same code.
 
 mod reading;
 
@@ -27,13 +26,13 @@ use tokio::sync::oneshot;
 const HEARTBEAT_TICKS: usize = 2;
 /// Ticks without a leader after which a follower stands, at least; at random up to twice as many.
 const ELECTION_TICKS: usize = 10;
-/// Ticks after which a member that was told to fetch the state, and does not, is told again.
+/// Ticks after which a snapshot is offered again to a member that does not fetch it.
 const SNAPSHOT_TICKS: u32 = 40;
 
 /// A command on its way into an entry.
 pub(super) struct Proposal {
     pub(super) envelope: Envelope,
-    /// The same, encoded by whoever proposed it.
+    /// The same, encoded by the proposer.
     pub(super) encoded: Vec<u8>,
     pub(super) waiter: Waiter,
 }
@@ -44,7 +43,7 @@ pub(super) struct MemberChange {
     pub(super) waiter: oneshot::Sender<Result<(), GroupError>>,
 }
 
-/// What the core has others do, at once and in this order.
+/// The core's side effects, carried out immediately and in this order.
 pub(super) trait Effects {
     /// Sends messages to other members. They may be lost.
     fn send(&mut self, messages: Vec<Message>);
@@ -179,7 +178,7 @@ impl<L: LogStore> Core<L> {
         self.reads.join(waiter);
     }
 
-    /// Whether a read round is under way. Whoever comes to read waits for the next.
+    /// Whether a read round is under way. New readers wait for the next.
     pub(super) fn is_reading(&self) -> bool {
         self.reads.is_under_way()
     }
@@ -284,7 +283,7 @@ impl<L: LogStore> Core<L> {
         self.raw.mut_store().compact(index).map_err(|error| error.to_string())
     }
 
-    /// Forgets entries up to `index`, those in memory as well: who lacks them will need the state.
+    /// Forgets entries up to `index`, those in memory as well: a member that lacks them needs a snapshot.
     pub(super) fn purge(&mut self, index: u64) -> Result<(), String> {
         self.raw.mut_store().compact(index).map_err(|error| error.to_string())
     }
@@ -296,8 +295,8 @@ impl<L: LogStore> Core<L> {
         self.offer_again();
     }
 
-    /// raft-rs sends a member nothing while it is to fetch the state, until somebody says what became of that. The message that
-    /// told it to may be lost, or the fetch may fail: so it is told again, unless the state is being read by somebody.
+    /// raft-rs sends a member nothing while its snapshot is pending, until the outcome is reported. The snapshot message may be lost, or the fetch may fail: so
+    /// the snapshot is offered again, unless one is being read.
     fn offer_again(&mut self) {
         let all = self.raw.raft.prs().iter();
         let about_to = all.filter(|(_, progress)| progress.state == ProgressState::Snapshot).map(|(id, _)| *id);
@@ -326,7 +325,7 @@ impl<L: LogStore> Core<L> {
         }
     }
 
-    /// Tells everybody who waits that nobody knows.
+    /// Notifies all waiters that the outcome is unknown.
     pub(super) fn give_up(&mut self) {
         for local in std::mem::take(&mut self.in_flight).into_values() {
             applier::give_up(local.waiters);
@@ -371,14 +370,14 @@ impl<L: LogStore> Core<L> {
         self.established && self.raw.raft.state == StateRole::Leader
     }
 
-    /// Who leads, unless nothing was heard of it for so long that one who votes would have stood for election.
+    /// The leader, unless it has been unresponsive for so long that a voter would have started an election.
     fn leader(&self) -> Option<NodeId> {
         let raft = &self.raw.raft;
         let is_silent = raft.state != StateRole::Leader && raft.election_elapsed > 2 * ELECTION_TICKS;
         u32::try_from(raft.leader_id).ok().filter(|id| *id != 0 && !is_silent).map(NodeId)
     }
 
-    /// Whether it is in the group. One without a vote that hears no leader may have been taken out: nobody tells it.
+    /// Whether it is in the group. A learner that hears no leader may have been removed: it is not notified.
     fn is_member(&self) -> bool {
         let raft = &self.raw.raft;
         raft.promotable() || (raft.prs().get(raft.id).is_some() && self.leader().is_some())
@@ -478,8 +477,8 @@ impl<L: LogStore> Core<L> {
             }
         }
         let mut light = self.raw.advance_append(ready);
-        // What the own sync made committed is told here and in no later `Ready`. It must be stored with the next entries like every
-        // other: a group of one that has grown to three would come back as one, and lead beside the others.
+        // What this member's own sync committed is reported here and in no later `Ready`. It must be stored with the next entries like every other: a group of
+        // one that has grown to three would restart as a group of one, and lead beside the others.
         if light.commit_index().is_some() && !seeded_bug("forget-own-commit") {
             self.unsaved = Some(self.raw.raft.hard_state());
         }
@@ -491,8 +490,7 @@ impl<L: LogStore> Core<L> {
         self.hand_on(light.take_committed_entries(), effects)
     }
 
-    /// Replaces the state, then begins the log anew behind it. A crash in between is found at the next start by the state's own
-    /// record of where it was taken over.
+    /// Replaces the state, then restarts the log after it. A crash in between is found at the next start by the state's own record of where it was installed.
     fn install(&mut self, snapshot: &Snapshot, effects: &mut dyn Effects) -> Result<(), String> {
         let metadata = snapshot.get_metadata();
         let (index, term) = (metadata.index, metadata.term);
@@ -506,9 +504,8 @@ impl<L: LogStore> Core<L> {
     fn store(&mut self, ready: &Ready) -> Result<(), String> {
         self.entries += ready.entries().len() as u64;
         self.unsaved = ready.hs().cloned().or(self.unsaved.take());
-        // A new commit index alone need not be stored at once. But it must come along with the next entries: if one of them is a
-        // change of members, a member that came back with it and without knowing that the change before is in force could be
-        // elected by members that were.
+        // A new commit index alone need not be stored immediately. But it must come along with the next entries: if one of them is a change of members, a
+        // member that restarted with it and without knowing that the change before is in force could be elected by former members.
         if ready.entries().is_empty() && (!ready.must_sync() || seeded_bug("skip-vote-sync")) {
             return Ok(());
         }
@@ -534,8 +531,8 @@ impl<L: LogStore> Core<L> {
             }
             let mut change = ConfChangeV2::default();
             change.merge_from_bytes(&entry.data).map_err(|error| format!("entry {}: {error}", entry.index))?;
-            // One that makes no sense any more where it came to stand, such as one that leaves no voter, changes nothing: every
-            // member decides so alike, and none must end because of what is in the log for ever.
+            // A change that is invalid at its position in the log, such as one that leaves no voter, changes nothing: every member decides the same, and none
+            // may exit because of an entry that is permanently in the log.
             let conf = self.raw.apply_conf_change(&change).unwrap_or_else(|error| {
                 tracing::warn!(%error, index = entry.index, "a change of members is void");
                 self.raw.raft.prs().conf().to_conf_state()
@@ -548,9 +545,9 @@ impl<L: LogStore> Core<L> {
         Ok(())
     }
 
-    /// A leader whose vote a change took leads no more. None asks for that, but a change may have been asked for by the leader
-    /// before. raft-rs 0.7 lets it lead on: it would answer reads at once where one other member votes, which may have elected
-    /// itself by then; and if it is no member any more, the process ends with the next entry that is stored or committed.
+    /// A leader that a change demoted steps down. No leader proposes that, but its predecessor may have. raft-rs 0.7 lets it lead on: it would answer reads
+    /// immediately where one other member votes, which may have elected itself by then; and if it is no longer a member, the process ends with the next entry
+    /// that is stored or committed.
     fn step_down_without_vote(&mut self, effects: &mut dyn Effects) {
         let raft = &mut self.raw.raft;
         if raft.state != StateRole::Leader || raft.promotable() {

@@ -1,5 +1,5 @@
-//! Read rounds: how a member finds out up to where it must have applied the log before it answers a question. Who waits for which
-//! round is in [`ReadIndexQueue`](super::super::read_index::ReadIndexQueue).
+//! Read rounds: how a member finds out up to where it must have applied the log before it answers a query. The waiters of each round
+//! are in [`ReadIndexQueue`](super::super::read_index::ReadIndexQueue).
 
 use super::{Core, LogStore};
 use cairn_common::seam::seeded_bug;
@@ -8,13 +8,13 @@ use raft::eraftpb::{Message, MessageType};
 use tokio::sync::oneshot;
 
 impl<L: LogStore> Core<L> {
-    /// Begins the next read round, if somebody waits for it and none is under way.
+    /// Begins the next read round, if it has waiters and none is under way.
     pub(super) fn begin_reads(&mut self) {
         let leader = (self.raw.raft.leader_id, self.raw.raft.term);
         self.reads.led_by(leader);
         let is_leader = self.raw.raft.state == StateRole::Leader;
         if !is_leader {
-            // They ask whoever leads now.
+            // They ask the current leader.
             self.reads.take_asking();
         }
         if !self.reads.is_due() {
@@ -40,7 +40,7 @@ impl<L: LogStore> Core<L> {
     fn answer_with_next_round(&mut self) {
         for message in self.reads.take_asking() {
             if self.raw.raft.prs().is_singleton() {
-                // There is nobody to wait for.
+                // There is no other member to wait for.
                 self.pass_on(message);
             } else {
                 let raft = &mut self.raw.raft;
@@ -62,10 +62,10 @@ impl<L: LogStore> Core<L> {
     }
 }
 
-/// Tells those who wait to read that they can.
+/// Wakes the waiting readers.
 pub(super) fn answer(waiters: Vec<oneshot::Sender<()>>) {
     for waiter in waiters {
-        // One who has gone needs no answer.
+        // The caller may have dropped the receiver.
         let _ = waiter.send(());
     }
 }

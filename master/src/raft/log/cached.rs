@@ -1,4 +1,4 @@
-//! A log as raft-rs reads it: the last entries are in memory, and members that have missed too much are told to fetch the state.
+//! A log as raft-rs reads it: the last entries are in memory, and members that lag too far are offered a snapshot.
 
 use super::{LogError, LogStore};
 use protobuf::Message as _;
@@ -18,7 +18,7 @@ pub trait SnapshotSource: Send + Sync {
     /// The oldest position of a snapshot that is being fetched: the log is kept from there on.
     fn oldest_in_use(&self) -> Option<u64>;
 
-    /// Whether somebody is in the middle of fetching one.
+    /// Whether a member is fetching one.
     fn is_read(&self) -> bool;
 }
 
@@ -98,7 +98,7 @@ impl<L: LogStore> CachedLog<L> {
         Ok(())
     }
 
-    /// Begins anew behind a snapshot that is installed.
+    /// Restarts the log after an installed snapshot.
     pub(in crate::raft) fn reset(&mut self, index: u64, term: u64) -> Result<(), LogError> {
         self.store.reset(index, term)?;
         self.cache.clear();

@@ -1,14 +1,14 @@
-//! The file system as raft-engine sees it, which first lets it look only, and finds room where there is none.
+//! The file system for raft-engine: read-only at first, and it frees space when the disk is full.
 //!
-//! raft-engine cuts a log file at the first record that does not verify, while it opens the log: a torn tail in the same way as
-//! the rest of a file behind a damaged record. Whether the cut is allowed is known only when it is known what lies before it. So
-//! the log is opened twice where it wants to cut: the first time nothing is cut.
+//! While it opens the log, raft-engine truncates a file at the first record that does not verify: a torn tail and everything after a
+//! damaged record alike. Whether that is allowed depends on what precedes the cut. So the log is opened twice if raft-engine wants to
+//! truncate: the first time nothing is truncated.
 //!
-//! Where the process has too many files open for a moment, a new log file waits for it. raft-engine syncs the folder as soon as the file's
-//! header is synced, and ends the process if it cannot open it: so a descriptor is kept back for that moment.
+//! If the process briefly has too many files open, creating a log file waits. raft-engine syncs the directory as soon as the file's header
+//! is synced, and ends the process if it cannot open it: so a descriptor is reserved for that.
 //!
-//! A write that fails for want of room is made again when somebody has given some back. Nothing was promised of it, and no sync has
-//! failed: that ends the process.
+//! A write that fails for lack of space is retried once space has been freed. It was not acknowledged, and no sync has failed: a failed
+//! sync ends the process.
 
 use cairn_common::seam::{DiskErrorKind, Shortage, patiently};
 use raft_engine::env::{DefaultFileSystem, FileSystem, Handle, Permission, WriteExt};
@@ -20,7 +20,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 type InnerHandle = <DefaultFileSystem as FileSystem>::Handle;
 
-/// Gives room back on the disk of the log; whether there was any to give.
+/// Frees reserved space on the log's disk; returns whether there was any.
 pub type FreeReserve = Arc<dyn Fn() -> bool + Send + Sync>;
 
 /// Whether files may be cut, and how often it was tried.
@@ -66,7 +66,7 @@ impl GuardedFs {
         GuardedFs { inner: DefaultFileSystem, cutting: Arc::default(), give_room, spare: Spare::default() }
     }
 
-    /// Opens a file of the log at `path` once there are descriptors for it and for its folder.
+    /// Opens a file of the log at `path` once there are descriptors for it and for its directory.
     fn open_both(&self, path: &Path, open: impl FnMut() -> Result<InnerHandle>) -> Result<WatchedHandle> {
         let folder = patiently(|| File::open(path.parent().unwrap_or(path)))?;
         *self.spare.lock().unwrap_or_else(PoisonError::into_inner) = Some(folder);

@@ -1,12 +1,12 @@
-//! How far a log is known to have been synced, beside the log: what tells a torn tail from damage.
+//! How far a log is known to have been synced, stored beside the log: distinguishes a torn tail from corruption.
 //!
-//! Every write to the log has a number, which is in it. After the sync of a write its number goes here. A write that a crash tore
-//! was never synced, so it lies behind; what is missing up to here was on disk once, and may have been promised to somebody.
+//! Every write to the log has a number, which is in it. After the sync of a write its number is written here. A write that a
+//! crash tore was never synced, so it comes later; what is missing up to here was on disk once, and may have been acknowledged.
 //!
 //! The number itself is not synced with every write, which would cost as much again: only with every [`SYNC_EVERY`]th. After a
 //! kill it is exact, for the kernel keeps it. After a power cut it may be behind by so many writes, and is never ahead, since it
-//! is written after the sync that it tells of. There are two places, used in turn, so that a write of this file that is torn
-//! leaves the one before.
+//! is written after the sync that it records. There are two slots, used in turn, so that a torn write of this file leaves the
+//! previous one.
 
 use super::LogError;
 use cairn_common::seam::{Disk as _, DiskFile, OpenMode, RealDisk};

@@ -34,7 +34,7 @@ pub trait LogStore: Send + 'static {
     fn append(&mut self, entries: &[Entry], hard_state: Option<&HardState>) -> Result<(), LogError>;
     /// Entries from `low` to before `high`, all of which are kept.
     fn entries(&self, low: u64, high: u64) -> Result<Vec<Entry>, LogError>;
-    /// Forgets all entries, and begins anew behind `index`, whose term is `term` and which is committed. Durable on return.
+    /// Drops all entries, and restarts after `index`, whose term is `term` and which is committed. Durable on return.
     fn reset(&mut self, index: u64, term: u64) -> Result<(), LogError>;
     /// Forgets entries up to and including `index`, whose term is `term`. Need not be durable.
     fn compact(&mut self, index: u64, term: u64) -> Result<(), LogError>;

@@ -26,13 +26,13 @@ const TICK: Duration = Duration::from_millis(50);
 /// Committed entries that wait to be applied.
 const APPLY_QUEUE: usize = 64;
 
-/// Who answers a proposal.
+/// Receives the result of a proposal.
 pub(super) type Waiter = oneshot::Sender<Result<CommandResult, GroupError>>;
 
 /// Takes messages to other members. Must not block.
 pub type Outbox = Box<dyn Fn(Vec<Message>) + Send>;
 
-/// A command was not executed, or nobody knows.
+/// A command was not executed, or its outcome is unknown.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum GroupError {
     /// Another member leads, if known which; nothing was done.
@@ -59,7 +59,7 @@ pub struct GroupConfig {
     pub outbox: Outbox,
     /// Gives snapshots to members that have missed too much.
     pub snapshots: Option<Arc<dyn SnapshotSource>>,
-    /// Told why the group has stopped by itself. The process should end: its log or its state is in doubt.
+    /// Called with the reason when the group stops on its own. The process should end: its log or its state is in doubt.
     pub fatal: Box<dyn Fn(String) + Send>,
 }
 
@@ -68,13 +68,13 @@ pub struct GroupConfig {
 pub struct GroupStatus {
     /// Its term.
     pub term: u64,
-    /// Who leads, as far as it knows.
+    /// The leader, as far as this member knows.
     pub leader: Option<NodeId>,
     /// Whether it leads and everything before its term is applied.
     pub leading: bool,
     /// Whether it leads and is the only voter: whatever was acknowledged is applied here.
     pub alone: bool,
-    /// Whether it is in the group, with a vote or without, as far as it can tell.
+    /// Whether it is in the group, as voter or learner, as far as it knows.
     pub member: bool,
     /// Index of the last applied entry.
     pub applied: u64,
@@ -97,7 +97,7 @@ pub struct MemberProgress {
     pub node: NodeId,
     /// Index of the last entry that it is known to have on disk.
     pub matched: u64,
-    /// Whether it was heard from within the last election timeout.
+    /// Whether it was active within the last election timeout.
     pub active: bool,
 }
 
@@ -116,7 +116,7 @@ pub struct GroupMembers {
 const CAUGHT_UP_ENTRIES: u64 = 1000;
 
 impl GroupMembers {
-    /// Entries that the member lacks which is farthest behind, if this one leads.
+    /// Entries that the slowest member lacks, if this one leads.
     pub fn lag(&self) -> u64 {
         self.progress.iter().map(|member| self.last.saturating_sub(member.matched)).max().unwrap_or(0)
     }
@@ -139,7 +139,7 @@ enum CoreInput {
     TransferLeader(NodeId),
     Unreachable(NodeId),
     Flush(oneshot::Sender<Result<u64, String>>),
-    /// The applier has news, or somebody waits to read.
+    /// The applier has news, or a reader waits.
     Wake,
     Stop,
 }
@@ -150,13 +150,13 @@ struct CoreStatus {
     status: Mutex<GroupStatus>,
     members: Mutex<GroupMembers>,
     progress: Mutex<VecDeque<ApplierEvent>>,
-    /// Those who came to read since the last round was begun. Not in the queue of inputs: then each of them would wake the
-    /// thread, and only the first has to.
+    /// Readers that arrived since the last round began. Not in the queue of inputs: then each of them would wake the thread, and only the
+    /// first has to.
     readers: Mutex<Readers>,
     commands: AtomicU64,
 }
 
-/// Nobody comes to read once the thread has ended.
+/// No reader is added once the thread has ended.
 enum Readers {
     Waiting(Vec<oneshot::Sender<()>>),
     Ended,
@@ -177,7 +177,7 @@ impl CoreStatus {
         *self.status.lock().unwrap_or_else(PoisonError::into_inner) = status;
     }
 
-    /// Whether it is the first, who has to wake the thread.
+    /// Returns whether it is the first reader, which must wake the thread.
     fn add_reader(&self, waiter: oneshot::Sender<()>) -> Result<bool, GroupError> {
         match &mut *self.readers.lock().unwrap_or_else(PoisonError::into_inner) {
             Readers::Ended => Err(GroupError::Stopped),
@@ -270,9 +270,8 @@ impl RaftMember {
         self.send(CoreInput::TransferLeader(to))
     }
 
-    /// Returns when the local state holds everything that was acknowledged anywhere before the call. Those who wait at the
-    /// same time share one round. Without a leader it waits for a moment, in which there may be one again, and then says
-    /// that another member should be asked. Cancel-safe.
+    /// Returns when the local state holds everything that was acknowledged anywhere before the call. Concurrent callers share one round.
+    /// Without a leader it waits briefly for one, and then reports that another member should be asked. Cancel-safe.
     pub async fn read_barrier(&self) -> Result<(), GroupError> {
         // No other member can have acknowledged anything, and here commands are acknowledged after they are applied.
         if self.shared.status().alone {
@@ -290,7 +289,7 @@ impl RaftMember {
         self.send(CoreInput::Step(Box::new(message)))
     }
 
-    /// Tells that a member could not be reached.
+    /// Reports that a member could not be reached.
     pub fn unreachable(&self, node: NodeId) {
         // A full queue has more urgent news.
         let _ = self.send(CoreInput::Unreachable(node));
@@ -319,7 +318,7 @@ impl RaftMember {
         let _ = self.inputs.send(CoreInput::Stop);
         let threads = std::mem::take(&mut *self.threads.lock().unwrap_or_else(PoisonError::into_inner));
         for thread in threads.into_iter().rev() {
-            // A thread that panicked has said so by itself.
+            // A thread that panicked has already reported it.
             let _ = thread.join();
         }
     }
@@ -385,7 +384,7 @@ impl<L: LogStore> Driver<L> {
     fn advance(&mut self) -> Result<(), String> {
         loop {
             self.core.advance(self.clock.wall_ms(), &mut self.effects)?;
-            // Who comes while a round is under way need not wake this thread: its end does.
+            // A reader that arrives during a round need not wake this thread: the round's end does.
             let readers = if self.core.is_reading() { Vec::new() } else { self.shared.take_readers() };
             if readers.is_empty() {
                 self.shared.publish(self.core.status());

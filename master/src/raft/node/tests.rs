@@ -145,7 +145,7 @@ async fn what_was_acknowledged_is_applied_again_after_a_crash() {
         for n in 20..25 {
             propose(&group, run * 100 + n).await;
         }
-        // The group goes on running, but on a copy of the log and of the state that nobody looks at again.
+        // The group keeps running, but on a copy of the log and of the state that is never read again.
         let crashed = recorder.crashed();
         assert!(crashed.seen().len() < recorder.seen().len());
         let expected = recorder.seen();
@@ -216,7 +216,7 @@ async fn three_members_agree_and_any_of_them_reads_what_was_acknowledged() {
     let follower = (first + 1) % 3;
     let refused = groups[follower].propose(command(1)).await;
     assert_eq!(refused, Err(GroupError::NotLeader(Some(NodeId(first as u32 + 1)))));
-    // The others go on without the leader, and have all it acknowledged.
+    // The others continue without the leader, and have all it acknowledged.
     groups[first].stop();
     let rest: Vec<Arc<RaftMember>> =
         groups.iter().enumerate().filter(|(n, _)| *n != first).map(|(_, group)| Arc::clone(group)).collect();

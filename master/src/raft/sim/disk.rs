@@ -30,7 +30,7 @@ fn carry_out(log: &mut MemoryLog, write: &Write) -> Result<(), LogError> {
     }
 }
 
-/// When the power goes in the middle of a sync.
+/// When the power fails in the middle of a sync.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Cut {
     Before,
@@ -69,12 +69,12 @@ impl Disk {
 pub(super) struct SimLog(Arc<Mutex<Disk>>);
 
 impl SimLog {
-    /// The power goes at the next sync.
+    /// The power fails at the next sync.
     pub(super) fn cut_at_next_sync(&self, cut: Cut) {
         lock(&self.0).cut = Some(cut);
     }
 
-    /// What is there after a crash: all that was synced, and the first few writes that were not.
+    /// What survives a crash: all that was synced, and the first few writes that were not.
     pub(super) fn crash(&self, dice: &mut SimRng) {
         let mut disk = lock(&self.0);
         let kept = dice.below(disk.unsynced.len() as u64 + 1) as usize;
@@ -166,7 +166,7 @@ impl SimMachine {
         }
     }
 
-    /// What is there after a crash: what was flushed, or all of it, since the store may flush whenever it likes.
+    /// What survives a crash: what was flushed, or all of it, since the store may flush whenever it likes.
     pub(super) fn crash(&self, dice: &mut SimRng) {
         let mut held = lock(&self.held);
         let kept = if dice.coin() { held.now.clone() } else { held.flushed.clone() };

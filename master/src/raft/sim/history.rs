@@ -1,6 +1,6 @@
-//! What happened, and whether it may have: one order of all writes that every member has, and every operation at a place in it
-//! between its call and its answer (Herlihy and Wing 1990). Since every write is a different number, and the order is known,
-//! checking that takes no search.
+//! The history of operations, and its linearizability check: one order of all writes that every member has, and every
+//! operation at a place in it between its call and its answer (Herlihy and Wing 1990). Since every write is a different
+//! number, and the order is known, checking that takes no search.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,9 +13,9 @@ pub(super) struct History {
     places: BTreeMap<u64, usize>,
     /// Term of each entry, and how many writes there are up to and with it.
     entries: BTreeMap<u64, (u64, usize)>,
-    /// Who led in each term.
+    /// The leader of each term.
     leaders: BTreeMap<u64, u64>,
-    /// Writes whose callers were told that nothing was done.
+    /// Writes that were reported as not executed.
     refused: BTreeSet<u64>,
     /// The furthest place that any finished operation has shown to exist.
     shown: usize,
@@ -24,7 +24,7 @@ pub(super) struct History {
 }
 
 impl History {
-    /// A member applied `value` behind `before` others.
+    /// A member applied `value` after `before` others.
     pub(super) fn applied(&mut self, before: usize, value: u64) -> Result<(), String> {
         match self.order.get(before) {
             Some(known) if *known == value => return Ok(()),

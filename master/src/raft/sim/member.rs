@@ -84,14 +84,14 @@ impl Member {
         Ok(())
     }
 
-    /// The power goes now.
+    /// The power fails now.
     pub(super) fn crash(&mut self, dice: &mut SimRng) {
         self.running = None;
         self.log.crash(dice);
         self.machine.crash(dice);
     }
 
-    /// The power goes at the next sync of the log.
+    /// The power fails at the next sync of the log.
     pub(super) fn crash_at_next_sync(&self, cut: super::disk::Cut) {
         self.log.cut_at_next_sync(cut);
     }
@@ -185,7 +185,7 @@ impl Running {
     }
 
     pub(super) fn change(&mut self, change: ConfChangeV2) {
-        // Whoever asked looks at the group to see what became of it.
+        // The caller checks the group for the outcome.
         let (waiter, _) = oneshot::channel();
         self.core.change(MemberChange { change, waiter });
     }
@@ -216,7 +216,7 @@ impl Running {
         let (done, mut flushed) = oneshot::channel();
         self.applier.work(ApplierTask::Flush(done), &|_| ()).map_err(|error| RunEnd::Broken(error.to_string()))?;
         let index = flushed.try_recv().map_err(|error| RunEnd::Broken(error.to_string()))?.map_err(RunEnd::Broken)?;
-        // What the core was not told of yet may still be read by it.
+        // The core may still read entries that were not yet reported to it as applied.
         self.core.purge(index.min(self.core.status().applied)).map_err(RunEnd::Broken)
     }
 

@@ -1,5 +1,5 @@
 //! The group in simulation: the same core and applier as in a master, on disks that lose what was not synced, over a network that
-//! loses, delays and repeats, with a clock that everybody reads differently and that runs at another rate for each. One seed,
+//! loses, delays and repeats, with a clock that each member reads differently and that runs at another rate for each. One seed,
 //! one run.
 //!
 //! While it runs, members crash (also in the middle of a sync), are cut off, in one direction or both, fall behind until they need
@@ -30,7 +30,7 @@ use std::sync::{Arc, Mutex};
 const STEP_MS: u64 = 10;
 /// Time between two ticks of a member.
 const TICK_MS: u64 = 50;
-/// How long faults go on.
+/// How long faults are injected.
 const FAULTY_MS: u64 = 15_000;
 /// How long the group has to come to rest afterwards.
 const HEAL_MS: u64 = 60_000;

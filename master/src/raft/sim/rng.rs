@@ -1,4 +1,4 @@
-//! Chance that repeats itself, fast.
+//! A fast, deterministic random number generator.
 
 /// SplitMix64 (Steele, Lea, Flood 2014).
 #[derive(Clone)]

@@ -7,8 +7,8 @@ use cairn_common::ids::NodeId;
 
 const CALM: FaultRates = FaultRates { drop: 0, repeat: 0, delay_ms: 10, crash: 0, cut: 0, change: 0, drift: 0 };
 
-/// A group of one grows to three, and its first member crashes as soon as three vote: it comes back with its log, and must know
-/// that it is not alone any more. `Ok`: nobody led beside another, and the three came to rest.
+/// A group of one grows to three, and its first member crashes as soon as three vote: it restarts with its log, and must know that
+/// it is no longer alone. `Ok`: there were never two leaders, and the three converged.
 pub(super) fn lost_when_it_had_just_grown(seed: u64) -> Result<(), String> {
     let mut world = Simulation::begin(SimRng::new(seed), 1, CALM);
     let first = world.until("nobody is elected", |world| world.leader())?;
@@ -24,8 +24,8 @@ pub(super) fn lost_when_it_had_just_grown(seed: u64) -> Result<(), String> {
     world.must_serve()
 }
 
-/// Three members of which two are to go. The leader asks for that and is cut off; one of the two is elected, and the change becomes
-/// its own. It comes to the end of it while commands go on. `Ok`: the group came to rest with the one that was to stay.
+/// Three members of which two must leave. The leader proposes that and is cut off; one of the two is elected, and the change
+/// becomes its own. It completes it while commands continue. `Ok`: the group converged on the one that was to stay.
 pub(super) fn elected_in_a_change_that_takes_it_out(seed: u64) -> Result<(), String> {
     let mut world = Simulation::begin(SimRng::new(seed), 3, CALM);
     let first = world.until("nobody is elected", |world| world.leader())?;
@@ -74,7 +74,7 @@ impl Simulation {
         running.map(|running| running.status().term).max().unwrap_or(0)
     }
 
-    /// Goes on, with clients, until something is there.
+    /// Runs, with clients, until `look` finds something.
     fn until<T>(&mut self, or: &str, look: impl Fn(&Simulation) -> Option<T>) -> Result<T, String> {
         while self.now_ms < FAULTY_MS {
             if let Some(seen) = look(self) {

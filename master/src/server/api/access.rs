@@ -1,8 +1,8 @@
 //! What each request and each command needs: one table.
 //!
-//! Each maps to what it needs ([`need`]), in the words of policies; whether the one who asks has it is judged by [`super::policy`]. There
-//! is no other way in: gateways check early to save work, but every request of theirs comes through here as well, in the name of the
-//! user. A request that is not in the table does not compile.
+//! Each maps to what it needs ([`need`]), in policy terms; whether the caller has it is evaluated by [`super::policy`]. There is no other
+//! way in: gateways check early to save work, but every request of theirs comes through here as well, on behalf of the user. A request
+//! that is not in the table does not compile.
 
 use super::policy_actions::{looks_at_object, of_attributes, of_change, with_bypass};
 use cairn_common::file::{Attributes, Condition};
@@ -37,7 +37,7 @@ pub(super) enum Instead<'a> {
     Listed,
     /// That this version of a file has no labels, which would come along.
     Unlabelled(&'a FilePath, VersionSelector),
-    /// That nothing denies it: who stores a file says whom it is shown to.
+    /// Only that nothing denies it: the writer of a file decides who may see it.
     Undenied,
 }
 
@@ -66,7 +66,7 @@ pub(super) enum Need<'a> {
     Rights(Vec<Demand<'a>>),
     /// This right, or to be a gateway that asks for itself.
     GatewayOr(Demand<'a>),
-    /// What each of these commands needs by itself.
+    /// What each of these commands needs on its own.
     Each(Vec<Command>),
     /// To be the leader itself: never from outside.
     Internal,
@@ -121,13 +121,13 @@ impl<'a> Demand<'a> {
         Demand::key(bucket, key, actions).of(version)
     }
 
-    /// To see a file. Earlier versions are for those who were given a right.
+    /// To read a file. Noncurrent versions require a granted right.
     fn see(path: &'a FilePath, version: VersionSelector) -> Demand<'a> {
         let instead = if version == VersionSelector::Current { Instead::Public } else { Instead::Nothing };
         Demand { instead, ..Demand::read(path, version) }
     }
 
-    /// To make a change on a condition: what comes of it tells what is there.
+    /// To make a conditional change: its outcome reveals what exists.
     fn test(
         bucket: &'a BucketName,
         key: &'a Key,
@@ -188,7 +188,7 @@ const ADMIN: &[Action] = &[Action::Own(Right::Admin)];
 /// To have everything in a bucket read, stored and removed in one's name.
 const TAKE_OVER: &[Action] =
     &[Action::Own(Right::Admin), Action::Own(Right::Read), Action::Own(Right::Write), Action::Own(Right::Delete)];
-/// To see what was in a bucket: that may be what is there now.
+/// To list a bucket's history, which may equal its current content.
 const LIST_PAST: &[Action] = &[Action::ListBucket, Action::ListBucketVersions];
 
 /// What a request needs. `stated`: what a gateway was asked for, which may say more exactly what a look at a file or a bucket is for.
@@ -258,7 +258,7 @@ pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Need<'_> 
         MasterRequest::OldStore { bucket } | MasterRequest::ImportJob { bucket } => {
             return Need::GatewayOr(Demand::configure(bucket, ADMIN));
         }
-        // Who administers the cluster is asked for with the request itself: gateways call what is named here.
+        // Cluster admin rights are checked with the request itself: gateways call what is named here.
         MasterRequest::SetOldStore { bucket, .. } => Demand::configure(bucket, TAKE_OVER),
         MasterRequest::BucketAccess { bucket } => {
             return Need::GatewayOr(Demand::new(bucket, Scope::Any, &[Action::GetBucketOwnershipControls]));
@@ -300,7 +300,7 @@ pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Need<'_> 
         | MasterRequest::Released { .. }
         | MasterRequest::Running { .. }
         | MasterRequest::Placement { .. } => return Need::Node(None),
-        // What counts is the request in it, which is judged instead.
+        // The inner request is authorized instead.
         MasterRequest::DryRun(_) => return Need::Internal,
     }])
 }
@@ -355,7 +355,7 @@ fn need_of_command(command: &Command, stated: Option<Action>) -> Need<'_> {
         Command::MakeSnapshot { bucket, .. } | Command::RemoveSnapshot { bucket, .. } => {
             vec![Demand::configure(bucket, ADMIN)]
         }
-        // No policy lets anybody take a whole bucket.
+        // No policy allows forking a whole bucket.
         Command::ForkBucket { from, name, .. } => vec![
             Demand::configure(from, &[Action::Own(Right::Admin), Action::Own(Right::Read)]),
             Demand::configure(name, ADMIN),
@@ -437,7 +437,7 @@ fn need_of_command(command: &Command, stated: Option<Action>) -> Need<'_> {
         Command::BeginStaging { bucket, .. } => {
             vec![Demand::new(bucket, Scope::Any, &[Action::PutObject])]
         }
-        // A staged upload belongs to the one who began it; that is checked with the upload itself.
+        // A staged upload belongs to its creator; that is checked with the upload itself.
         Command::AppendSegment { .. } | Command::AbortStaging { .. } => return Need::Session,
         Command::BeginMultipart { path, attributes, .. } => {
             let write = Demand::write(path, Some(attributes));
@@ -489,7 +489,7 @@ fn need_of_command(command: &Command, stated: Option<Action>) -> Need<'_> {
 }
 
 impl Need<'_> {
-    /// Whether somebody has what is needed beside rights in buckets, which are judged with what the buckets say.
+    /// Whether `who` meets the requirement, apart from rights in buckets, which are evaluated with the buckets' rules.
     pub(super) fn is_met_by(&self, who: &Principal) -> bool {
         match (self, &who.user) {
             (Need::Ticket, _) => true,
@@ -536,7 +536,7 @@ mod tests {
         Principal::new(Caller::Joiner("t".into()))
     }
 
-    /// Whether somebody has what a request needs, in buckets that say nothing of themselves.
+    /// Whether `who` has what a request needs, in buckets without rules of their own.
     fn may(who: &Principal, request: &MasterRequest) -> bool {
         let has = |Demand { bucket, scope, actions, .. }: &Demand<'_>| {
             let resource = Resource { bucket, scope: *scope, rules: None, acl: None };

@@ -1,4 +1,4 @@
-//! Access control lists that come with files, whatever door they come through.
+//! Access control lists that come with files, through any API.
 
 use crate::query;
 use crate::server::MasterServer;

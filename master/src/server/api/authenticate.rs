@@ -1,4 +1,4 @@
-//! Who asks: from what a connection proved, and in whose name a gateway speaks.
+//! Authenticates the caller: from what a connection proved, and on whose behalf a gateway acts.
 
 use crate::query;
 use crate::server::MasterServer;
@@ -12,7 +12,7 @@ use cairn_common::wire::command::KeyRecord;
 use cairn_common::wire::master::{Actor, Caller, MasterError, MasterReply};
 
 impl MasterServer {
-    /// Who asks. A key that is gone or over counts as nobody, also on a connection that was opened while it was good.
+    /// Identifies the caller. A deleted or expired key counts as anonymous, also on a connection opened while it was valid.
     pub(super) fn authenticate(&self, caller: &Caller, actor: Option<&Actor>) -> Result<Principal, MasterError> {
         let nobody = || Ok(Principal::new(Caller::Anonymous));
         match (caller, actor) {
@@ -37,7 +37,7 @@ impl MasterServer {
         Ok(record.map_or_else(|| Principal::new(Caller::Anonymous), |record| query::without_secret(record).into()))
     }
 
-    /// An access key that is there and not over.
+    /// An access key that exists and has not expired.
     pub(super) fn live_key(&self, access: &str) -> Result<Option<KeyRecord>, MasterError> {
         let now = Stamp::from_ms(self.clock.wall_ms());
         let record = self.read(|view| query::key(view, access))?;
@@ -67,7 +67,7 @@ impl MasterServer {
         })
     }
 
-    /// An answer as it goes to `caller` over a connection: secrets are for nobody else.
+    /// A reply as it is sent to `caller` over a connection: only the caller may read its secrets.
     pub(super) fn for_wire(&self, caller: &Caller, reply: MasterReply) -> Result<MasterReply, MasterError> {
         if !reply.is_secret() {
             return Ok(reply);
@@ -83,8 +83,8 @@ impl MasterServer {
         Ok(self.roles_of(*node)?.is_some_and(|roles| roles.gateway))
     }
 
-    /// Whether a node was removed, as far as is known here. One that is not known may have come while this master was away: its key
-    /// shows that masters admitted it, and what it may do is judged when it asks, by the state of that moment.
+    /// Whether a node was removed, as far as is known here. An unknown node may have joined while this master was away: its key
+    /// shows that masters admitted it, and each of its requests is authorized against the state at that time.
     fn was_removed(&self, node: NodeId) -> bool {
         let Ok(members) = self.members() else { return false };
         members.membership.nodes.get(&node).is_some_and(|node| node.state == NodeState::Removed)
@@ -94,7 +94,7 @@ impl MasterServer {
 #[async_trait]
 impl Verifier for MasterServer {
     async fn secret_of(&self, identity: &Caller) -> SecretLookup {
-        // A key that was made a moment ago must open at once. Masters connect to each other also when there is no leader.
+        // A new key must work immediately. Masters connect to each other also when there is no leader.
         if !matches!(identity, Caller::Node(_)) {
             self.barrier().await.map_err(|_| VerifierUnavailable)?;
         }

@@ -1,4 +1,4 @@
-//! Giving the whole state to an administrator, who keeps it as a backup: as of one moment, while writes go on.
+//! Streams the whole state to an administrator as a backup: as of one point in time, while writes continue.
 //!
 //! The bytes of its files are held with it: see `state::hold`.
 //!

@@ -1,9 +1,9 @@
 //! TLS certificates for nodes, by the cluster's own authority.
 //!
 //! Any master answers: all derive the same authority from the cluster's key. A node chooses its names itself, as it does its address, so a name
-//! could be that of somebody else, for whom it could then stand in to clients. Without being asked, masters make certificates for loopback,
-//! for the address that the node calls from, for the host that it joined as, and, if it is a gateway, for the names that its clients use; but for
-//! no host of another node. Everything else waits for an administrator, and the node gets a certificate for the rest.
+//! could be that of another party, which it could then impersonate to clients. Without approval, masters issue certificates for loopback, for the
+//! address that the node calls from, for the host that it joined as, and, if it is a gateway, for the names that its clients use; but for no host
+//! of another node. Everything else waits for an administrator, and the node gets a certificate for the rest.
 
 use super::execute::Authorization;
 use crate::query;
@@ -104,8 +104,7 @@ fn is_address(name: &str, address: Option<IpAddr>) -> bool {
     name.parse::<IpAddr>().is_ok_and(|name| address.is_some_and(|address| address.to_canonical() == name))
 }
 
-/// Whether nobody needs to approve that a node has a certificate for `name`. `is_first`: it has not had any, so its address is the one that it
-/// joined with.
+/// Whether a node gets a certificate for `name` without approval. `is_first`: it has not had any, so its address is the one that it joined with.
 fn is_own(membership: &Membership, node: NodeId, name: &str, is_first: bool) -> bool {
     let members = membership.nodes.values().filter(|member| member.state != NodeState::Removed);
     let named = members.filter(|member| host(&member.address).is_some_and(|host| covers(name, &host)));

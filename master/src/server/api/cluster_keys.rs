@@ -1,6 +1,6 @@
-//! Replacing the cluster's key while the cluster serves.
+//! Rotates the cluster's key while the cluster serves.
 //!
-//! Three steps, each of which leaves everything that was made before it good:
+//! Three steps; after each, everything made before it stays valid:
 //!
 //! 1. **Begin.** The leader makes the next key. From here on every master knows both, and takes what was made with either.
 //! 2. **Spread.** Every node fetches its part of the next key, and the certificate of the authority that follows from it. Clients keep the
@@ -105,7 +105,7 @@ impl MasterServer {
         Ok(MasterReply::Done(done))
     }
 
-    /// Seals what is stored under the next key. New secrets are since it is there, so there is an end to it.
+    /// Reseals stored secrets under the next key. New secrets already use it, so this terminates.
     async fn reseal(&self) -> Result<(), MasterError> {
         let sealed = self.read_on_pool(query::sealed_secrets).await?;
         let resealed = sealed.into_iter().filter_map(|(place, before)| {
@@ -120,7 +120,7 @@ impl MasterServer {
         Ok(())
     }
 
-    /// Tells a node its keys, and takes note of that it keeps the next one.
+    /// Returns a node's keys, and records that it has stored the next one.
     pub(super) async fn keys_of_node(
         &self,
         caller: &Caller,

@@ -1,5 +1,5 @@
-//! Nodes that leave on a person's word. What the state cannot know is judged here, from heartbeats: whether the others have room,
-//! and whether the node holds nothing any more.
+//! Draining and removing nodes at an operator's request. Heartbeats show what the state cannot: whether the other nodes have enough free space,
+//! and whether the node is empty.
 
 use super::execute::Authorization;
 use crate::query;
@@ -11,7 +11,7 @@ use cairn_common::wire::master::{MasterError, MasterReply};
 use std::sync::PoisonError;
 
 impl MasterServer {
-    /// Takes a node out of the ring if the others have room for what it holds, or back in. `what_if`: only says whether it would.
+    /// Takes a node out of the ring if the others have space for what it holds, or back in. `what_if`: only reports whether it would.
     pub(super) async fn drain(
         &self,
         authorization: Authorization,
@@ -59,7 +59,7 @@ impl MasterServer {
         self.execute_for(authorization, Command::RemoveNode { node }).await.map(MasterReply::Done)
     }
 
-    /// Forgets a node of the ring at once, if it is gone.
+    /// Forgets a node of the ring immediately, if it is gone.
     async fn forget_node(&self, authorization: Authorization, node: NodeId) -> Result<MasterReply, MasterError> {
         if !self.is_silent(node)? {
             let reason = format!(
@@ -96,7 +96,7 @@ impl MasterServer {
         {
             let dry_run = authorization.dry_run;
             let token = Box::pin(self.replace_node(authorization, old)).await?;
-            // Afterwards: whoever asks would have to be judged anew.
+            // Afterwards: the caller would have to be authorized again.
             if !dry_run {
                 self.execute(Command::ForgetNode { node }).await?;
             }

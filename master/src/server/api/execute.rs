@@ -1,22 +1,22 @@
-//! Commands of people on their way to the log, or to a dry run.
+//! Sends users' commands to the log, or to a dry run.
 //!
-//! A dry run takes the whole way of the request that it is about. Only at its end the command is applied to a view of the state that is thrown
-//! away. So whatever refuses a request refuses its dry run, in the same words.
+//! A dry run follows the whole path of its request. Only at its end the command is applied to a view of the state that is discarded. So
+//! whatever refuses a request refuses its dry run, with the same message.
 
 use crate::server::MasterServer;
 use cairn_common::wire::command::{AuthorizationSnapshot, Command, CommandOutput, Envelope, SessionSequence};
 use cairn_common::wire::master::MasterError;
 
-/// That somebody may have a command.
+/// Permission to execute a command.
 pub(super) struct Authorization {
-    /// By what that was judged.
+    /// What the decision was based on.
     pub(super) judged: AuthorizationSnapshot,
     /// Whether it is only asked what would come of it.
     pub(super) dry_run: bool,
 }
 
 impl MasterServer {
-    /// Executes a command of somebody who may have it.
+    /// Executes an authorized command.
     pub(super) async fn execute_for(
         &self,
         authorization: Authorization,

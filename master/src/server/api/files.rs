@@ -95,14 +95,14 @@ impl MasterServer {
         }))
     }
 
-    /// Buckets of the tenant of who asks, in which they have any right.
+    /// Buckets of the caller's tenant in which the caller has any right.
     pub(super) fn buckets(
         &self,
         (who, asking): (&Principal, &RequestContext),
         after: Option<&BucketName>,
     ) -> Result<MasterReply, MasterError> {
         let Some(tenant) = who.tenant else {
-            // Who only monitors has no buckets, and may ask.
+            // A monitoring-only caller has no buckets, but may list them.
             let none = BucketsPage { buckets: Vec::new(), next: None };
             return if who.monitors { Ok(MasterReply::Buckets(none)) } else { Err(MasterError::Denied) };
         };

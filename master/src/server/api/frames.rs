@@ -61,7 +61,7 @@ impl FrameHandler for MasterFrames {
     }
 }
 
-/// An answer on its way. One that no frame can carry is a bug; it must fail its own call and not end the masters, one after the other.
+/// Encodes a reply. One that no frame can carry is a bug; it must fail its own call and not end the masters, one after the other.
 fn answer(result: &Result<MasterReply, MasterError>) -> Bytes {
     let bytes = encode(result);
     if bytes.len() <= FRAME_MAX_BYTES {
@@ -73,7 +73,7 @@ fn answer(result: &Result<MasterReply, MasterError>) -> Bytes {
 }
 
 impl MasterFrames {
-    /// The caller, if it is another master. Raft's service is for nobody else.
+    /// The caller, if it is another master. Raft's service is for masters only.
     fn master(&self, caller: &Caller) -> Option<NodeId> {
         match caller {
             Caller::Node(node) if self.0.may_speak(*node) => Some(*node),

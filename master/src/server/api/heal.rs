@@ -16,7 +16,7 @@ impl MasterServer {
             return Err(MasterError::BadRequest(format!("at most {COMPARED_SLOTS_MAX} slots at a time")));
         }
         let members = self.members()?;
-        // No snapshot: each slot is compared by itself, and the store knows the sums of now.
+        // No snapshot: each slot is compared separately, and the store knows the current sums.
         let store = self.stores.current();
         Ok(MasterReply::Compared(self.scans.run(move || query::compare(&*store, &members, node, &asked)).await?))
     }

@@ -1,8 +1,8 @@
 //! The masters' keys, and what they sign with them.
 //!
-//! A cluster has one key, from which all others follow. While it is being replaced there are two, the present one and the next, and every master
-//! can tell the one from the other's row in the state. Then the present key is what connections, certificates and new nodes go by; the next one
-//! is what lasts: tokens for nodes that know it, and secrets that are stored. What was made with either counts until the rotation ends.
+//! A cluster has one key, from which all others derive. While it is being replaced there are two, the present one and the next, and every master
+//! can derive the one from the other's row in the state. Then connections, certificates and new nodes use the present key; the next one is for
+//! what lasts: tokens for nodes that know it, and secrets that are stored. What was made with either is valid until the rotation ends.
 
 use crate::store::key::{ClusterKeysKey, ClusterKeysRow, JoinSecret};
 use crate::store::{MetaView, StoreError};
@@ -71,7 +71,7 @@ impl Keys {
 }
 
 impl Keyring {
-    /// The keys of a master that has this one in its folder.
+    /// The keys of a master that has this one in its directory.
     pub(crate) fn new(cluster_key: ClusterKey, generation: Generation, node: NodeId) -> Keyring {
         let (files, present) = (cluster_key.encryption(), KeySet::new(cluster_key, generation));
         let keys = ArcSwap::from_pointee(Keys { present, next: None, confirmed: Vec::new(), files });
@@ -91,7 +91,7 @@ impl Keyring {
         Ok(())
     }
 
-    /// Whether who has this key of the cluster alone can tell the others from a row.
+    /// Whether this cluster key alone is enough to derive the others from a row.
     pub(crate) fn is_opened_by(&self, cluster_key: [u8; 32], row: &ClusterKeysRow) -> bool {
         Keyring::new(ClusterKey::new(Secret::new(cluster_key)), self.generation, self.node).opened(row).is_some()
     }
@@ -130,7 +130,7 @@ impl Keyring {
         self.offer_secrets();
     }
 
-    /// This master proves itself with either key: another one may not know the next yet, or not the present any more.
+    /// This master authenticates with either key: another one may not know the next yet, or no longer the present one.
     fn offer_secrets(&self) {
         let keys = self.keys.load();
         self.next_secret.set(keys.all().map(|keys| self.key_of(keys, self.node).handshake()));
@@ -153,7 +153,7 @@ impl Keyring {
         }
     }
 
-    /// The root of all keys: what every master keeps in its folder.
+    /// The root of all keys: what every master keeps in its directory.
     pub(crate) fn cluster_key(&self) -> [u8; 32] {
         *self.keys.load().present.cluster_key.expose()
     }
@@ -215,7 +215,7 @@ impl Keyring {
         self.token_keys(node).write_token(domain, window, limit_bytes, expires_ms)
     }
 
-    /// The same token for somebody who may read everything of the tenant.
+    /// The same token for a caller that may read everything of the tenant.
     pub(crate) fn with_dedup(&self, node: NodeId, token: WriteToken) -> WriteToken {
         self.token_keys(node).with_dedup(token)
     }
@@ -399,7 +399,7 @@ mod tests {
         let resealed = during.resealed(&OsRandom, &place, &sealed).unwrap();
         assert_eq!(during.resealed(&OsRandom, &place, &resealed), None, "it is done once");
 
-        // Nodes that do not know the next key go on with the present one, and so do connections.
+        // Nodes that do not know the next key keep using the present one, and so do connections.
         let read = |ring: &Keyring, node| ring.read_token(NodeId(node), &address, 9);
         assert!(read(&during, 2) != read(&before, 2) && read(&during, 3) == read(&before, 3));
         assert_eq!(during.node_handshake(NodeId(2)).expose(), before.node_handshake(NodeId(2)).expose());

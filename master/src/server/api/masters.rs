@@ -1,4 +1,4 @@
-//! The masters' group, for those who look after the cluster. Only its leader knows how far the others are.
+//! The Raft group, for operators. Only the leader knows the other members' progress.
 
 use super::execute::Authorization;
 use crate::group_plan;
@@ -62,7 +62,7 @@ impl MasterServer {
         self.watch.alarms().into_iter().chain(own.into_iter().flatten()).chain(others).collect()
     }
 
-    /// Websites whose hosts show another tenant's, because nobody said which part of a host names a bucket.
+    /// Websites whose hosts show another tenant's, because it is not configured which part of a host names a bucket.
     async fn website_alarms(&self) -> Vec<String> {
         if self.website_domain.is_some() {
             return Vec::new();

@@ -1,4 +1,4 @@
-//! The metrics of the cluster. They are made when somebody asks for them, and kept for a while: how often they are asked for does not matter.
+//! The cluster's metrics. They are computed on request and cached for a while, so the request rate does not matter.
 
 use crate::query;
 use crate::server::MasterServer;
@@ -23,7 +23,7 @@ impl MasterServer {
     /// What is known from heartbeats is known to the leader, so it alone answers.
     pub(super) async fn metrics(&self) -> Result<MasterReply, MasterError> {
         self.check_leading()?;
-        // Who comes while they are made waits for them.
+        // Concurrent requests wait while they are computed.
         let mut kept = self.metrics.0.lock().await;
         let begun = self.clock.monotonic();
         let text = match &*kept {
@@ -49,7 +49,7 @@ impl MasterServer {
             return Err(MasterError::Bug("the group of masters is no group".to_owned()));
         };
         let (members, silent) = (self.members()?, self.orders()?.down);
-        // As `cairn admin status` shows them: one for each silent node as well.
+        // As `cairn admin status` shows them: one for each unresponsive node as well.
         let alarms = self.alarms().await.len() + silent.len();
         let heard = || self.heartbeats.lock().unwrap_or_else(PoisonError::into_inner);
         let heartbeats = heard().iter().map(|(node, (_, heartbeat))| (*node, heartbeat.clone())).collect();

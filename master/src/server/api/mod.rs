@@ -1,9 +1,9 @@
-//! What a master can be asked: check who asks, then propose a command or answer from the state.
+//! The master's API: authorize the caller, then propose a command or answer from the state.
 //!
-//! Every request comes through [`Master::call`], whether from this process or in a frame: first a barrier, so that everything
-//! that was acknowledged is known; then who asks ([`authenticate`]) and whether they may ([`access`]); then the request itself.
-//! Commands that a leader finds nothing against need no barrier ([`MasterServer::authorize_without_barrier`]). A command goes into the log with what
-//! it was judged by, and is refused there if that has changed; whoever asked asks again. A dry run takes the same way, up to the log ([`execute`]).
+//! Every request comes through [`Master::call`], whether from this process or in a frame: first a barrier, so that everything that was acknowledged
+//! is known; then authentication ([`authenticate`]) and authorization ([`access`]); then the request itself. Commands that a leader finds allowed
+//! need no barrier ([`MasterServer::authorize_without_barrier`]). A command goes into the log with what its authorization was based on, and is
+//! refused there if that has changed; the caller retries. A dry run takes the same path, up to the log ([`execute`]).
 
 mod access;
 mod acl;
@@ -64,7 +64,7 @@ impl Master for MasterServer {
     }
 }
 
-/// Who asks, by what it was judged that they may, and what of a listing is shown.
+/// The caller, what its authorization was based on, and what of a listing is shown.
 struct Judgement {
     who: Principal,
     judged: AuthorizationSnapshot,
@@ -111,7 +111,7 @@ impl MasterServer {
             && let Some(path) = refusal.missing()
             && !self.may_list(&who, asking, path)?
         {
-            // Who may not list a bucket does not learn what is not in it.
+            // A caller that may not list a bucket does not learn what is not in it.
             return Err(MasterError::Denied);
         }
         let reply = match answer? {
@@ -121,14 +121,14 @@ impl MasterServer {
         Ok(if by_acl && asking.wants_acl_note() { reply.with_acl_note() } else { reply })
     }
 
-    /// Who asks, and what it was judged by that they may.
+    /// Returns the caller, and what its authorization was based on.
     fn authorize(
         &self,
         caller: &Caller,
         (actor, asking): (Option<&Actor>, &RequestContext),
         request: &MasterRequest,
     ) -> Result<Judgement, MasterError> {
-        // Before anything is looked at that it is judged by.
+        // Before reading anything that the decision is based on.
         let at = self.seen.stamp();
         let who = self.authenticate(caller, actor)?;
         let by_gateway = actor.is_some_and(|actor| actor.context().is_some());
@@ -144,9 +144,9 @@ impl MasterServer {
         Ok(Judgement { who, judged, shown, by_acl: decision == Decision::AllowByAcl })
     }
 
-    /// The same without a barrier, if this master leads and finds nothing against the command in its state. That is right: a leader
-    /// has applied all that was acknowledged, and one that leads no more cannot have the command executed behind anything that its
-    /// successor has acknowledged. What it would refuse is another matter: an answer that nobody else has confirmed.
+    /// The same without a barrier, if this master leads and its state allows the command. That is safe: a leader has applied all that was
+    /// acknowledged, and a deposed one cannot have the command executed after anything that its successor has acknowledged. A refusal is different:
+    /// no other member has confirmed it.
     fn authorize_without_barrier(
         &self,
         caller: &Caller,
@@ -199,7 +199,7 @@ impl MasterServer {
             }
             MasterRequest::Logging { bucket } => self.read(|view| {
                 let logged = query::logging(view, &bucket)?.map(Box::new);
-                // Only gateways learn that somebody else's bucket has a log.
+                // Only gateways learn that another owner's bucket has a log.
                 let is_gateway = who.roles.gateway || who.roles.master;
                 let any = logged.is_some() || (is_gateway && query::is_any_logged(view)?);
                 Ok(MasterReply::Logging { logged, any })
@@ -307,7 +307,7 @@ impl MasterServer {
             }
             MasterRequest::BeginBackup => self.begin_backup().await,
             MasterRequest::BackupPage { id, page } => self.backup_page(id, page).await.map(MasterReply::BackupPage),
-            // It was opened before it was judged.
+            // It was unwrapped before it was authorized.
             MasterRequest::DryRun(_) => Err(MasterError::Denied),
         }
     }

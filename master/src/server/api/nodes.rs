@@ -1,4 +1,4 @@
-//! Nodes, access keys, join tokens, and the cluster in figures.
+//! Nodes, access keys, join tokens, and cluster statistics.
 
 use super::execute::Authorization;
 use crate::query;
@@ -84,14 +84,14 @@ impl MasterServer {
         })))
     }
 
-    /// What each node last said, and how many milliseconds ago. One that was not heard since this master leads is there as well, with nothing to
-    /// say: at once if it has no disks, else when that is too long for one that runs.
+    /// Each node's last heartbeat, and its age in milliseconds. A node that has sent none to this leader is included with an empty one:
+    /// immediately if it has no disks, else once that is too long for a running node.
     fn last_heard(&self, membership: &Membership) -> BTreeMap<NodeId, (u64, Heartbeat)> {
         let now = self.clock.monotonic();
         let since = self.leading_since(now);
         let ago_ms =
             |when: Duration| u64::try_from(now.saturating_sub(when.max(since)).as_millis()).unwrap_or(u64::MAX);
-        // Not one that drains: whoever reads that it holds nothing could unplug it.
+        // Not a draining node: an operator who reads that it holds nothing could unplug it.
         let is_awaited =
             |node: &&Node| node.state == NodeState::Live && (!node.roles.chunkserver || ago_ms(since) > DOWN_AFTER_MS);
         let unheard = membership
@@ -184,8 +184,8 @@ impl MasterServer {
         Ok(MasterReply::JoinToken(token.expose()))
     }
 
-    /// Admits a node. If the answer was lost, and it asks again with its token before it has started, it gets another identity: whoever else asks
-    /// cannot have the same.
+    /// Admits a node. If the answer was lost, and it retries with its token before it has started, it gets another identity: no other caller can
+    /// get the same.
     pub(super) async fn join(
         &self,
         who: &Principal,

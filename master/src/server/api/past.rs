@@ -1,7 +1,6 @@
-//! Questions about what there was, at a time that has passed.
+//! Queries about a past point in time.
 //!
-//! A time that is yet to come would be answered as now, and taking back what happened since then would take nothing back: whoever names one
-//! has made a slip, and is told.
+//! A future time would be answered as now, and rolling back to it would undo nothing: it is a mistake, and the caller gets an error.
 
 use crate::server::MasterServer;
 use cairn_common::ids::Stamp;

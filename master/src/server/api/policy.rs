@@ -1,5 +1,5 @@
-//! Whether a request may be: each thing that it does is judged by [`authorize`], with what the bucket says of itself and what is known
-//! about the request. A policy that cannot be read any more denies everything but to change it.
+//! Authorizes a request: each of its actions is evaluated by [`authorize`], with the bucket's rules and the request's context. A policy that
+//! can no longer be parsed denies everything except changing it.
 
 use super::access::{Demand, Instead, Need, forks, makes_bucket, need};
 use super::policy_actions::{condition_values, facts_of};
@@ -68,7 +68,7 @@ pub(super) struct AccessQuery<'a> {
     pub(super) request: &'a MasterRequest,
 }
 
-/// What a request is judged by.
+/// What a request is evaluated against.
 #[derive(Default)]
 pub(super) struct Grounds {
     /// Once a policy wants to know it.
@@ -103,7 +103,7 @@ impl MasterServer {
             Need::GatewayOr(_) if Need::Gateway.is_met_by(question.who) => return Ok(Decision::Allow),
             Need::GatewayOr(demand) => vec![demand],
             Need::Each(commands) => return self.decide_each(question, commands, grounds),
-            // Nobody, whom a policy lets write through a gateway, goes on in the gateway's session.
+            // An anonymous caller that a policy lets write through a gateway uses the gateway's session.
             Need::Session if question.by_gateway => return Ok(Decision::Allow),
             need => return Ok(if need.is_met_by(question.who) { Decision::Allow } else { Decision::NoMatch }),
         };
@@ -128,7 +128,7 @@ impl MasterServer {
         Ok(decision)
     }
 
-    /// Each of these commands by itself: with the words that policies have for it, and what is known of its own file.
+    /// Evaluates each command separately: with its policy actions, and what is known of its own file.
     fn decide_each(
         &self,
         question: AccessQuery<'_>,
@@ -146,7 +146,7 @@ impl MasterServer {
         Ok(decision)
     }
 
-    /// Whether the one who asks may know which files are beside `path`.
+    /// Whether the caller may know which files are beside `path`.
     pub(super) fn may_list(
         &self,
         who: &Principal,
@@ -164,7 +164,7 @@ impl MasterServer {
         Ok(self.evaluate(question, rules.as_ref(), &demand, &mut Grounds::default())?.is_allowed())
     }
 
-    /// What of a bucket is for the eyes of the one who asks. A gateway that was asked for one of its settings was judged by that.
+    /// What the caller may see of a bucket. A gateway's request for one of its settings was authorized for that setting.
     pub(super) fn visible(
         &self,
         who: &Principal,
@@ -194,7 +194,7 @@ impl MasterServer {
         Ok(BucketInfo { settings, usage, ..info })
     }
 
-    /// Whether the size of a bucket, and of its snapshots, is for the eyes of the one who asks: as [`MasterServer::visible`] has it.
+    /// Whether the caller may see the size of a bucket and of its snapshots: as in [`MasterServer::visible`].
     pub(super) fn sees_size(
         &self,
         who: &Principal,
@@ -208,9 +208,9 @@ impl MasterServer {
         Ok(is_own && authorize(who, Action::ListBucket, &resource, &context).is_allowed())
     }
 
-    /// Whether the one who asks may have chunks of a domain by their names alone (P5): who may read every file of its tenant, by what it was
-    /// granted, and is kept from none by a policy. Not a gateway, whoever it asks for: it keeps the tokens of a bucket for all of its
-    /// users. And not a key of another tenant, which a policy lets write there.
+    /// Whether the caller may have chunks of a domain by their names alone (P5): its grants must cover reading every file of its tenant, and
+    /// no policy may deny one. Not a gateway, on any user's behalf: it keeps the tokens of a bucket for all of its users. And not a key of
+    /// another tenant, which a policy lets write there.
     pub(super) fn has_by_name(
         &self,
         caller: &Caller,
@@ -241,7 +241,7 @@ impl MasterServer {
         Ok(open)
     }
 
-    /// What a bucket says of itself, if it is there.
+    /// A bucket's rules, if it exists.
     fn rules(&self, bucket: &BucketName) -> Result<Option<Rules>, MasterError> {
         let Some(rules) = self.read(|view| query::rules(view, bucket))? else { return Ok(None) };
         let policy = rules.policy.map(|text| self.policies.read(rules.id, text, bucket));
@@ -264,7 +264,7 @@ impl MasterServer {
             _ => Ok(false),
         };
         if decision.is_allowed() {
-            // What lies below a public prefix needs no list.
+            // Files under a public prefix need no ACL.
             let may_need_none = decision == Decision::AllowByAcl && question.asking.wants_acl_note();
             let needs_none =
                 may_need_none && matches!(demand.instead, Instead::Public | Instead::Listed) && is_public()?;
@@ -342,7 +342,7 @@ impl MasterServer {
             MasterRequest::CheckAccess { .. } => stated.unwrap_or(demand.version),
             _ => demand.version,
         };
-        // Who may list the bucket learns that an object is not there.
+        // A caller that may list the bucket learns that an object does not exist.
         let found = self.attributes(&path, version)?;
         Ok(found.map_or_else(|| Some(lists.bucket.clone()), |attributes| Acl::of(&attributes)))
     }
@@ -369,12 +369,12 @@ impl MasterServer {
     }
 }
 
-/// What is not for the eyes of who asks looks as if it had never been set.
+/// What the caller may not see looks as if it had never been set.
 fn shown<T: Default>(may: bool, value: T) -> T {
     if may { value } else { T::default() }
 }
 
-/// Whether a bucket's own rules let somebody make a fork of it. A fork has no policy, so what this one denies could be seen there.
+/// Whether a bucket's own rules let the caller fork it. A fork has no policy, so what this one denies could be seen there.
 fn may_fork(question: AccessQuery<'_>, rules: Option<&Rules>, grounds: &mut Grounds) -> bool {
     let Some(policy) = rules.and_then(|rules| rules.policy.as_ref()) else { return true };
     let context = grounds.context(question);

@@ -1,4 +1,4 @@
-//! Requests in the words of policies: which actions they are, and what is known about them.
+//! Requests in policy terms: their actions and their condition values.
 
 use cairn_common::bucket::{BucketChange, Tags};
 use cairn_common::file::Attributes;
@@ -42,7 +42,7 @@ pub(super) fn of_change(change: &BucketChange) -> Vec<Action> {
         seen: _,
     } = change;
     let each = [
-        // Who may show a bucket to everybody by its policy may do it by its prefixes.
+        // A caller that may make a bucket public by policy may also do so by prefixes.
         (public.is_some(), Action::PutBucketPolicy),
         (tags.is_some(), Action::PutBucketTagging),
         (versioning.is_some(), Action::PutBucketVersioning),

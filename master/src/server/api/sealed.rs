@@ -1,8 +1,8 @@
-//! What is told of files that are encrypted under a key which the masters do not have.
+//! What is disclosed about files that are encrypted under a key which the masters do not have.
 //!
-//! S3's door asks for the keys of customers and for signatures, and says which action it serves: what it asks for is answered whole. Whoever
-//! comes another way shows no such key. To them a file under a customer's key is what a listing shows of it, and it is copied to no other
-//! place; one under a key with a name is for those who say who they are.
+//! The S3 API checks customer keys and signatures, and states which action it serves: its requests are answered in full. Callers of other
+//! APIs present no such key. They see of a file under a customer's key only what a listing shows, and cannot copy it elsewhere; a file under
+//! a named key requires an authenticated caller.
 
 use crate::query::{self, QueryError};
 use crate::server::MasterServer;
@@ -14,7 +14,7 @@ use cairn_common::version::VersionSelector;
 use cairn_common::wire::command::{BatchItem, Command, Refusal};
 use cairn_common::wire::master::{Caller, MasterError, MasterReply, ReadOutcome, RequestContext};
 
-/// An answer as it is for who asks.
+/// A reply, reduced to what the caller may see.
 pub(super) fn shown(
     who: &Principal,
     asking: &RequestContext,
@@ -51,7 +51,7 @@ fn holder(info: &FileInfo) -> Option<&KeyHolder> {
 }
 
 impl MasterServer {
-    /// Refuses copies of files that are under the keys of customers. What is put back where it was is no copy.
+    /// Refuses copies of files that are under customer keys. A restore in place is no copy.
     pub(super) fn check_copies(&self, asking: &RequestContext, command: &Command) -> Result<(), MasterError> {
         if asking.action.is_some() {
             return Ok(());

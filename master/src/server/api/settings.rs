@@ -28,7 +28,7 @@ impl MasterServer {
     }
 
     /// Webhooks are called with the operator's tokens: for the tenants that they name, and for those that have an administrator of the
-    /// cluster. What a bucket sends already it may go on sending.
+    /// cluster. What a bucket sends already it may keep sending.
     fn check_webhooks(
         &self,
         who: &Principal,

@@ -1,4 +1,4 @@
-//! Upgrades, for those who look after the cluster: which release runs where, and when what is new in it is used.
+//! Upgrades, for operators: which release runs where, and when its new features are enabled.
 
 use super::execute::Authorization;
 use crate::raft::feature_level;
@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-/// A node says so often which release it runs that one which is silent for this long has stopped, or runs another by now.
+/// Nodes report their release so often that one without a report for this long has stopped, or runs another by now.
 const HEARD: Duration = Duration::from_secs(60);
 /// Characters of a version.
 const VERSION_MAX: usize = 64;
@@ -31,7 +31,7 @@ impl MasterServer {
         Ok(MasterReply::Done(CommandOutput::Nothing))
     }
 
-    /// Does what is ordered, and says how the upgrade goes then.
+    /// Carries out the order, and returns the upgrade's status.
     pub(super) async fn upgrade(
         &self,
         authorization: Authorization,

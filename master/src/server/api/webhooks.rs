@@ -1,4 +1,4 @@
-//! Webhooks, as administrators make and remove them, and what they are told of requests.
+//! Creating and removing webhooks, and the request details that their events carry.
 
 use super::access::{Demand, Need, need};
 use super::execute::Authorization;
@@ -11,13 +11,12 @@ use cairn_common::policy::{Action, Fact, Principal, Scope};
 use cairn_common::wire::command::{Command, Refusal};
 use cairn_common::wire::master::{MasterError, MasterReply, MasterRequest, RequestContext, Right};
 
-/// Headers of answers that gateways tell masters, for events: the id of the request, and where the cluster is.
+/// Response headers that gateways pass to masters, for events: the id of the request, and where the cluster is.
 const REQUEST_ID: &str = "x-amz-request-id";
 const REGION: &str = "x-amz-bucket-region";
 
 impl MasterServer {
-    /// Before a command that webhooks will be told of: takes note of who asks for it; and has them told by the rules of before what happened
-    /// before, if it is about the rules.
+    /// Before a command that causes events: records the caller; if it changes the rules, first delivers earlier events under the old rules.
     pub(super) async fn prepare_events(&self, who: &Principal, asking: &RequestContext, request: &MasterRequest) {
         let MasterRequest::Write { command, .. } = request else { return };
         if let Command::SetBucket { name, change } = command

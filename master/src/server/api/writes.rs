@@ -20,7 +20,7 @@ use cairn_common::wire::master::{Caller, MasterError, RequestContext};
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
-/// A node that was heard from within this time may still run.
+/// A node that sent a heartbeat within this time may still run.
 const ALIVE: Duration = Duration::from_secs(10);
 /// How long a process that may still run has to answer.
 const WHOAMI_PATIENCE: Duration = Duration::from_secs(1);
@@ -106,8 +106,8 @@ impl MasterServer {
         }
     }
 
-    /// Proofs are checked here, once; whether a receipt counts is decided from the state, by every master alike. Who may not have a chunk by
-    /// its name is told to bring receipts for it, whether it is there or not.
+    /// Proofs are checked here, once; whether a receipt counts is decided from the state, by every master alike. A caller that may not
+    /// reference a chunk by name must bring receipts for it, whether it exists or not.
     fn check_receipts(
         &self,
         caller: &Caller,
@@ -150,7 +150,7 @@ impl MasterServer {
         }
     }
 
-    /// A way to a chunkserver.
+    /// A client for a chunkserver.
     pub(crate) fn chunkserver_at(&self, address: &str, credential: PeerCredential) -> RemoteChunkserver {
         let (transport, clock, random) =
             (Arc::clone(&self.transport), Arc::clone(&self.clock), Arc::clone(&self.random));
@@ -167,9 +167,8 @@ impl MasterServer {
     }
 }
 
-/// Whether a command says of bytes that they are encrypted. Whoever could say so of plain ones would get them past a bucket
-/// that encrypts; of stolen ones, and with a key that was stolen with them, sealed, would have gateways decrypt them. A copy
-/// cannot say anything but what is so of its source.
+/// Whether a command claims that bytes are encrypted. Claimed of plaintext, that would get it past a bucket that encrypts; claimed of stolen
+/// bytes, with their stolen sealed key, it would make gateways decrypt them. A copy can only claim what is true of its source.
 fn states_encryption(command: &Command) -> bool {
     match command {
         Command::CommitFile(commit) => commit.attributes.encryption.is_some(),
@@ -180,7 +179,7 @@ fn states_encryption(command: &Command) -> bool {
     }
 }
 
-/// Whose a bucket will be. That of the masters is nobody else's.
+/// The owner of a new bucket. No one else can own the masters' bucket.
 fn owner_of(name: &BucketName, who: &Principal) -> Result<TenantId, MasterError> {
     let is_masters = name.as_str() == pieces::BUCKET;
     who.tenant.filter(|tenant| (*tenant == TenantId::MASTERS) == is_masters).ok_or(MasterError::Denied)

@@ -1,4 +1,4 @@
-//! The log in a folder: raft-engine, with what it reads at the start taken from the disk and not from the cache.
+//! The log in a directory: raft-engine, with what it reads at the start taken from the disk and not from the cache.
 //!
 //! A tail that a crash tore is cut. It is never cut before what is known to have been synced ([`Marker`]): then the log is damaged,
 //! or an old copy, and the master must not vote or count as having what it once acknowledged.
@@ -15,10 +15,10 @@ use std::sync::Arc;
 /// Size of one log file.
 const FILE_BYTES: u64 = 32 << 20;
 
-/// Log files beyond this are looked through for ones that are not needed any more.
+/// Above this size, log files that are no longer needed are purged.
 const PURGE_BYTES: u64 = 128 << 20;
 
-/// A log in a folder, by raft-engine: checksummed, several files, recycled.
+/// A log in a directory, by raft-engine: checksummed, several files, recycled.
 pub struct EngineLog {
     engine: Engine<GuardedFs>,
     marker: Marker,
@@ -53,7 +53,7 @@ impl EngineLog {
         EngineLog::open_with_reserve(folder, Arc::new(|| false))
     }
 
-    /// The same on a disk on which room is given back when it is full.
+    /// The same, on a disk whose reserve is freed when it is full.
     pub fn open_with_reserve(folder: &Path, give_room: FreeReserve) -> Result<EngineLog, LogError> {
         settle(folder).map_err(|error| LogError(format!("{}: {error}", folder.display())))?;
         let marker = Marker::open(&folder.with_extension("synced"))?;
@@ -127,7 +127,7 @@ fn lacks(folder: &Path, written: u64, synced: u64) -> String {
 
 /// Syncs the files of a log and drops them from the page cache, so that what is read next is what the disk holds. The last run may
 /// have ended with a failed sync, after which the cache shows entries that are nowhere else (P6). They must not be written again
-/// instead: appending an entry forgets all behind it, so a crash in between would lose some that were acknowledged.
+/// instead: appending an entry forgets all later ones, so a crash in between would lose some that were acknowledged.
 fn settle(folder: &Path) -> std::io::Result<()> {
     if !RealDisk.exists(folder)? {
         return Ok(());
