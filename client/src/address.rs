@@ -1,4 +1,4 @@
-//! Addresses of stored files, as people write them: `bucket/key`, `cairn://bucket/key`, `cairn://profile@bucket/key`.
+//! Addresses of stored files, as users write them: `bucket/key`, `cairn://bucket/key`, `cairn://profile@bucket/key`.
 
 use cairn_common::name::{BucketName, Key, NameError};
 use std::str::FromStr;
@@ -8,11 +8,11 @@ const SCHEME: &str = "cairn://";
 /// A bucket, or something in one. Keys are literal: nothing in them is decoded or folded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Address {
-    /// The profile of its cluster; `None`: the one that is meant anyway.
+    /// The profile of its cluster; `None`: the current profile.
     pub profile: Option<String>,
     /// The bucket.
     pub bucket: BucketName,
-    /// What stands behind the slash after the bucket: empty if nothing does. `None`: there is no slash.
+    /// The text after the slash that follows the bucket, possibly empty. `None`: there is no slash.
     pub key: Option<String>,
 }
 
@@ -20,10 +20,10 @@ pub struct Address {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ParseAddressError {
-    /// Nothing stands before the `@`.
+    /// The profile name before the `@` is empty.
     #[error("the profile before @ is empty")]
     EmptyProfile,
-    /// The bucket or the key cannot be called like this.
+    /// The bucket name or the key is invalid.
     #[error(transparent)]
     Name(#[from] NameError),
 }

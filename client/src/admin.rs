@@ -1,4 +1,4 @@
-//! Access keys, nodes, and the cluster in figures.
+//! Access keys, nodes, and cluster status.
 
 use crate::client::{ASK_PATIENCE, Backoff, Client, is_transient, wrong_reply};
 use crate::error::Error;
@@ -15,22 +15,22 @@ use std::time::Duration;
 /// An access key to be made.
 #[derive(Default)]
 pub struct NewAccessKey {
-    /// Its name, for people.
+    /// Its display name.
     pub name: String,
     /// Id and secret to import; `None`: made at random.
     pub given: Option<(String, String)>,
-    /// Whether it may administer the cluster.
+    /// Whether it has cluster admin rights.
     pub cluster_admin: bool,
     /// What it may do.
     pub grants: Vec<Grant>,
-    /// Whose buckets it sees; `None`: those of whoever makes it.
+    /// The tenant whose buckets it sees; `None`: the caller's.
     pub tenant: Option<TenantId>,
-    /// When it ends, in milliseconds since 1970; `None`: never.
+    /// When it expires, in milliseconds since 1970; `None`: never.
     pub expires_ms: Option<u64>,
 }
 
 impl Client {
-    /// The cluster in figures. For keys that may administer it.
+    /// The cluster's status. Requires cluster admin rights.
     pub async fn status(&self) -> Result<Status, Error> {
         match self.ask(MasterRequest::Status).await? {
             MasterReply::Status(status) => Ok(*status),
@@ -38,7 +38,7 @@ impl Client {
         }
     }
 
-    /// The masters' group, as its leader sees it. For keys that may administer the cluster.
+    /// The Raft group, as its leader sees it. Requires cluster admin rights.
     pub async fn masters(&self) -> Result<MastersStatus, Error> {
         match self.ask(MasterRequest::Masters).await? {
             MasterReply::Masters(masters) => Ok(*masters),
@@ -46,7 +46,7 @@ impl Client {
         }
     }
 
-    /// Asks for another master to lead. It may not come to that: see [`Client::masters`].
+    /// Requests a leadership transfer. It may not happen: see [`Client::masters`].
     pub async fn transfer_leader(&self, to: NodeId) -> Result<(), Error> {
         match self.ask(MasterRequest::TransferLeader { to }).await? {
             MasterReply::Masters(_) => Ok(()),
@@ -54,19 +54,19 @@ impl Client {
         }
     }
 
-    /// Puts a node into the masters' group, or takes it out. The group follows by itself, within moments.
+    /// Adds a node to the Raft group, or removes it. The group adjusts automatically, within moments.
     pub async fn set_master(&self, node: NodeId, master: bool) -> Result<(), Error> {
         self.write(Command::SetMaster { node, master }).await?;
         Ok(())
     }
 
-    /// Sets how many masters vote: 1, 3 or 5. The group follows by itself.
+    /// Sets how many masters vote: 1, 3 or 5. The group adjusts automatically.
     pub async fn set_voters(&self, voters: u8) -> Result<(), Error> {
         self.write(Command::SetVoters { voters }).await?;
         Ok(())
     }
 
-    /// Waits, by this client's clock: for callers that ask again until something has come about.
+    /// Sleeps on this client's clock: for callers that poll.
     pub async fn sleep(&self, pause: Duration) {
         self.inner.clock.sleep(pause).await;
     }
@@ -89,7 +89,7 @@ impl Client {
         .await
     }
 
-    /// Makes an access key, also of another tenant, also for a time only. Answers as [`Client::create_key`].
+    /// Creates an access key, optionally for another tenant or with an expiry. Returns as [`Client::create_key`].
     pub async fn create_key_for(&self, new: NewAccessKey) -> Result<(String, String), Error> {
         let NewAccessKey { name, given, cluster_admin, grants, tenant, expires_ms } = new;
         let request = MasterRequest::CreateKey { name, given, cluster_admin, grants, tenant, expires_ms };
@@ -164,8 +164,8 @@ impl Client {
         }
     }
 
-    /// Makes a token with which a node can take the place of one that is gone, under its name or another. The old one is forgotten when the new one has
-    /// joined and its chunks are made up for; until then it can come back.
+    /// Makes a token with which a node can replace one that is gone, under its name or another. The old one is forgotten when the new one has joined
+    /// and its chunks are re-replicated; until then it can rejoin.
     pub async fn replace_node(&self, node: NodeId) -> Result<String, Error> {
         match self.once(MasterRequest::ReplaceNode { node }).await? {
             MasterReply::JoinToken(token) => Ok(token),
@@ -173,7 +173,7 @@ impl Client {
         }
     }
 
-    /// How an upgrade goes, after `order` was done. Durable on return.
+    /// Executes `order` and returns the upgrade's status. Durable on return.
     pub async fn upgrade(&self, order: UpgradeOrder) -> Result<UpgradeStatus, Error> {
         match self.ask(MasterRequest::Upgrade(order)).await? {
             MasterReply::Upgrade(status) => Ok(*status),
@@ -197,7 +197,7 @@ impl Client {
         }
     }
 
-    /// How the replacement of the cluster's key goes, and the certificates for clients to trust.
+    /// The status of the cluster key rotation, and the certificates for clients to trust.
     pub async fn cluster_key_status(&self) -> Result<ClusterKeyStatus, Error> {
         match self.ask(MasterRequest::ClusterKey).await? {
             MasterReply::ClusterKey(status) => Ok(status),
@@ -205,7 +205,7 @@ impl Client {
         }
     }
 
-    /// Begins to replace the cluster's key. Until [`Client::retire_cluster_key`] what was made with the old one counts as well.
+    /// Starts rotating the cluster key. What the old key issued stays valid until [`Client::retire_cluster_key`].
     pub async fn rotate_cluster_key(&self) -> Result<(), Error> {
         match self.once(MasterRequest::RotateClusterKey).await? {
             MasterReply::Done(_) => Ok(()),
@@ -213,7 +213,7 @@ impl Client {
         }
     }
 
-    /// Ends that: the old key is worth nothing any more. `now`: although downloads and uploads may go on that began before the new one was there.
+    /// Ends the rotation: the old key is no longer valid. `now`: even if downloads and uploads that predate the new key may still be running.
     pub async fn retire_cluster_key(&self, now: bool) -> Result<(), Error> {
         match self.once(MasterRequest::RetireClusterKey { now }).await? {
             MasterReply::Done(_) => Ok(()),
@@ -229,7 +229,7 @@ impl Client {
         }
     }
 
-    /// Asks for something that is not a numbered command and must not be done twice: repeated only as long as nothing was done.
+    /// Sends a request that is neither a numbered command nor idempotent: retried only while it has had no effect.
     async fn once(&self, request: MasterRequest) -> Result<MasterReply, MasterError> {
         if self.is_dry_run() {
             return self.ask(request).await;
@@ -243,8 +243,8 @@ impl Client {
         }
     }
 
-    /// Takes a node out of the ring, if the others have room for what it holds, or back in. `what_if`: does nothing, and fails as it
-    /// would.
+    /// Takes a node out of the ring, if the others have space for its chunks, or back in. `what_if`: a dry run, with the same
+    /// errors.
     pub async fn drain_node(&self, node: NodeId, undo: bool, what_if: bool) -> Result<(), Error> {
         match self.ask(MasterRequest::Drain { node, undo, what_if }).await? {
             MasterReply::Done(_) => Ok(()),
@@ -252,7 +252,7 @@ impl Client {
         }
     }
 
-    /// Has a disk emptied onto the other disks of its node, or takes it into use again.
+    /// Drains a disk onto the other disks of its node, or returns it to service.
     pub async fn drain_disk(&self, node: NodeId, volume: VolumeId, undo: bool) -> Result<(), Error> {
         self.write(Command::DrainVolume { node, volume, undo }).await?;
         Ok(())
@@ -272,8 +272,8 @@ impl Client {
         Ok(())
     }
 
-    /// Changes how collection goes: pauses or resumes it, lets it go on where it stopped, or sets how long references of what was
-    /// removed are kept, in milliseconds.
+    /// Controls garbage collection: pauses or resumes it, approves continuing where it stopped, or sets how long references of
+    /// deleted data are kept, in milliseconds.
     pub async fn set_collection(
         &self,
         paused: Option<bool>,
@@ -291,8 +291,8 @@ impl Client {
         Ok(())
     }
 
-    /// A stretch of an audit; goes on with what the answer names. `deep`: every copy is read back. `unreferenced`: those that
-    /// nothing refers to are named. It changes nothing, so it is asked for again if no answer comes.
+    /// One batch of an audit; continue from the cursor in the reply. `deep`: verifies every replica. `unreferenced`: lists
+    /// unreferenced replicas. It is read-only, so it is retried if no reply comes.
     pub async fn audit(&self, from: AuditCursor, deep: bool, unreferenced: bool) -> Result<AuditPage, Error> {
         match self.ask(MasterRequest::Audit { from, deep, unreferenced }).await? {
             MasterReply::Audited(audited) => Ok(audited),
@@ -300,7 +300,7 @@ impl Client {
         }
     }
 
-    /// Sets the copies of buckets that ask for none, and whether that number may rise by itself.
+    /// Sets the default replica count of buckets, and whether it may rise automatically.
     pub async fn set_replicas(&self, replicas: u8, rise: bool) -> Result<(), Error> {
         self.write(Command::SetReplicas { replicas, rise }).await?;
         Ok(())

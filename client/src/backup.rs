@@ -1,4 +1,4 @@
-//! Fetching the whole state of the masters, as of one moment, as the bytes of a backup.
+//! Fetching the whole state of the masters, as of one point in time, as the bytes of a backup.
 
 use crate::client::{Client, wrong_reply};
 use crate::error::Error;
@@ -28,7 +28,7 @@ enum At {
 }
 
 impl Client {
-    /// Begins a backup of the masters' state. For keys that may administer the cluster: it holds every secret of it.
+    /// Begins a backup of the masters' state. Requires cluster admin rights: it holds all of the cluster's secrets.
     pub async fn begin_backup(&self) -> Result<Backup, Error> {
         let MasterReply::BackupBegun { id, header: encoded } = self.ask(MasterRequest::BeginBackup).await? else {
             return Err(wrong_reply().into());
@@ -37,8 +37,8 @@ impl Client {
         Ok(Backup { client: self.clone(), id, header, encoded })
     }
 
-    /// Has the bytes of all files kept that were there at the stamp of a backup, for this long from now on; zero: no more. Without
-    /// it they are for some hours after the backup was begun.
+    /// Keeps the data of all files that existed at a backup's stamp, for this long from now; zero releases the hold. Without a
+    /// hold, it is kept for some hours after the backup began.
     pub async fn hold(&self, stamp: Stamp, time: Duration, purpose: &str) -> Result<(), Error> {
         let ttl_ms = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         self.write(Command::SetHold { stamp, ttl_ms, purpose: purpose.to_owned() }).await?;
@@ -47,7 +47,7 @@ impl Client {
 }
 
 impl Backup {
-    /// What it is of.
+    /// The backup's header.
     pub fn header(&self) -> &BackupHeader {
         &self.header
     }

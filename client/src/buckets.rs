@@ -16,8 +16,8 @@ use cairn_common::wire::master::{
 };
 
 impl Client {
-    /// Makes a bucket. `replicas`: copies of its chunks; `None`: the cluster's number, whatever it becomes. The bucket belongs
-    /// to the tenant of the key that asks.
+    /// Creates a bucket. `replicas`: its replica count; `None`: follows the cluster's default. The bucket belongs to the
+    /// caller's tenant.
     pub async fn create_bucket(&self, name: &BucketName, replicas: Option<u8>) -> Result<BucketId, Error> {
         self.make_bucket(name, replicas, false).await
     }
@@ -28,7 +28,7 @@ impl Client {
     }
 
     async fn make_bucket(&self, name: &BucketName, replicas: Option<u8>, lock: bool) -> Result<BucketId, Error> {
-        // The masters put in the tenant of whoever asks.
+        // The masters fill in the caller's tenant.
         let command = Command::CreateBucket { name: name.clone(), tenant: TenantId::FIRST, replicas, lock };
         match self.write(command).await? {
             CommandOutput::Bucket { bucket } => Ok(bucket),
@@ -64,7 +64,7 @@ impl Client {
         }
     }
 
-    /// Gateways only: the rules for cross-origin access of a bucket; none, if it is not there.
+    /// Gateways only: the CORS rules of a bucket; none if it does not exist.
     pub async fn cors(&self, name: &BucketName) -> Result<Vec<CorsRule>, Error> {
         match self.ask(MasterRequest::Cors { bucket: name.clone() }).await? {
             MasterReply::Cors(rules) => Ok(rules),
@@ -72,7 +72,7 @@ impl Client {
         }
     }
 
-    /// Gateways only: what a bucket shows as a website; nothing, if it is not there.
+    /// Gateways only: the website configuration of a bucket; `None` if it does not exist.
     pub async fn website(&self, name: &BucketName) -> Result<Option<Website>, Error> {
         match self.ask(MasterRequest::Website { bucket: name.clone() }).await? {
             MasterReply::Website(website) => Ok(website),
@@ -80,7 +80,7 @@ impl Client {
         }
     }
 
-    /// Whose a bucket and its objects are, and whom access control lists show it to; nothing, if it is not there.
+    /// Who owns a bucket and its objects, and whom ACLs expose it to; `None` if it does not exist.
     pub async fn bucket_access(&self, name: &BucketName) -> Result<Option<BucketAccess>, Error> {
         match self.ask(MasterRequest::BucketAccess { bucket: name.clone() }).await? {
             MasterReply::BucketAccess(access) => Ok(access.map(|access| *access)),
@@ -88,8 +88,8 @@ impl Client {
         }
     }
 
-    /// Where lines about requests for a bucket go, if they go anywhere and it is there; and, for gateways, whether there are such
-    /// lines of any bucket. Masters of earlier releases answer only them.
+    /// Where a bucket's access logs go, if it exists and has logging; and, for gateways, whether any bucket has logging. Masters
+    /// of earlier releases answer only gateways.
     pub async fn logging(&self, name: &BucketName) -> Result<(Option<LoggedBucket>, bool), Error> {
         match self.ask(MasterRequest::Logging { bucket: name.clone() }).await? {
             MasterReply::Logging { logged, any } => Ok((logged.map(|logged| *logged), any)),
@@ -103,14 +103,14 @@ impl Client {
         Ok(())
     }
 
-    /// Has gateways store lines about the requests for a bucket in another one of the same tenant, or no more. In force within a second. What the
-    /// policy of that bucket does not let [`SERVICE`](cairn_common::logging::SERVICE) store is lost.
+    /// Has gateways write a bucket's access logs to another bucket of the same tenant, or stop. In force within a second. What the policy of that
+    /// bucket does not let [`SERVICE`](cairn_common::logging::SERVICE) store is lost.
     pub async fn set_logging(&self, name: &BucketName, logging: Option<BucketLogging>) -> Result<(), Error> {
         self.write(Command::SetLogging { bucket: name.clone(), logging }).await?;
         Ok(())
     }
 
-    /// Gateways only: by which rules files of a bucket end; none, if it is not there.
+    /// Gateways only: the lifecycle rules of a bucket; none if it does not exist.
     pub async fn lifecycle(&self, name: &BucketName) -> Result<Vec<LifecycleRule>, Error> {
         match self.ask(MasterRequest::Lifecycle { bucket: name.clone() }).await? {
             MasterReply::Lifecycle(rules) => Ok(rules),
@@ -126,14 +126,14 @@ impl Client {
         }
     }
 
-    /// Gives a bucket a policy, or takes it off. In force for every request that begins afterwards.
+    /// Sets or removes a bucket's policy. In force for every request that begins afterwards.
     pub async fn set_policy(&self, name: &BucketName, policy: Option<String>) -> Result<(), Error> {
         self.write(Command::SetPolicy { bucket: name.clone(), policy }).await?;
         Ok(())
     }
 
     /// Whether something may be done with a file, below a prefix, or with the bucket itself, as far as can be said before it is tried;
-    /// an error of kind `Denied` if not. Answers whose the bucket is, if it is there.
+    /// an error of kind `Denied` if not. Returns the bucket's owner, if it exists.
     pub async fn check_access(
         &self,
         name: &BucketName,
@@ -159,7 +159,7 @@ impl Client {
         Ok(buckets)
     }
 
-    /// A page of the buckets that the key may see, by name: those behind `after`.
+    /// A page of the buckets that the key may see, by name: those after `after`.
     pub async fn buckets_after(&self, after: Option<BucketName>) -> Result<BucketsPage, Error> {
         match self.ask(MasterRequest::Buckets { after }).await? {
             MasterReply::Buckets(page) => Ok(page),

@@ -6,8 +6,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 const UNIT: usize = 4 << 10;
 
-/// Bytes that may be held. Whoever holds some must be able to finish without asking for more: permits are taken for one
-/// chunk at a time, whole, so operations wait for each other but never in a circle.
+/// Bytes that may be held. A holder must be able to finish without asking for more: permits are taken for one chunk at
+/// a time, whole, so operations may wait for each other but never deadlock.
 #[derive(Clone, Debug)]
 pub(crate) struct MemoryBudget {
     units: Arc<Semaphore>,
@@ -29,7 +29,7 @@ impl MemoryPermit {
 /// Memory for bytes of a body that are read next.
 #[derive(Clone, Debug)]
 pub(crate) struct ReadPermit {
-    /// For them as they come.
+    /// For the bytes as they arrive.
     pub(crate) plain: Arc<MemoryPermit>,
     /// For the chunks that are made of them: the same bytes, unless they are encrypted in between.
     pub(crate) chunks: Arc<MemoryPermit>,
@@ -53,8 +53,8 @@ impl MemoryBudget {
         MemoryPermit { permit }
     }
 
-    /// Waits until `bytes` may be read, and be there once more if they are `sealed`: all at once, so that nobody who holds the one waits for
-    /// the other. Cancel-safe.
+    /// Waits until `bytes` may be read, twice that if they are `sealed`. Acquires both together, so that no task holds one half while
+    /// waiting for the other. Cancel-safe.
     pub(crate) async fn room(&self, bytes: usize, sealed: bool) -> ReadPermit {
         if !sealed {
             let held = Arc::new(self.hold(bytes).await);

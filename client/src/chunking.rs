@@ -1,8 +1,8 @@
 //! Reading a body, and cutting it into chunks while its digests are computed.
 //!
-//! Pieces are copied into their chunk as they come, so a connection can use its buffer again. Hashing runs on computing threads; MD5 follows beside the next bytes, together with
-//! that of other uploads ([`crate::md5`]). Looking for the cuts of a body that is cut by content is a walk of its own, so its chunks are
-//! hashed afterwards, several at a time: one thread alone would be slower than a fast disk.
+//! Pieces are copied into their chunk as they come, so a connection can use its buffer again. Hashing runs on computing threads; MD5 runs in parallel with the next bytes,
+//! together with that of other uploads ([`crate::md5`]). Content-defined chunking is a separate pass over the body, so its chunks are hashed afterwards, several at a time: one
+//! thread alone would be slower than a fast disk.
 
 use crate::budget::{MemoryPermit, ReadPermit};
 use crate::client::Client;

@@ -28,14 +28,14 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-/// How often a client asks whether the membership has changed.
+/// How often a client polls for membership changes.
 const REFRESH: Duration = Duration::from_secs(2);
-/// How long a question that changes nothing is repeated before its error is handed on.
+/// How long a read-only request is retried before its error is returned.
 pub(crate) const ASK_PATIENCE: Duration = Duration::from_secs(10);
-/// First pause between repetitions; doubles up to [`PAUSE_MAX`].
+/// First pause between retries; doubles up to [`PAUSE_MAX`].
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 const PAUSE_MAX: Duration = Duration::from_millis(500);
-/// How long `close` waits for copies that are still being written.
+/// How long `close` waits for replicas that are still being written.
 const CLOSE_PATIENCE: Duration = Duration::from_secs(10);
 
 /// A client of one cluster. Cheap to clone; clones share connections, session and memory bound.
@@ -43,13 +43,13 @@ const CLOSE_PATIENCE: Duration = Duration::from_secs(10);
 pub struct Client {
     pub(crate) inner: Arc<ClientInner>,
     pub(crate) asker: Asker,
-    /// What was there at this stamp is read; `None`: what there is.
+    /// Reads are as of this stamp; `None`: the current state.
     at: Option<Stamp>,
-    /// If what is written takes changes back: to when.
+    /// If writes undo changes: the stamp they roll back to.
     back_to: Option<Stamp>,
-    /// If what is written comes from another store: what it was there.
+    /// If writes import from another store: the version's origin there.
     origin: Option<Origin>,
-    /// Whether it is only asked what would come of changes.
+    /// Whether changes are only dry runs.
     dry_run: bool,
 }
 
@@ -62,10 +62,10 @@ impl std::fmt::Debug for Client {
     }
 }
 
-/// In whose name the masters are asked.
+/// On whose behalf requests go to the masters.
 #[derive(Clone, Default)]
 pub(crate) struct Asker {
-    /// `None`: in that of the client itself.
+    /// `None`: the client's own.
     actor: Option<Actor>,
     /// Where it is noted that only an access control list allowed something.
     by_acl: Option<Arc<AtomicBool>>,
@@ -105,7 +105,7 @@ pub(crate) struct ClientInner {
     caller: Caller,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) pool: Pool,
-    /// How many threads can run at once.
+    /// How many threads can run in parallel.
     pub(crate) cores: usize,
     pub(crate) md5: Md5Engine,
     pub(crate) budget: MemoryBudget,
@@ -116,12 +116,12 @@ pub(crate) struct ClientInner {
     /// When uploads ask for chunks by name first; `None`: never.
     pub(crate) scout: Option<DedupProbe>,
     view: ArcSwap<ClusterView>,
-    /// Copies beyond the quorum that are still being written.
+    /// Replicas beyond the quorum that are still being written.
     pub(crate) background: TaskTracker,
     stop: CancellationToken,
 }
 
-/// Whether a server can be reached by it: it says how to speak and to whom.
+/// Whether the text is a server's URL: it has a scheme and a host.
 fn is_base_url(text: &str) -> bool {
     let url = text.parse::<http::Uri>();
     url.is_ok_and(|url| {
@@ -131,7 +131,7 @@ fn is_base_url(text: &str) -> bool {
 
 impl Client {
     /// Connects over the network. Fails if no master answers, or none accepts the key: within about a second if nothing can be connected to at
-    /// any of the addresses. Once connected, calls go on for longer while masters restart or elect another leader.
+    /// any of the addresses. Once connected, calls are retried for longer while masters restart or elect another leader.
     pub async fn connect(config: ClientConfig) -> Result<Client, ConnectError> {
         if config.masters.is_empty() {
             return Err(ConnectError::Config("no master address is given".to_owned()));
@@ -154,14 +154,14 @@ impl Client {
             PeerCredential { identity, secret },
             None,
         );
-        // Whoever typed a wrong address wants to know it at once.
+        // A user who typed a wrong address wants to know immediately.
         let master = Arc::new(master.with_quick_first_failure());
         let remote = Some(Arc::clone(&master));
         let directory = ChunkserverConnections::new(transport, Arc::clone(&clock), random, None);
         Client::start(master, remote, Caller::Anonymous, clock, directory, &config).await
     }
 
-    /// Connects within a process that runs roles itself: the master is `master`, called in the name of `caller`; the
+    /// Connects within a process that runs roles itself: the master is `master`, called on behalf of `caller`; the
     /// chunkserver `local` is called directly; everything else is reached by `transport`.
     pub async fn embedded(
         master: Arc<dyn Master>,
@@ -213,13 +213,13 @@ impl Client {
         Ok(Client { inner, asker: Asker::default(), at: None, back_to: None, origin: None, dry_run: false })
     }
 
-    /// The same client asking in the name of `actor`. Only gateways may.
+    /// The same client acting on behalf of `actor`. Only gateways may.
     pub fn acting_as(&self, actor: Actor) -> Client {
         Client { asker: Asker { actor: Some(actor), ..Asker::default() }, ..self.clone() }
     }
 
-    /// The same client, which sets `noted` as soon as the masters allow something only because of an access control list. For gateways, behind
-    /// [`Client::acting_as`]. Masters of earlier releases do not tell.
+    /// The same client, which sets `noted` as soon as the masters allow something only because of an access control list. For gateways, after
+    /// [`Client::acting_as`]. Masters of earlier releases do not report it.
     pub fn noting_acls(&self, noted: Arc<AtomicBool>) -> Client {
         let mut asker = Asker { by_acl: Some(noted), ..self.asker.clone() };
         if let Some(Actor::Asking(context)) = &mut asker.actor {
@@ -238,34 +238,34 @@ impl Client {
         (Client { asker, ..self.clone() }, noted)
     }
 
-    /// The same client in the past: it reads, lists and copies what there was when everything up to a stamp had happened, and nothing
-    /// after it. Nothing can be changed through it; a copy is made now.
+    /// The same client as of a stamp: it reads, lists and copies the state after all changes up to that stamp, and none later.
+    /// Nothing can be changed through it; a copy is created in the present.
     pub fn as_of(&self, at: Stamp) -> Client {
         Client { at: Some(at), ..self.clone() }
     }
 
-    /// The same client for taking changes back: files that it copies onto themselves as they were at `to`, and those that it removes, are told
-    /// apart in the history ([`Client::undo_history`]), so that whoever takes back more goes on behind them.
+    /// The same client for undoing changes: files that it copies onto themselves as they were at `to`, and those that it removes, are flagged
+    /// in the history ([`Client::undo_history`]), so that a further undo continues past them.
     pub fn taking_back_to(&self, to: Stamp) -> Client {
         Client { back_to: Some(to), ..self.clone() }
     }
 
     /// The same client for a version that comes from another store: the file that it stores, or the delete marker, gets the time and the ETag of
-    /// `origin`, and no default lock. If the key has a later version, the condition does not hold. It takes the right to administer the bucket.
+    /// `origin`, and no default lock. If the key has a later version, the condition does not hold. Requires admin rights on the bucket.
     pub fn importing(&self, origin: Origin) -> Client {
         Client { origin: Some(origin), ..self.clone() }
     }
 
-    /// The same client for dry runs: whatever changes something is judged by the masters as if it were meant, and nothing is changed. An answer is
-    /// what would be answered now; ids, stamps and secrets in it are worth nothing. Each change is judged by itself, as if none before it had been
-    /// asked for. Of a file that is put no byte is read, and [`PutOptions::length`](crate::PutOptions::length) is taken for its length.
+    /// The same client for dry runs: the masters evaluate every change as if it were real, and change nothing. A reply is what they would return
+    /// now; ids, stamps and secrets in it are meaningless. Each change is evaluated independently of earlier ones. A put reads no byte of its
+    /// body, and uses [`PutOptions::length`](crate::PutOptions::length) as its length.
     ///
-    /// Masters of release 0.1.0 cannot tell, which is an error of kind `Invalid`.
+    /// Masters of release 0.1.0 do not support dry runs: an error of kind `Invalid`.
     pub fn dry_run(&self) -> Client {
         Client { dry_run: true, ..self.clone() }
     }
 
-    /// Whether it is one for dry runs.
+    /// Whether this is a dry-run client.
     pub fn is_dry_run(&self) -> bool {
         self.dry_run
     }
@@ -275,7 +275,7 @@ impl Client {
         self.at
     }
 
-    /// What is read where `which` is asked for.
+    /// The version to read when `which` is requested.
     pub(crate) fn wanted(&self, which: VersionSelector) -> VersionSelector {
         match (which, self.at) {
             (VersionSelector::Current, Some(at)) => VersionSelector::AsOf(at),
@@ -288,7 +288,7 @@ impl Client {
         self.inner.view.load_full()
     }
 
-    /// Waits for copies that are still being written, and ends the session. The client cannot write afterwards.
+    /// Waits for replicas that are still being written, and ends the session. The client cannot write afterwards.
     pub async fn close(&self) {
         self.inner.background.close();
         let clock = &self.inner.clock;
@@ -301,7 +301,7 @@ impl Client {
         self.inner.sessions.end(&self.inner).await;
     }
 
-    /// Asks something that changes nothing, or does no harm if it is done twice; repeated for a while if no master can be reached.
+    /// Sends a read-only or idempotent request; retried for a while if no master can be reached.
     pub(crate) async fn ask(&self, request: MasterRequest) -> Result<MasterReply, MasterError> {
         if !(self.dry_run && request.has_dry_run()) {
             return self.inner.ask(&self.asker, request).await;
@@ -432,7 +432,7 @@ impl<'a> Backoff<'a> {
         Backoff { clock, until: clock.monotonic() + patience, pause: PAUSE_MIN }
     }
 
-    /// Waits before another try; `false`: patience is at its end.
+    /// Waits before another try; `false`: the deadline is reached.
     pub(crate) async fn wait(&mut self) -> bool {
         if self.clock.monotonic() + self.pause > self.until {
             return false;
@@ -443,7 +443,7 @@ impl<'a> Backoff<'a> {
     }
 }
 
-/// The answer of a master is to another question: a bug on one of both sides.
+/// A master's reply does not match the request: a bug on one side.
 pub(crate) fn wrong_reply() -> MasterError {
     MasterError::Bug("the answer is to another question".to_owned())
 }

@@ -1,4 +1,4 @@
-//! The cluster as a client sees it: rings to place chunks with, and a way to each chunkserver.
+//! The cluster as a client sees it: rings to place chunks with, and a connection to each chunkserver.
 
 use crate::client::LocalNode;
 use cairn_common::ids::{Epoch, NodeId};
@@ -18,7 +18,7 @@ pub struct ClusterView {
 }
 
 impl ClusterView {
-    /// What the masters said.
+    /// The membership, as the masters reported it.
     pub fn membership(&self) -> &Membership {
         &self.membership
     }
@@ -86,7 +86,7 @@ impl ChunkserverConnections {
         self.transport.as_ref()
     }
 
-    /// A way to a chunkserver. `None`: the membership does not know it.
+    /// A connection to a chunkserver. `None`: the membership does not know it.
     pub(crate) fn chunkserver(&self, view: &ClusterView, node: NodeId) -> Option<Arc<dyn ChunkService>> {
         if let Some(local) = self.local.as_ref().filter(|local| local.node == node) {
             return Some(Arc::clone(&local.chunkserver));

@@ -1,12 +1,12 @@
 //! Decides when to check whether a chunk exists before sending its bytes.
 //!
-//! Asking costs a call; not asking costs the bytes of a chunk that was there. Uploads that are tried again, and files that were changed a
+//! A check costs a call; skipping it costs the bytes of a chunk that exists. Uploads that are retried, and files that were changed a
 //! little, have long runs of known chunks, so one miss says little and a run of misses much. Shared by all uploads of a client: many
 //! small new files are a run of misses too.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 
-/// Chunks in a row that were not there after which only some are still asked for.
+/// Consecutive misses after which only some chunks are still checked.
 const MISSES_IN_A_ROW: u32 = 8;
 /// Of those, one in so many.
 const ASK_EVERY: u32 = 8;
@@ -29,7 +29,7 @@ impl DedupProbe {
         asks
     }
 
-    /// A chunk that was asked for was there, or was not.
+    /// Records whether a checked chunk existed.
     pub(crate) fn learn(&self, found: bool) {
         match found {
             true => self.misses.store(0, Ordering::Relaxed),

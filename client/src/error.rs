@@ -33,7 +33,7 @@ impl ConnectError {
 /// An operation on names, buckets, keys or nodes failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// The masters say no, or cannot be asked.
+    /// The masters refused, or are unreachable.
     #[error(transparent)]
     Master(#[from] MasterError),
 }
@@ -71,14 +71,14 @@ pub enum PutError {
     ShortOfQuorum {
         /// Which chunk.
         address: ChunkAddress,
-        /// Copies that are durable.
+        /// Replicas that are durable.
         durable: usize,
-        /// Copies that are needed.
+        /// Replicas that are needed.
         wanted: usize,
-        /// What the others said.
+        /// The errors of the other nodes.
         failures: Vec<(NodeId, ChunkError)>,
     },
-    /// The masters say no, or cannot be asked.
+    /// The masters refused, or are unreachable.
     #[error(transparent)]
     Master(#[from] MasterError),
 }
@@ -113,13 +113,13 @@ impl PutError {
 /// A file was not read to its end.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum GetError {
-    /// The range does not lie in the file.
+    /// The range is outside the file.
     #[error("the range does not lie in the file of {length} bytes")]
     Unsatisfiable {
         /// Length of the file, in bytes.
         length: u64,
     },
-    /// No good copy of a chunk could be read. What was yielded before is right; the rest is missing.
+    /// No good replica of a chunk could be read. What was yielded before is right; the rest is missing.
     #[error("{path}: no good copy of chunk {address:?} at offset {offset} could be read{}", reasons(tried))]
     ChunkUnreadable {
         /// Which file.
@@ -128,10 +128,10 @@ pub enum GetError {
         offset: u64,
         /// Which chunk.
         address: ChunkAddress,
-        /// Who was asked, and what they said.
+        /// The nodes that were tried, and their errors.
         tried: Vec<(NodeId, ChunkError)>,
     },
-    /// The body that the masters keep does not match its hash.
+    /// The inline body does not match its hash.
     #[error("{path}: the body kept by the masters does not match its hash")]
     InlineDamaged {
         /// Which file.
@@ -151,7 +151,7 @@ pub enum GetError {
         /// Where, in bytes.
         offset: u64,
     },
-    /// The masters say no, or cannot be asked.
+    /// The masters refused, or are unreachable.
     #[error(transparent)]
     Master(#[from] MasterError),
 }
@@ -163,7 +163,7 @@ impl GetError {
             GetError::Unsatisfiable { .. } | GetError::Encrypted { .. } => ErrorKind::Invalid,
             GetError::ChunkUnreadable { tried, .. } => {
                 let gone = |error: &ChunkError| matches!(error.kind(), ErrorKind::Corrupt | ErrorKind::NotFound);
-                // While a node that may hold a copy does not answer, the chunk is unavailable, not lost.
+                // While a node that may hold a replica does not answer, the chunk is unavailable, not lost.
                 if !tried.is_empty() && tried.iter().all(|(_, error)| gone(error)) {
                     ErrorKind::Corrupt
                 } else {

@@ -1,8 +1,7 @@
-//! Reading part of one chunk from whichever chunkserver has a good copy.
+//! Reading part of one chunk from whichever chunkserver has a good replica.
 //!
-//! Nodes are asked in the order the masters gave, those that failed a short while ago last. One that is slow is overtaken by
-//! the next; one whose bytes do not match the chunk's hash is told so, and the next is asked. Nothing unverified leaves here
-//! (P3).
+//! Nodes are tried in the order the masters gave, those that failed recently last. A slow read is hedged on the next node. A
+//! node whose bytes do not match the chunk's hash is notified, and the next is tried. Nothing unverified leaves here (P3).
 
 use crate::client::{Asker, Backoff, ClientInner, wrong_reply};
 use crate::error::GetError;
@@ -82,7 +81,7 @@ async fn every_node(inner: &Arc<ClientInner>, wanted: &ChunkRead) -> Result<Vec<
     }
 }
 
-/// Asks nodes one after the other, or more at once where one is slow, until one gives good bytes.
+/// Tries nodes in turn, or concurrently where one is slow, until one returns good bytes.
 async fn ask_all(
     inner: &Arc<ClientInner>,
     wanted: &ChunkRead,
@@ -91,7 +90,7 @@ async fn ask_all(
 ) -> Option<Bytes> {
     let now = inner.clock.monotonic();
     inner.health.prefer(&mut replicas, |(node, _)| *node, now);
-    // A copy in this process needs no network; the order among the others stays.
+    // A replica in this process needs no network; the order among the others stays.
     replicas.sort_by_key(|(node, _)| !inner.directory.is_local(*node) || inner.health.is_suspect(*node, now));
     let mut waiting = replicas.into_iter();
     let mut running = FuturesUnordered::new();
@@ -145,7 +144,7 @@ async fn ask_one(inner: &Arc<ClientInner>, wanted: &ChunkRead, node: NodeId, tok
         Err(ChunkError::Damaged) => {
             metrics::counter!("cairn_client_damaged_reads_total").increment(1);
             tracing::warn!(%node, chunk = %address, "a copy does not match its hash; telling its node");
-            // A report only makes the node look for itself; whether it arrives does not matter to this read.
+            // A report only makes the node verify its replica; whether it arrives does not matter to this read.
             inner.background.spawn(async move { service.report_bad(StatChunk { address, token }).await });
         }
         Err(_) => {}

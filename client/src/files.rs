@@ -1,4 +1,4 @@
-//! Files without their bytes: look, list, remove, copy, move, and where their chunks are.
+//! Metadata operations on files: stat, list, delete, copy, rename, and chunk locations.
 
 use crate::client::{ASK_PATIENCE, Backoff, Client, wrong_reply};
 use crate::error::Error;
@@ -18,7 +18,7 @@ use cairn_common::wire::master::{
 use futures::Stream;
 
 impl Client {
-    /// The current version of a file, or that the caller has it by its condition. Linearizable (P2).
+    /// The current version of a file, or "not modified" by the condition. Linearizable (P2).
     pub async fn stat(&self, path: &FilePath, condition: Condition) -> Result<ReadOutcome<FileInfo>, Error> {
         self.stat_version(path, VersionSelector::Current, condition).await
     }
@@ -37,7 +37,7 @@ impl Client {
         }
     }
 
-    /// Lengths of the parts that a version of a file (`None`: the current one) was made of, behind number `after`, at most `limit`
+    /// Lengths of the parts that a version of a file (`None`: the current one) was made of, after number `after`, at most `limit`
     /// of up to 1,000. Linearizable (P2).
     pub async fn file_parts(
         &self,
@@ -74,8 +74,8 @@ impl Client {
         })
     }
 
-    /// Removes files of one bucket, at most 1,000, each by itself; the answers are in the order of the files. Where the bucket
-    /// keeps versions, they stay, under a mark.
+    /// Deletes up to 1,000 files of one bucket, each independently; results are in the order of the files. In a versioned
+    /// bucket, the versions stay under a delete marker.
     pub async fn delete(&self, bucket: &BucketName, files: Vec<(Key, Condition)>) -> Result<Vec<DeleteOutcome>, Error> {
         match self.write(Command::DeleteFiles { bucket: bucket.clone(), files }).await? {
             CommandOutput::Deleted(deleted) => Ok(deleted),
@@ -83,9 +83,9 @@ impl Client {
         }
     }
 
-    /// Removes files of one bucket, at most 1,000, with all that its history keeps of them, so that their room comes back when the grace of readers is over. Takes the right to
-    /// configure the bucket. Of a bucket that keeps versions only the history goes; [`Client::delete_now`] removes both. Also answers whether
-    /// the history still keeps some of them; then ask again.
+    /// Removes files of one bucket, at most 1,000, with all that its history keeps of them, so that their space is freed when the read grace ends. Requires the right to
+    /// configure the bucket. In a versioned bucket only the history is removed; [`Client::delete_now`] removes both. Also returns whether the history still keeps some of them;
+    /// then call again.
     pub async fn purge(&self, bucket: &BucketName, keys: Vec<Key>) -> Result<(Vec<DeleteOutcome>, bool), Error> {
         match self.write(Command::Purge { bucket: bucket.clone(), keys }).await? {
             CommandOutput::Purged { files, more } => Ok((files, more)),
@@ -93,8 +93,8 @@ impl Client {
         }
     }
 
-    /// The same, again and again until the history keeps nothing of them: it has no bound in a file that was replaced very often. What a webhook is still to
-    /// be told of stays for it; after some seconds that is left to the history. Answers what became of the files at first.
+    /// The same, repeated until the history keeps nothing of them: it has no bound in a file that was replaced very often. Events not yet sent to a webhook
+    /// stay; after some seconds that is left to the history. Returns the outcomes of the first call.
     pub async fn purge_all(&self, bucket: &BucketName, keys: Vec<Key>) -> Result<Vec<DeleteOutcome>, Error> {
         let (outcomes, mut more) = self.purge(bucket, keys.clone()).await?;
         let mut patience = Backoff::new(self.inner.clock.as_ref(), ASK_PATIENCE);
@@ -104,7 +104,7 @@ impl Client {
         Ok(outcomes)
     }
 
-    /// Makes a new version of `to` with the bytes of `from`, without moving any, whatever their number. `attributes`: what is
+    /// Makes a new version of `to` with the bytes of `from`, without moving any, whatever the size. `attributes`: what is
     /// stored with it; `None`: what the source has.
     pub async fn copy(
         &self,
@@ -124,7 +124,7 @@ impl Client {
         self.committed(Command::CopyFile(Box::new(copy))).await
     }
 
-    /// Moves a file within its bucket, in one step that no reader sees half of.
+    /// Moves a file within its bucket, atomically.
     pub async fn rename(
         &self,
         from: &FilePath,
@@ -135,8 +135,8 @@ impl Client {
         self.committed(Command::RenameFile { from: from.clone(), to: to.clone(), from_condition, condition }).await
     }
 
-    /// Makes up to 1,000 changes of files of one bucket in one step: all of them, or none, and no reader sees some of them. What one of them
-    /// writes no later one may name. Answers when that was, and for each change what it would have been answered by itself.
+    /// Applies up to 1,000 changes to files of one bucket atomically: all or none, and no reader sees only some. No change may name a file
+    /// that an earlier one writes. Returns the stamp, and for each change the output it would have had alone.
     pub async fn apply_batch(
         &self,
         bucket: &BucketName,
@@ -148,7 +148,7 @@ impl Client {
         }
     }
 
-    /// Gives a version of a file (`None`: the current one) other labels. It stays the same version, with the same tag and time.
+    /// Replaces the tags of a file's version (`None`: the current one). Version, ETag and time stay the same.
     pub async fn set_tags(&self, path: &FilePath, version: Option<VersionId>, tags: Tags) -> Result<(), Error> {
         self.write(Command::SetTags { path: path.clone(), version, tags }).await?;
         Ok(())

@@ -31,7 +31,7 @@ const AHEAD_ALONE: usize = 16;
 /// Zeros of a hole, per piece.
 const HOLE_PIECE_BYTES: u64 = 64 << 10;
 
-/// What came of opening a file.
+/// The result of opening a file.
 #[derive(Debug)]
 pub enum GetOutcome {
     /// The file, ready to be read.
@@ -82,7 +82,7 @@ impl FileReader {
         &self.parts
     }
 
-    /// The manifest without its entries; `None` for a file that the masters keep.
+    /// The manifest without its entries; `None` for an inline object.
     pub fn manifest(&self) -> Option<&ManifestHead> {
         self.head.as_ref()
     }
@@ -124,7 +124,7 @@ impl Client {
     }
 }
 
-/// P3 holds for bodies that the masters keep as well.
+/// P3 holds for inline objects as well.
 fn inline(
     path: &FilePath,
     info: &FileInfo,
@@ -143,9 +143,9 @@ fn inline(
 
 /// Reads a piece in a task of its own, which ends with the future.
 ///
-/// Whoever takes the pieces may stop asking while some are under way, because a client far away takes nothing. What such a read
-/// waits for (memory, a thread that reads from a disk) is handed out in turn, and would be handed to a future that nobody
-/// polls: everybody behind it would wait for that client.
+/// The consumer may stop polling while pieces are in flight, because a remote client reads nothing. What such a read waits for
+/// (memory, a disk thread) is granted in order, and would go to a future that is not polled: all later waiters would wait for
+/// that client.
 ///
 /// Where every core has a reader, or little is read, tasks gain nothing. Then a piece that the page cache of this process has is read and verified here and now, and sent while
 /// the processor's cache has it.
@@ -162,7 +162,7 @@ async fn fetch_apart(inner: Arc<ClientInner>, wanted: ChunkRead, is_short: bool)
         Ok(read) => read,
         Err(error) => match error.try_into_panic() {
             Ok(panic) => std::panic::resume_unwind(panic),
-            // The process ends, and with it whoever waits.
+            // The process ends, and with it the waiter.
             Err(_) => std::future::pending().await,
         },
     }
@@ -177,7 +177,7 @@ enum Piece {
 /// Nodes that should have a chunk, with the right to read it there; shared by the pieces of one chunk.
 type Replicas = Arc<Vec<(NodeId, ReadToken)>>;
 
-/// The way through a manifest.
+/// A cursor over a manifest.
 struct ManifestReader {
     inner: Arc<ClientInner>,
     path: Arc<FilePath>,

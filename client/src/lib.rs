@@ -19,9 +19,9 @@
 //!   that every later read sees it.
 //! - **Reads** yield the stored bytes of one version or an error, never anything else.
 //! - **Cancellation.** A future that reads may be dropped at any time. One that writes may be dropped too: then the change has happened as a whole or not
-//!   at all, and only a look tells which.
+//!   at all, and only a read shows which.
 //! - **Errors** say by [`ErrorKind`] what a caller can do. `Unavailable` means that nothing was changed, `Unknown` that a write may or may not have happened.
-//!   Calls are repeated by themselves for some seconds while masters restart; a write is never executed twice by that.
+//!   Calls are retried automatically for some seconds while masters restart; a retry never executes a write twice.
 //! - **Memory** is bounded by [`ClientConfig::buffer_bytes`] whatever the sizes of files; only `bytes()` takes as much as it returns.
 //!
 //! Everything runs within a runtime of tokio.

@@ -1,4 +1,4 @@
-//! Buckets that go on with an old store until everything is copied from it.
+//! Buckets that fall back to an old store until everything is copied from it.
 
 use crate::client::{Client, wrong_reply};
 use crate::error::Error;
@@ -9,8 +9,8 @@ use cairn_common::wire::command::{Command, Refusal};
 use cairn_common::wire::master::{MasterError, MasterReply, MasterRequest};
 
 impl Client {
-    /// Has a bucket go on with what another S3 store has, or with `None` no more: gateways fetch from there what no application has changed here.
-    /// They do so a second later. For administrators of the cluster with all rights in the bucket, in whose name objects are stored then.
+    /// Has a bucket fall back to another S3 store, or stop with `None`: gateways fetch from there what no application has changed here. They do
+    /// so a second later. For administrators of the cluster with all rights in the bucket, on whose behalf objects are stored then.
     pub async fn set_old_store(&self, bucket: &BucketName, store: Option<OldStore>) -> Result<(), Error> {
         let (bucket, store) = (bucket.clone(), store.map(Box::new));
         match self.ask(MasterRequest::SetOldStore { bucket, store }).await? {
@@ -23,14 +23,14 @@ impl Client {
     pub async fn old_store(&self, bucket: &BucketName) -> Result<(Option<OldStore>, bool), Error> {
         match self.ask(MasterRequest::OldStore { bucket: bucket.clone() }).await {
             Ok(MasterReply::OldStore { store, any }) => Ok((store.map(|store| *store), any)),
-            // Masters of an earlier release cannot read the question, and have none.
+            // Masters of an earlier release cannot decode the request, and have none.
             Err(MasterError::BadRequest(_)) => Ok((None, false)),
             Err(error) => Err(error.into()),
             Ok(_) => Err(wrong_reply().into()),
         }
     }
 
-    /// The last import that gateways made into a bucket, or make. For who administers the bucket.
+    /// The gateways' last or running import into a bucket. Requires admin rights on the bucket.
     pub async fn import_job(&self, bucket: &BucketName) -> Result<Option<ImportJob>, Error> {
         Ok(self.import_jobs(MasterRequest::ImportJob { bucket: bucket.clone() }).await?.pop())
     }
@@ -43,14 +43,14 @@ impl Client {
     async fn import_jobs(&self, request: MasterRequest) -> Result<Vec<ImportJob>, Error> {
         match self.ask(request).await {
             Ok(MasterReply::ImportJobs(jobs)) => Ok(jobs),
-            // Masters of an earlier release cannot read the question, and have none.
+            // Masters of an earlier release cannot decode the request, and have none.
             Err(MasterError::BadRequest(_)) => Ok(Vec::new()),
             Err(error) => Err(error.into()),
             Ok(_) => Err(wrong_reply().into()),
         }
     }
 
-    /// Gateways only: stores how far an import is, durably. `false`: it was changed since it was read, and nothing is stored.
+    /// Gateways only: stores an import's progress, durably. `false`: it was changed since it was read, and nothing is stored.
     pub async fn update_import_job(&self, job: ImportJob) -> Result<bool, Error> {
         match self.write(Command::UpdateImportJob(Box::new(job))).await {
             Ok(_) => Ok(true),
@@ -59,8 +59,8 @@ impl Client {
         }
     }
 
-    /// Gateways only: of each name, whether an application has changed it since the bucket goes on with an old store; with `true` the name is a prefix, of
-    /// which any key counts. `None`: the bucket goes on with none.
+    /// Gateways only: of each name, whether an application has changed it since the bucket got its old store; with `true` the name is a prefix, of which
+    /// any key counts. `None`: the bucket has none.
     pub async fn changed_names(
         &self,
         bucket: &BucketName,

@@ -23,8 +23,8 @@ pub struct ClientConfig {
     pub buffer_bytes: usize,
     /// Chunks that one upload has in flight, within `buffer_bytes`.
     pub parallel: usize,
-    /// Ask for chunks by their names before their bytes are sent: for uploads that are tried again, and clients far away. Has an
-    /// effect only for keys that may read everything of their tenant.
+    /// Check whether chunks exist before sending their bytes: for retried uploads and distant clients. Has an effect only for
+    /// keys that may read everything of their tenant.
     pub find: bool,
 }
 
@@ -42,7 +42,7 @@ impl ClientConfig {
     }
 }
 
-/// Told how far a put is; a get yields its bytes, which can be counted. Called from the operation's own task: must return at once.
+/// Receives a put's progress; a get yields its bytes, which can be counted. Called from the operation's own task: must not block.
 pub trait Progress: Send + Sync {
     /// `bytes` more are durable on a write quorum.
     fn advanced(&self, bytes: u64);
@@ -56,23 +56,23 @@ pub trait Progress: Send + Sync {
 pub struct PutOptions {
     /// Headers and metadata.
     pub attributes: Attributes,
-    /// On the version that is replaced.
+    /// The condition on the version that is replaced.
     pub condition: Condition,
-    /// How to cut; `None`: by content.
+    /// How to chunk the body; `None`: content-defined.
     pub chunking: Option<Chunking>,
     /// Length of the body if it is known; another length is an error and stores nothing.
     pub length: Option<u64>,
-    /// Compute MD5 and store it as the S3 tag. For gateways: their clients expect it.
+    /// Compute MD5 and store it as the S3 ETag. For gateways: their clients expect it.
     pub md5: bool,
     /// Called with the body in order, on a computing thread, and asked at its end: for checksums of the whole body.
     pub inspector: Option<Box<dyn Inspector>>,
-    /// Told how far it is.
+    /// Receives the progress.
     pub progress: Option<Arc<dyn Progress>>,
-    /// Encrypts the body, behind the inspector and MD5, which see it as it came. What it is to be decrypted with belongs into the
+    /// Encrypts the body, after the inspector and MD5, which see it as plaintext. What it is to be decrypted with belongs in the
     /// attributes. The body is cut into chunks of fixed length whatever `chunking` says: where encrypted bytes are cut tells
     /// nothing.
     pub sealer: Option<Box<dyn Encryptor>>,
-    /// Whether a form of a browser brings it: events tell that apart.
+    /// Whether it comes from a browser form upload: events distinguish that.
     pub posted: bool,
 }
 
@@ -117,10 +117,10 @@ pub struct GetOptions {
     pub range: GetRange,
     /// Of which version.
     pub version: VersionSelector,
-    /// On that version.
+    /// The condition on that version.
     pub condition: Condition,
-    /// Whether the bytes of an encrypted version are wanted as they are stored: for who can decrypt them. Without it such a version is
-    /// [`GetError::Encrypted`](crate::GetError::Encrypted).
+    /// Whether the bytes of an encrypted version are wanted as they are stored: for callers that can decrypt them. Without it such a
+    /// version is [`GetError::Encrypted`](crate::GetError::Encrypted).
     pub sealed: bool,
 }
 

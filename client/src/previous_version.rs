@@ -1,4 +1,4 @@
-//! Cuts that need not be looked for: those of the version that an upload replaces.
+//! Reuses the chunk boundaries of the version that an upload replaces, to avoid searching for them.
 //!
 //! Where a chunk ends is decided by its own bytes and the next one. So as long as the body continues like the previous version, that
 //! version's cuts are the right ones, and hashing each chunk, which has to be done anyway, shows whether it does. That saves the search,

@@ -1,7 +1,7 @@
 //! Storing a file: cut, hash, write chunks to chunkservers, commit.
 //!
-//! The stages run at once: while some chunks are written, the next is hashed and the body is read on. What waits between them
-//! is bounded by the client's memory budget. Small bodies go to the masters whole, with the commit itself.
+//! The stages run concurrently: while some chunks are written, the next is hashed and the body is read on. What waits between
+//! them is bounded by the client's memory budget. Inline objects go to the masters whole, with the commit itself.
 
 use crate::budget::MemoryPermit;
 use crate::chunking::{BodyChunk, BodyChunker, BodyDigest, BodyReader, Digests, verdict};
@@ -27,7 +27,7 @@ use futures::stream::FuturesOrdered;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// How often receipts that no longer count are renewed before an upload is given up.
+/// How often invalid receipts are renewed before an upload fails.
 const RECEIPT_RENEWALS: usize = 3;
 
 impl Client {
@@ -71,7 +71,7 @@ impl Client {
         }
     }
 
-    /// The dry run of [`Client::put`]: a commit without chunks, of which the masters judge everything else.
+    /// The dry run of [`Client::put`]: a commit without chunks, of which the masters evaluate everything else.
     async fn put_nothing(&self, path: &FilePath, options: PutOptions) -> Result<Committed, PutError> {
         let PutOptions { attributes, condition, length, posted, .. } = options;
         let none = NewChunks { staging: None, chunking: Chunking::CONTENT, tail: Vec::new(), receipts: Vec::new() };
@@ -120,7 +120,7 @@ impl Client {
             None => chunking.unwrap_or(Chunking::CONTENT),
         };
         let info = self.bucket(bucket).await?;
-        // The commit would refuse it as well: when all chunks lay on the chunkservers as they are.
+        // The commit would refuse it too, but only after all chunks were stored unencrypted.
         if info.settings.encrypts.is_some() && sealer.is_none() && !is_part {
             return Err(MasterError::Refused(Refusal::MustEncrypt(bucket.clone())).into());
         }
@@ -163,13 +163,13 @@ impl Client {
         Ok(upload.finish(md5, checksums))
     }
 
-    /// Where and how often chunks of a bucket are to be written.
+    /// Where a bucket's chunks are written, and with how many replicas.
     fn target(&self, bucket: &BucketInfo) -> ReplicaTarget {
         ReplicaTarget { bucket: bucket.name.clone(), asker: self.asker.clone(), replicas: bucket.replicas }
     }
 
-    /// Commits what was stored. Receipts that do not count any more (a volume went, a node or a window came to its end) are
-    /// renewed and the commit is tried again.
+    /// Commits what was stored. Receipts that are no longer valid (a volume or a node is gone, a window ended) are renewed
+    /// and the commit is tried again.
     pub(crate) async fn commit_stored(
         &self,
         bucket: &BucketName,
@@ -201,7 +201,7 @@ impl Client {
             other => return Err(MasterError::Refused(other).into()),
         };
         self.inner.refresh().await?;
-        // The number of copies may have risen since the upload began.
+        // The replica count may have risen since the upload began.
         let target = self.target(&self.bucket(bucket).await?);
         for chunk in written.iter_mut() {
             if short.as_ref().is_none_or(|short| short.contains(&chunk.address)) {
@@ -212,7 +212,7 @@ impl Client {
     }
 }
 
-/// What the digests of a small body come to, and what its inspector says.
+/// The digests of an inline object, and its inspector's verdict.
 fn digests_of(bytes: &[u8], md5: bool, mut inspector: Option<Box<dyn Inspector>>) -> Result<Digests, PutError> {
     let md5 = md5.then(|| Md5::digest(bytes).into());
     if let Some(inspector) = &mut inspector {
@@ -221,7 +221,7 @@ fn digests_of(bytes: &[u8], md5: bool, mut inspector: Option<Box<dyn Inspector>>
     Ok((md5, verdict(inspector, md5)?))
 }
 
-/// A body that goes to the masters as it is.
+/// A body that is stored inline on the masters.
 fn store_inline(
     bytes: Bytes,
     chunking: Chunking,
@@ -257,8 +257,8 @@ async fn write_cut(
 
 /// How a body is to be read.
 pub(crate) struct BodyOptions<'a> {
-    /// The file that it is to become a version of. `None`: it is a part of an upload. The body of a part never goes to the masters as it is,
-    /// since manifests refer to chunks only; and whether it is encrypted was settled when the upload began.
+    /// The file that it is to become a version of. `None`: it is a part of an upload. The body of a part is never inline, since manifests
+    /// refer to chunks only; and whether it is encrypted was decided when the upload began.
     pub(crate) replaces: Option<&'a FilePath>,
     pub(crate) chunking: Option<Chunking>,
     pub(crate) length: Option<u64>,

@@ -1,8 +1,8 @@
-//! How fast bytes of files may flow, several files together.
+//! Limits the combined transfer rate of several files.
 //!
-//! Files are slowed where they are read and where they are written, not on the wire: a transfer to a chunkserver that was begun goes at full
-//! speed, so that no time limit of the network mistakes patience for a fault. The price: bytes flow in bursts of a chunk, and what the copies
-//! of a chunk cost on the wire is not counted.
+//! Files are slowed where they are read and where they are written, not on the wire: a transfer to a chunkserver that was begun runs at full
+//! speed, so that no network timeout mistakes throttling for a fault. The price: bytes flow in bursts of a chunk, and what the replicas of a
+//! chunk cost on the wire is not counted.
 
 use crate::ByteSource;
 use bytes::Bytes;
@@ -11,7 +11,7 @@ use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-/// Gives bytes their turn. Clones share one rate.
+/// Throttles bytes. Clones share one rate.
 #[derive(Clone)]
 pub struct RateLimiter(Option<Arc<Limit>>);
 
@@ -23,7 +23,7 @@ struct Limit {
 }
 
 impl RateLimiter {
-    /// At most so many bytes each second; `None`: as fast as it goes.
+    /// At most so many bytes each second; `None`: unlimited.
     pub fn new(bytes_per_second: Option<u64>) -> RateLimiter {
         RateLimiter(bytes_per_second.map(|rate| Arc::new(Limit::new(Box::new(SystemClock::new()), rate))))
     }
@@ -83,7 +83,7 @@ mod tests {
     use super::*;
     use futures::future::BoxFuture;
 
-    /// Time that stands where it is put.
+    /// A clock that moves only when set.
     struct Stopped(Arc<Mutex<Duration>>);
 
     impl Clock for Stopped {

@@ -1,8 +1,7 @@
 //! Whether chunkservers can be reached from where this client runs, found out before anything depends on it.
 //!
-//! A packet that a firewall swallows is answered by nothing: a transfer finds out only as its connections run into their time-outs, chunk
-//! by chunk. A short question to several chunkservers at once tells as much in less time, and costs one round trip where they are
-//! there.
+//! A firewall that drops packets sends no reply: a transfer notices only as its connections time out, chunk by chunk. A short request to
+//! several chunkservers in parallel shows the same sooner, and costs one round trip if they are reachable.
 
 use crate::client::Client;
 use bytes::Bytes;
@@ -16,15 +15,15 @@ use std::time::Duration;
 const PATIENCE: Duration = Duration::from_secs(2);
 /// Chunkservers that are asked: so many that one rack, or one machine that is down, does not stand for all.
 const ASKED_MAX: usize = 16;
-/// Of those, how many at once in the beginning.
+/// Of those, how many are asked first, in parallel.
 const ASKED_FIRST: usize = 3;
 /// When the others are asked too.
 const OTHERS_AFTER: Duration = Duration::from_millis(300);
 
 impl Client {
-    /// Whether any chunkserver answers from here, within two seconds. One answer proves that there is a way; it is `false` only if of
-    /// up to sixteen chunkservers none gave one, so not for one that is down. `true` as well where there is none to ask, and where one
-    /// runs in this process. Moves no data; cancel-safe.
+    /// Whether any chunkserver answers from here, within two seconds. One answer proves that there is a route; it is `false` only if
+    /// of up to sixteen chunkservers none gave one, so not for one that is down. `true` as well where there is none to ask, and where
+    /// one runs in this process. Moves no data; cancel-safe.
     pub async fn reaches_chunkservers(&self) -> bool {
         let (view, directory) = (self.view(), &self.inner.directory);
         let nodes = asked(view.membership());
@@ -36,7 +35,7 @@ impl Client {
     }
 }
 
-/// Whether one of these answers a question, whatever the answer is, before patience ends.
+/// Whether any of these replies at all before the timeout.
 async fn any_answers(addresses: &[&str], transport: &dyn Transport, clock: &dyn Clock) -> bool {
     let ask = |(index, address): (usize, &&str)| {
         let address = (*address).to_owned();
@@ -111,7 +110,7 @@ mod tests {
         }
     }
 
-    /// Every sleep is over as soon as nobody else has anything to do.
+    /// Every sleep ends as soon as all other tasks are idle.
     struct Impatient;
 
     impl Clock for Impatient {

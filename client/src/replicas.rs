@@ -1,8 +1,8 @@
 //! Writing one chunk to the chunkservers that should hold it.
 //!
-//! All owners are written at once; of a chunk that may be there, a quorum is asked for it first. A node that is down, full, or
-//! slow is made up for by the next one on the slot's list (a hand-off). The chunk counts as written when a write quorum of
-//! receipts is there, over two zones where the ring has them (P1); the copies beyond it go on in the background.
+//! All owners are written in parallel; if the chunk may exist, a quorum is asked for it first. A node that is down, full, or
+//! slow is replaced by the next one on the slot's list (a hand-off). The chunk counts as written when a write quorum of
+//! receipts has arrived, over two zones where the ring has them (P1); the replicas beyond it continue in the background.
 
 use crate::budget::MemoryPermit;
 use crate::client::{Asker, ClientInner};
@@ -24,7 +24,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::mpsc;
 
-/// A quorum that is not there after this long is sought on further nodes as well.
+/// Without a quorum after this long, further nodes are tried as well.
 const HAND_OFF_AFTER: Duration = Duration::from_secs(1);
 
 /// With more memory than this in use, uploads give the replicas beyond the quorum some time before they read on.
@@ -38,7 +38,7 @@ pub(crate) struct ReplicaTarget {
     pub(crate) bucket: cairn_common::name::BucketName,
     /// Who stores them.
     pub(crate) asker: Asker,
-    /// Copies that are wanted.
+    /// The replica count.
     pub(crate) replicas: u8,
 }
 
@@ -61,19 +61,19 @@ impl DurableChunk {
     }
 }
 
-/// What is done to a node's copy.
+/// What is done to a node's replica.
 #[derive(Clone)]
 enum ReplicaOp {
-    /// Send the bytes. The memory stays counted until the last copy is written.
+    /// Send the bytes. The memory stays counted until the last replica is written.
     Put(VerifiedChunk, Arc<MemoryPermit>),
     /// Ask for the chunk by its name, and send the bytes where it is not. Notes whether a node needed them.
     PutIfMissing(VerifiedChunk, Arc<MemoryPermit>, Arc<AtomicBool>),
-    /// Have the copy that is there checked again.
+    /// Have the existing replica verified again.
     Touch,
 }
 
-/// Writes a chunk to a quorum. Where the client's scout thinks so, nodes are asked for it first, and those that have it are not
-/// sent its bytes.
+/// Writes a chunk to a quorum. Where the client's dedup probe says so, nodes are asked for it first, and those that have it are
+/// not sent its bytes.
 pub(crate) async fn write(
     inner: &Arc<ClientInner>,
     target: &ReplicaTarget,
@@ -92,9 +92,9 @@ pub(crate) async fn write(
     Ok(DurableChunk { found, ..written })
 }
 
-/// A chunk of the version that is being replaced. It is referred to, and so it was durable on a quorum and has been looked after since: if a
-/// quorum still has it, the masters need no receipts for another reference. Which copies are known to be bad their nodes know,
-/// and have no more. `None`: it is to be written like any other.
+/// A chunk of the version that is being replaced. It is referenced, and so it was durable on a quorum and has been maintained since: if a
+/// quorum still has it, the masters need no receipts for another reference. Nodes no longer report replicas that they know to be bad.
+/// `None`: it is to be written like any other.
 pub(crate) async fn still_there(
     inner: &Arc<ClientInner>,
     target: &ReplicaTarget,
@@ -215,8 +215,8 @@ struct QuorumWrite<'a> {
 type Answer = (NodeId, Result<Receipt, ChunkError>);
 
 impl ReplicaOp {
-    /// Nodes to begin with. A chunk that is there is read back from each disk that is asked for it, so no more are than a receipt is needed of;
-    /// that the others have it is for repair to see to, as for every chunk.
+    /// Nodes to start with. Each disk that is asked for an existing chunk verifies it, so ask only as many as receipts are needed; repair
+    /// covers the other replicas, as for every chunk.
     fn begins_with(&self, wanted: usize, copies: usize) -> usize {
         match self {
             ReplicaOp::PutIfMissing(..) => wanted,

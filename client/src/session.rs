@@ -1,4 +1,4 @@
-//! The conversation with the masters: numbered commands, so that a retry is never executed twice, and the standing upload
+//! The session with the masters: numbered commands, so that a retry is never executed twice, and the standing upload
 //! window, so that a small file costs one commit and nothing before it.
 
 use crate::client::{Asker, Backoff, ClientInner, is_transient, wrong_reply};
@@ -14,7 +14,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
-/// How long a command is repeated before its outcome is given up as unknown.
+/// How long a command is retried before its outcome is reported as unknown.
 const WRITE_PATIENCE: Duration = Duration::from_secs(30);
 
 /// How long ending a session is repeated. Until it has ended, nothing that came after its windows is collected or moved.
@@ -43,11 +43,11 @@ struct Numbers {
 #[derive(Default)]
 struct Windows {
     standing: Option<Arc<Window>>,
-    /// Replaced ones, until nobody uses them.
+    /// Replaced ones, until they are unused.
     replaced: Vec<Arc<Window>>,
 }
 
-/// An upload window. Whoever holds a reference keeps it open.
+/// An upload window. Any reference keeps it open.
 pub(crate) struct Window {
     pub(crate) id: WindowId,
     session: SessionId,
@@ -155,13 +155,13 @@ impl Sessions {
         }
     }
 
-    /// Closes windows that are old and that no upload uses any more, so that collection can go on.
+    /// Closes windows that are old and no longer in use, so that collection can proceed.
     pub(crate) async fn close_unused_windows(&self, inner: &ClientInner) {
         let Some(session) = self.current.lock().await.clone() else { return };
         let now = inner.clock.monotonic();
         let unused: Vec<WindowId> = {
             let mut windows = session.windows.lock().await;
-            // Nobody may upload anything for hours, which would have replaced it.
+            // There may be no upload for hours to replace it.
             if windows.standing.as_ref().is_some_and(|standing| !standing.is_fresh(now)) {
                 let old = windows.standing.take();
                 windows.replaced.extend(old);
@@ -198,7 +198,7 @@ impl Sessions {
             let request = MasterRequest::Write { session: None, command: command.clone() };
             match inner.call(&Asker::default(), request).await {
                 Ok(_) => return,
-                // Ending it twice is ending it.
+                // Ending a session is idempotent.
                 Err(error) if error.kind().is_retryable() && patience.wait().await => {}
                 Err(error) => return tracing::debug!(%error, "cannot end the session; it ends with its lease"),
             }
@@ -225,7 +225,7 @@ impl Sessions {
                     return Ok(session);
                 }
                 Ok(_) => return Err(wrong_reply()),
-                // A session that was opened without our hearing of it ends by itself.
+                // A session whose reply was lost expires automatically.
                 Err(error) if error.kind().is_retryable() && patience.wait().await => {}
                 Err(MasterError::Unknown) => return Err(MasterError::Unavailable("the answer was lost".to_owned())),
                 Err(error) => return Err(error),

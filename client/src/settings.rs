@@ -1,5 +1,5 @@
-//! Which cluster, as whom: what a program was told, then the environment, then `$XDG_CONFIG_HOME/cairn/config.toml`. The command line and
-//! [`Store::from_env`](crate::Store::from_env) find both here, so that what works for one works for the other.
+//! Cluster and credentials: from a program's overrides, then the environment, then `$XDG_CONFIG_HOME/cairn/config.toml`. The command line
+//! and [`Store::from_env`](crate::Store::from_env) find both here, so that what works for one works for the other.
 //!
 //! ```toml
 //! current = "home"                            # the profile that is meant where none is named; else `default`
@@ -119,7 +119,7 @@ impl std::error::Error for SettingsError {
     }
 }
 
-/// What a program was told itself, by flags for example: it comes before everything else.
+/// Settings given to the program directly, by flags for example: they take precedence.
 #[derive(Clone, Debug, Default)]
 pub struct Overrides {
     /// Which profile.
@@ -181,7 +181,7 @@ fn one_or_several<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Stri
     })
 }
 
-/// What stands between commas.
+/// The comma-separated items.
 fn listed(text: &str) -> Vec<String> {
     text.split(',').map(|url| url.trim().to_owned()).filter(|url| !url.is_empty()).collect()
 }
@@ -209,7 +209,7 @@ pub enum Credential {
 pub enum KeySource {
     /// Nowhere.
     Nowhere,
-    /// The program was told itself: [`Overrides::key_file`].
+    /// Given to the program directly: [`Overrides::key_file`].
     Told,
     /// These variables of the environment, in words.
     Environment(&'static str),
@@ -226,7 +226,7 @@ pub struct ConnectionSettings {
     pub endpoint: Option<String>,
     /// URL of the S3 API.
     pub s3_endpoint: Option<String>,
-    /// As whom.
+    /// The credential.
     pub credential: Credential,
     /// Where that was named.
     pub key_source: KeySource,
@@ -264,7 +264,7 @@ impl ConnectionSettings {
 }
 
 impl ConfigFile {
-    /// The file of whoever runs this program; an empty one if there is none.
+    /// The current user's file; an empty one if there is none.
     pub fn of_user() -> Result<ConfigFile, SettingsError> {
         ConfigFile::path(variable).map_or_else(|| Ok(ConfigFile::default()), |path| ConfigFile::read(&path))
     }
@@ -365,7 +365,7 @@ impl ConfigFile {
         self.profile.is_empty()
     }
 
-    /// The failure of naming a profile that is not there.
+    /// The error for a profile that does not exist.
     pub fn no_profile(&self, name: &str) -> SettingsError {
         let known = self.profile.keys().cloned().collect::<Vec<_>>().join(", ");
         let advice = if known.is_empty() {
@@ -490,8 +490,8 @@ fn two_lines(text: &str) -> Result<(String, String), SettingsError> {
     }
 }
 
-/// Whether a file with a secret is open to others who should not have it: to everybody, or to a group. Not if somebody else has put it there
-/// for this process, which could not change it: systemd and containers hand secrets over as root's, readable for the service's group
+/// Whether a file with a secret is open to others who should not have it: to everybody, or to a group. Not if another user provided it for
+/// this process, which could not change it: systemd and containers hand secrets over as root's, readable for the service's group
 /// (`-r--r-----`), or on a read-only file system of their own.
 pub fn is_exposed(path: &Path) -> io::Result<bool> {
     let found = std::fs::metadata(path)?;
@@ -513,8 +513,8 @@ fn owned_by_one(path: &Path) -> Result<(), SettingsError> {
     Err(failure.advise(format!("chmod 600 {}", path.display())))
 }
 
-/// Refuses a file with a command that somebody else could have put there: who can write to it or to a folder between it and the home folder, or
-/// owns one of them.
+/// Refuses a file with a command that another user could have put there: one who owns, or can write to, the file or a directory between it and
+/// the home directory.
 fn written_by_one(path: &Path) -> Result<(), SettingsError> {
     let user = rustix::process::geteuid().as_raw();
     let home = std::env::var_os("HOME").map(PathBuf::from);
@@ -528,9 +528,9 @@ fn written_by_one(path: &Path) -> Result<(), SettingsError> {
     let (named, real) = (std::path::absolute(path).map_err(look)?, path.canonicalize().map_err(look)?);
     for place in [up_to_home(&named), up_to_home(&real)].iter().flatten() {
         let found = std::fs::metadata(place).map_err(|error| SettingsError::file(place, "look at it", error))?;
-        // A group with its user's number has nobody else in it, and many systems make files for it to write to.
+        // A group with its user's number has no other member, and many systems make files for it to write to.
         let others = if found.gid() == user { 0o002 } else { 0o022 };
-        // In a folder such as /tmp, with the sticky bit, nobody replaces what is another's.
+        // In a directory with the sticky bit, such as /tmp, no user can replace another's files.
         let is_open = found.mode() & others != 0 && !(found.is_dir() && found.mode() & 0o1000 != 0);
         if is_open || ![0, user].contains(&found.uid()) {
             let message = "a credential_command stands there, and others may write to it";
@@ -611,7 +611,7 @@ mod tests {
         assert_eq!(file.named("other").err().unwrap().kind(), ErrorKind::Invalid);
         assert_eq!(file.current(&none, env(&[("CAIRN_PROFILE", "x")])).err().unwrap().kind(), ErrorKind::Invalid);
         assert!(ConfigFile::default().current(&none, env(&[])).is_ok());
-        // The file says which is meant, unless somebody else does.
+        // The file selects the profile, unless it is overridden.
         let chosen = ConfigFile { current: Some("work".to_owned()), ..file.clone() };
         assert!(chosen.current(&none, env(&[])).unwrap() == work);
         assert_eq!(chosen.current(&none, env(&[("CAIRN_PROFILE", "default")])).unwrap().masters, ["http://a:1"]);

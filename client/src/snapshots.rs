@@ -1,4 +1,4 @@
-//! The past of a bucket: snapshots, and what happened in it. What was there is read by [`Client::as_of`].
+//! A bucket's history: snapshots and changes. [`Client::as_of`] reads past states.
 
 use crate::client::{Client, wrong_reply};
 use crate::error::Error;
@@ -22,7 +22,7 @@ pub enum PointInTime {
     Snapshot(SnapshotName),
 }
 
-/// The text names no moment.
+/// The text is not a point in time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "a moment is a time such as 2026-12-24T18:00:00Z, a day (its beginning in UTC), the number of a commit, or the name of a snapshot"
@@ -60,27 +60,27 @@ impl Client {
         }
     }
 
-    /// Keeps what is in a bucket now until the snapshot is removed. Takes the same time however much that is.
+    /// Keeps what is in a bucket now until the snapshot is removed. Takes constant time.
     pub async fn make_snapshot(&self, bucket: &BucketName, name: &SnapshotName) -> Result<(), Error> {
         self.write(Command::MakeSnapshot { bucket: bucket.clone(), name: name.clone() }).await?;
         Ok(())
     }
 
-    /// Removes a snapshot, and by and by what only it kept.
+    /// Removes a snapshot, and eventually the data that only it kept.
     pub async fn remove_snapshot(&self, bucket: &BucketName, name: &SnapshotName) -> Result<(), Error> {
         self.write(Command::RemoveSnapshot { bucket: bucket.clone(), name: name.clone() }).await?;
         Ok(())
     }
 
-    /// Makes a bucket of what is in another one now, or was at a snapshot. Takes the same time however much that is, and no room: what is
-    /// done to one of the two is not seen in the other.
+    /// Forks a bucket from its current state or from a snapshot. Takes constant time and no space. Changes to either bucket are not
+    /// visible in the other.
     pub async fn fork_bucket(
         &self,
         from: &BucketName,
         snapshot: Option<&SnapshotName>,
         name: &BucketName,
     ) -> Result<(), Error> {
-        // The masters put in the tenant of whoever asks.
+        // The masters fill in the caller's tenant.
         let (from, snapshot, name) = (from.clone(), snapshot.cloned(), name.clone());
         self.write(Command::ForkBucket { from, snapshot, name, tenant: TenantId::FIRST }).await?;
         Ok(())
@@ -94,7 +94,7 @@ impl Client {
         }
     }
 
-    /// The stamp of a moment of a bucket, for [`Client::as_of`].
+    /// The stamp of a point in time of a bucket, for [`Client::as_of`].
     pub async fn stamp_of(&self, bucket: &BucketName, moment: &PointInTime) -> Result<Stamp, Error> {
         let name = match moment {
             PointInTime::At(stamp) => return Ok(*stamp),
@@ -105,8 +105,8 @@ impl Client {
         Ok(snapshot.ok_or_else(|| MasterError::Refused(missing()))?.stamp)
     }
 
-    /// What happened to the files of a bucket that have a prefix, the oldest first, behind a position; at most `limit`, up to 1,000. With `None`
-    /// nothing, and where now is. Going on with `next` misses nothing; if some of it is not kept any more, that is an error.
+    /// Events of a bucket's files with a prefix, oldest first, after a position; at most `limit`, up to 1,000. With `None`: no events, only the
+    /// current position. Continuing from `next` misses nothing; if some events are no longer kept, that is an error.
     pub async fn events(
         &self,
         bucket: &BucketName,
@@ -137,7 +137,7 @@ impl Client {
         }
     }
 
-    /// The same, with each change that took others back: to when ([`Client::taking_back_to`]).
+    /// The same, and for each undo the stamp it rolled back to ([`Client::taking_back_to`]).
     pub async fn undo_history(
         &self,
         bucket: &BucketName,

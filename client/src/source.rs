@@ -27,7 +27,7 @@ impl<R: AsyncRead + Unpin + Send> ByteSource for R {
     }
 }
 
-/// A local file from where it stands. Like the file of tokio, with a copy of all bytes less.
+/// A local file, from its current position. Like tokio's file, with one copy of the bytes fewer.
 #[derive(Debug)]
 pub struct FileSource {
     file: Arc<File>,

@@ -1,4 +1,4 @@
-//! Multipart uploads: parts in any order and at once, then one commit.
+//! Multipart uploads: parts in any order and in parallel, then one commit.
 
 use crate::client::{Client, wrong_reply};
 use crate::error::{Error, PutError};
@@ -24,8 +24,8 @@ impl Client {
         self.begin(path, attributes, checksum, (None, Condition::default())).await
     }
 
-    /// Begins an upload of `length` bytes that is appended to: each part follows the one before, whatever its size, and never
-    /// replaces one. `condition`: on the version that it replaces when it is completed. It ends by itself after [`APPENDED_UPLOAD_MS`](cairn_common::limits::APPENDED_UPLOAD_MS).
+    /// Begins an upload of `length` bytes that is appended to: each part follows the one before, whatever its size, and never replaces one. `condition`: on the version that it
+    /// replaces when it is completed. It expires after [`APPENDED_UPLOAD_MS`](cairn_common::limits::APPENDED_UPLOAD_MS).
     pub async fn begin_resumable(
         &self,
         path: &FilePath,
@@ -114,7 +114,7 @@ impl Client {
         }
     }
 
-    /// Gives an upload up and lets its parts go.
+    /// Aborts an upload and releases its parts.
     pub async fn abort_multipart(&self, upload: &MultipartRef) -> Result<(), Error> {
         self.write(Command::AbortMultipart { upload: upload.clone() }).await?;
         Ok(())

@@ -1,4 +1,4 @@
-//! Versions: listed, removed for good, locked.
+//! Versions: listed, removed permanently, locked.
 
 use crate::client::{Client, wrong_reply};
 use crate::error::Error;
@@ -10,7 +10,7 @@ use cairn_common::wire::command::{Command, CommandOutput, DeleteOutcome};
 use cairn_common::wire::master::{ListVersions, MasterReply, MasterRequest, VersionsPage};
 
 impl Client {
-    /// One page of all versions of a bucket's files, marks of removal among them. Shows every change that was acknowledged
+    /// One page of all versions of a bucket's files, including delete markers. Shows every change that was acknowledged
     /// before it began (P2).
     pub async fn list_versions(&self, request: ListVersions) -> Result<VersionsPage, Error> {
         match self.ask(MasterRequest::ListVersions(request)).await? {
@@ -19,8 +19,8 @@ impl Client {
         }
     }
 
-    /// Removes versions for good, at most 1,000, each by itself and on its own condition; the answers are in their order. `bypass`: also those that are
-    /// locked in governance mode, which takes the right to configure the bucket.
+    /// Removes versions permanently, at most 1,000, each independently and on its own condition; results are in their order. `bypass`: also those that
+    /// are locked in governance mode, which requires the right to configure the bucket.
     pub async fn delete_versions(
         &self,
         bucket: &BucketName,
@@ -34,9 +34,9 @@ impl Client {
     }
 
     /// Removes files of one bucket, at most 1,000, with all of their versions that are not locked and all that the history keeps of them, so that their
-    /// room comes back when the grace of readers is over. Takes the right to configure the bucket; who lacks it removes nothing. In a bucket that keeps
-    /// versions each file is removed in several steps, in which others see some of them: repeat it if it fails in between. The answers are in the order
-    /// of the files; `Locked`: a version stays.
+    /// space is freed when the read grace ends. Requires the right to configure the bucket; without it nothing is removed. In a bucket that keeps
+    /// versions each file is removed in several steps, in which others see some of them: repeat it if it fails in between. Results are in the order of
+    /// the files; `Locked`: a version stays.
     pub async fn delete_now(&self, bucket: &BucketName, keys: Vec<Key>) -> Result<Vec<DeleteOutcome>, Error> {
         self.dry_run().purge(bucket, keys.clone()).await?;
         if self.bucket(bucket).await?.settings.versioning == Versioning::Off {
@@ -75,7 +75,7 @@ impl Client {
     }
 
     /// Changes what keeps a version (`None`: the current one) from being removed. `bypass`: also what governance mode would
-    /// refuse, which takes the right to configure the bucket, as does taking a hold off.
+    /// refuse, which requires the right to configure the bucket, as does removing a hold.
     pub async fn set_lock(
         &self,
         path: &FilePath,

@@ -1,4 +1,4 @@
-//! What the crate `object_store` calls what Cairn has.
+//! Conversions between Cairn's types and those of the crate `object_store`.
 
 use crate::store::{About, StoreError, time_of};
 use ::object_store::path::Path;
@@ -11,7 +11,7 @@ use cairn_common::wire::master::{self, ListedFile};
 use percent_encoding::percent_decode_str;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// What errors without a better name name the store by.
+/// The store name in generic errors.
 const STORE: &str = "Cairn";
 
 /// The one storage class that there is, as S3 names it.
@@ -41,7 +41,7 @@ fn named(path: String, error: StoreError) -> Error {
     }
 }
 
-/// The tag as S3 shows it, with its quotes.
+/// The ETag as S3 shows it, with its quotes.
 pub(super) fn quoted(tags: &ETags) -> String {
     format!("\"{}\"", tags.s3())
 }
@@ -83,7 +83,7 @@ pub(super) fn range_of(range: GetRange) -> Result<master::GetRange> {
     })
 }
 
-/// A list of tags as in the header of a condition.
+/// A list of ETags as in a conditional header.
 pub(super) fn tags_of(list: &str) -> ETagCondition {
     if list.trim() == "*" {
         return ETagCondition::Any;

@@ -34,9 +34,9 @@ use std::io;
 
 /// One bucket as an [`ObjectStore`]; [`Store::object_store`] makes it. Cheap to clone.
 ///
-/// Paths are keys of the bucket. Tags (`e_tag`) are those that S3 shows for the same files, so they stay good when a program changes from
-/// `AmazonS3` to this. Keys that end with a slash, as some tools mark folders, are not listed: no path can name
-/// them. A key that cannot be a path for another reason ends a listing with an error.
+/// Paths are keys of the bucket. ETags (`e_tag`) are those that S3 shows for the same files, so they stay valid when a program changes
+/// from `AmazonS3` to this. Keys that end with a slash, as some tools mark directories, are not listed: no path can name them. A key that
+/// cannot be a path for another reason ends a listing with an error.
 ///
 /// Writes are durable when they return ([`Store::put`] says how). A future that is dropped before it ends leaves it open whether a write
 /// happened. Parts of an upload that is neither completed nor aborted stay: `cairn uploads ls` shows them.
@@ -47,7 +47,7 @@ pub struct BucketStore {
 }
 
 impl Store {
-    /// A bucket for programs that use the crate `object_store`. That the bucket is there is not looked at.
+    /// A bucket for programs that use the crate `object_store`. Does not check that the bucket exists.
     ///
     /// ```no_run
     /// # async fn example(store: cairn_client::Store) -> Result<(), Box<dyn std::error::Error>> {
@@ -84,7 +84,7 @@ impl BucketStore {
         }
     }
 
-    /// On the version that a put replaces.
+    /// The condition on the version that a put replaces.
     async fn replaces(&self, file: &FilePath, mode: PutMode) -> Result<Condition> {
         let UpdateVersion { e_tag, version } = match mode {
             PutMode::Overwrite => return Ok(Condition::default()),
@@ -96,7 +96,7 @@ impl BucketStore {
         };
         let mut condition = Condition { if_match: e_tag.as_deref().map(tags_of), ..Condition::default() };
         if let Some(version) = version {
-            // What is judged when it is stored are tag and time: so another version is found out, even one of the same bytes.
+            // The commit checks ETag and time, so it detects another version, even one with the same bytes.
             let changed = |reason: String| Error::Precondition { path: file.key.to_string(), source: reason.into() };
             let current = match self.info(file, VersionSelector::Current, Condition::default()).await {
                 Err(Error::NotFound { source, .. }) => return Err(changed(source.to_string())),
@@ -131,7 +131,7 @@ impl BucketStore {
         pages.map_ok(|page| stream::iter(page.objects.into_iter().map(Ok))).try_flatten().boxed()
     }
 
-    /// Removes a batch. The answers are in the order of the paths, and an error of the whole is one of each.
+    /// Deletes a batch. Results are in path order; an error of the whole batch is returned for each path.
     async fn delete_batch(&self, locations: Vec<Result<Path>>) -> Vec<Result<Path>> {
         let keys = locations.iter().flatten().filter_map(|location| Key::new(location.as_ref()).ok());
         let keys: Vec<_> = keys.map(|key| (key, Condition::default())).collect();
@@ -173,7 +173,7 @@ fn not_modified(file: &FilePath, info: &FileInfo) -> Error {
 }
 
 fn page_of(page: FilesPage) -> Result<ListResult> {
-    // Only as a mark of a folder does a key end like this.
+    // Only a directory marker's key ends like this.
     let files = page.files.into_iter().filter(|file| !file.key.as_str().ends_with('/'));
     Ok(ListResult {
         common_prefixes: page.prefixes.iter().map(|prefix| Ok(Path::parse(prefix)?)).collect::<Result<_>>()?,
@@ -260,7 +260,7 @@ impl ObjectStore for BucketStore {
 
     fn delete_stream(&self, locations: BoxStream<'static, Result<Path>>) -> BoxStream<'static, Result<Path>> {
         let store = self.clone();
-        // As many as are known already: whoever sends one and waits for its answer gets it.
+        // Batch only the paths that are ready: a caller that sends one and waits for its result gets it.
         let batches = locations.ready_chunks(LIST_MAX_KEYS as usize).then(move |batch| {
             let store = store.clone();
             async move { stream::iter(store.delete_batch(batch).await) }
@@ -286,7 +286,7 @@ impl ObjectStore for BucketStore {
         Ok(ListResult { common_prefixes: folders.into_iter().collect(), objects, extensions: Default::default() })
     }
 
-    /// By reference: no bytes move, whatever their number.
+    /// By reference: no data moves, whatever the size.
     async fn copy_opts(&self, from: &Path, to: &Path, options: CopyOptions) -> Result<()> {
         let (from, to, creates) = (self.file(from)?, self.file(to)?, options.mode == CopyMode::Create);
         let condition = if creates { only_new() } else { Condition::default() };
@@ -296,7 +296,7 @@ impl ObjectStore for BucketStore {
         }
     }
 
-    /// In one step, that no reader sees half of.
+    /// Atomic: no reader sees it half done.
     async fn rename_opts(&self, from: &Path, to: &Path, options: RenameOptions) -> Result<()> {
         let (from, to, creates) = (self.file(from)?, self.file(to)?, options.target_mode == RenameTargetMode::Create);
         let condition = if creates { only_new() } else { Condition::default() };
@@ -307,7 +307,7 @@ impl ObjectStore for BucketStore {
     }
 }
 
-/// The only condition of what makes a file is that there is none.
+/// A create's only precondition is that the file does not exist.
 fn exists_if(creates: bool, file: &FilePath, error: Error) -> Error {
     match error {
         Error::Precondition { source, .. } if creates => Error::AlreadyExists { path: file.key.to_string(), source },

@@ -1,4 +1,4 @@
-//! Uploads in parts: any number at once, in any order, and one step that makes them a file.
+//! Multipart uploads: any number of parts concurrently, in any order, then one commit.
 
 use super::{BucketStore, body, convert};
 use crate::options::PutOptions;

@@ -1,4 +1,4 @@
-//! The compression of MD5 (RFC 1321) over several messages side by side.
+//! The compression of MD5 (RFC 1321) over several messages in parallel.
 //!
 //! Each step of MD5 needs the result of the one before, so one message leaves most of a core idle. Vectors take a word of each of four messages in
 //! nearly the same time. They are spelt out: of arrays the compiler makes scalar code, because x86-64 has no instruction that rotates a vector.

@@ -5,7 +5,7 @@ use bytes::{Buf as _, Bytes};
 use std::collections::VecDeque;
 use wide::u32x4;
 
-/// Bodies that one thread takes side by side. Eight are no faster.
+/// Bodies that one thread hashes in parallel. Eight are no faster.
 pub(super) const LANES: usize = 4;
 
 /// Takes bytes of all jobs, at most [`LANES`], until the first is done.
@@ -29,11 +29,11 @@ fn side_by_side<W: Lanes<L>, const L: usize>(jobs: &mut [Job], length: usize) {
     }
 }
 
-/// Where the digest of a body stands.
+/// The running digest of a body.
 #[derive(Clone, Debug)]
 pub(super) struct Md5State {
     words: Words,
-    /// Bytes behind the last whole block; meaningful up to `filled`.
+    /// Bytes after the last whole block; meaningful up to `filled`.
     partial: [u8; BLOCK],
     filled: usize,
     /// Length of the body so far, in bytes.
@@ -83,7 +83,7 @@ impl Job {
         self.at_hand() == 0
     }
 
-    /// Bytes of whole blocks that lie in one piece: a multiple of [`BLOCK`]; 0: the job is done. What is left of a piece is
+    /// Bytes of whole blocks that are contiguous: a multiple of [`BLOCK`]; 0: the job is done. What is left of a piece is
     /// put together with the beginning of the next.
     fn at_hand(&mut self) -> usize {
         let Md5State { partial, filled, .. } = &mut self.state;

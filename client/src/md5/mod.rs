@@ -1,8 +1,8 @@
-//! MD5 of bodies that are uploaded at the same time, side by side.
+//! MD5 of concurrent uploads, computed in parallel lanes.
 //!
-//! MD5 is what S3 clients expect as the ETag, and the largest single cost of an upload; four bodies side by side cost little more than one
-//! (docs/decisions/0019-md5-side-by-side.md). Uploads seldom have a chunk ready at the same moment. So among several, a few chunks of each wait for
-//! company while they are written. They never wait for longer than their upload takes to need the result.
+//! MD5 is what S3 clients expect as the ETag, and the largest single cost of an upload; four bodies in parallel cost little more than one
+//! (docs/decisions/0019-md5-side-by-side.md). Uploads seldom have a chunk ready at the same moment. So among several, a few chunks of each wait to
+//! be batched while they are written. They never wait for longer than their upload takes to need the result.
 
 mod kernel;
 mod lanes;
@@ -19,7 +19,7 @@ use tokio::sync::oneshot;
 const COMPANY_MIN: usize = 3;
 /// Most memory of a body that waits for company. Fewer than [`LANES`] bodies wait, so they leave more than half of the smallest budget to others.
 const WAITING_MAX_BYTES: usize = 2 << 20;
-/// With more memory than this behind it, an upload waits before it hands over the next bytes.
+/// With more memory than this in its backlog, an upload waits before it hands over the next bytes.
 const BACKLOG_MAX_BYTES: usize = 3 << 20;
 
 /// Computes the MD5 of all uploads of a client. Cheap to clone.

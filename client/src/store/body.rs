@@ -1,4 +1,4 @@
-//! What can be stored: bytes at hand, or what brings them one after the other.
+//! What can be stored: bytes in memory, a reader or a stream.
 
 use crate::source::{ByteSource, StreamSource};
 use bytes::Bytes;
@@ -7,8 +7,8 @@ use std::fmt;
 use std::io;
 use tokio::io::AsyncRead;
 
-/// The bytes of a file that is to be stored. Text, vectors, [`Bytes`] and a [`tokio::fs::File`] become one by themselves; the rest of the file is
-/// read from where it stands.
+/// The bytes of a file that is to be stored. Text, vectors, [`Bytes`] and a [`tokio::fs::File`] convert automatically; a file is read from its
+/// current position.
 pub struct Body(BodyKind);
 
 enum BodyKind {
@@ -18,12 +18,12 @@ enum BodyKind {
 }
 
 impl Body {
-    /// What a reader yields until its end. An error of it is one of the put, and nothing is stored.
+    /// What a reader yields until its end. Its error fails the put, and nothing is stored.
     pub fn from_reader(reader: impl AsyncRead + Send + Unpin + 'static) -> Body {
         Body(BodyKind::Reader(Box::new(reader)))
     }
 
-    /// What a stream yields until its end. An error of it is one of the put, and nothing is stored.
+    /// What a stream yields until its end. Its error fails the put, and nothing is stored.
     pub fn from_stream<B, E>(stream: impl Stream<Item = Result<B, E>> + Send + 'static) -> Body
     where
         B: Into<Bytes>,
@@ -32,7 +32,7 @@ impl Body {
         Body(BodyKind::Stream(stream.map(|piece| piece.map(Into::into).map_err(io::Error::other)).boxed()))
     }
 
-    /// How many bytes there are, if they are all at hand.
+    /// How many bytes there are, if they are all in memory.
     pub(super) fn length(&self) -> Option<u64> {
         match &self.0 {
             BodyKind::Bytes(bytes) => Some(bytes.len() as u64),
@@ -114,7 +114,7 @@ impl From<&Vec<u8>> for Body {
     }
 }
 
-/// From where the file stands to its end.
+/// From the file's current position to its end.
 impl From<tokio::fs::File> for Body {
     fn from(file: tokio::fs::File) -> Body {
         Body::from_reader(file)

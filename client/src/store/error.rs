@@ -9,7 +9,7 @@ use cairn_common::wire::master::MasterError;
 use std::fmt;
 use std::io;
 
-/// Why something was not done. `path` is what it was asked for, as `bucket/key`; empty where it is about no file. The reason is for people.
+/// Why something was not done. `path` is what was requested, as `bucket/key`; empty where it is about no file. The reason is for users.
 ///
 /// ```
 /// use cairn_client::StoreError;
@@ -27,17 +27,17 @@ use std::io;
 pub enum StoreError {
     /// There is no such file, version or bucket.
     NotFound { path: String, reason: String },
-    /// Something is there that was not to be replaced, or a bucket of that name.
+    /// A file that must not be replaced exists, or a bucket of that name does.
     AlreadyExists { path: String, reason: String },
     /// It is not in the state that was asked for: another version than [`Put::if_match`](super::Put::if_match) names, a bucket that is not empty.
     Conflict { path: String, reason: String },
-    /// The request itself cannot be done: a path without a bucket, a range behind the end, settings that cannot be read.
+    /// The request itself cannot be done: a path without a bucket, a range past the end, settings that cannot be read.
     Invalid { path: String, reason: String },
     /// The key is not known, or may not do this, or the file is locked.
     Denied { path: String, reason: String },
     /// No server answers, or too few do. Nothing was changed: trying again makes sense.
     Unavailable { path: String, reason: String },
-    /// The answer to a write was lost: it may or may not have happened. Look, or repeat it.
+    /// The answer to a write was lost: it may or may not have happened. Check, or retry.
     Unknown { path: String, reason: String },
     /// The cluster is full, or a quota is used up.
     NoSpace { path: String, reason: String },
@@ -130,7 +130,7 @@ impl From<StoreError> for io::Error {
 
 impl From<SettingsError> for StoreError {
     fn from(error: SettingsError) -> StoreError {
-        // A key file that is not there is no file that is not there.
+        // A missing key file must not look like a missing stored file.
         let kind = if error.kind() == ErrorKind::Denied { ErrorKind::Denied } else { ErrorKind::Invalid };
         StoreError::new(kind, String::new(), error.to_string())
     }

@@ -47,7 +47,7 @@ impl Get {
         Get { client: client.clone(), path: file(path), options: GetOptions::default() }
     }
 
-    /// Only these bytes, counted from 0: `..100`, `100..200`, `200..`. A range that goes beyond the end stops there; one that begins behind it, or
+    /// Only these bytes, counted from 0: `..100`, `100..200`, `200..`. A range that goes beyond the end stops there; one that begins past it, or
     /// has no bytes, is [`StoreError::Invalid`].
     pub fn range(mut self, range: impl RangeBounds<u64>) -> Get {
         let start = match range.start_bound() {
@@ -90,7 +90,7 @@ impl Get {
         self.await?.bytes().await
     }
 
-    /// The bytes piece by piece. That there is no such file is told by the first item.
+    /// The bytes piece by piece. The first item reports a missing file.
     pub fn stream(self) -> BoxStream<'static, Result<Bytes, StoreError>> {
         futures::stream::once(self.into_future()).try_flatten().boxed()
     }

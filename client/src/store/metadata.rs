@@ -32,7 +32,7 @@ pub struct Metadata {
     pub content_disposition: Option<String>,
     /// `Cache-Control`.
     pub cache_control: Option<String>,
-    /// What was stored with it beside; names in lower case.
+    /// User metadata; names in lower case.
     pub metadata: BTreeMap<String, String>,
 }
 

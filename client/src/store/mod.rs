@@ -1,7 +1,7 @@
-//! The library as programs want it: paths are text, bodies are what one has at hand, and nothing of the protocol shows.
+//! The high-level API: paths are strings, bodies are ordinary Rust types, and the protocol is hidden.
 //!
-//! Everything here is a few lines around [`Client`], which does the work and has all there is beside files: versions, history, policies,
-//! administration.
+//! Everything here is a thin wrapper around [`Client`], which does the work and has everything besides files: versions, history,
+//! policies, administration.
 
 mod body;
 mod error;
@@ -71,9 +71,9 @@ impl From<Client> for Store {
 }
 
 impl Store {
-    /// The cluster that the command line would talk to from here, as whom it would: by the variables `CAIRN_MASTERS`, `CAIRN_ACCESS_KEY` and
-    /// `CAIRN_SECRET_KEY` or `CAIRN_KEY_FILE`, `CAIRN_CA_FILE` and `CAIRN_PROFILE`, and the profiles in `~/.config/cairn/config.toml`
-    /// ([`settings`](crate::settings)).
+    /// The cluster that the command line would talk to from here, with the same credentials: by the variables `CAIRN_MASTERS`,
+    /// `CAIRN_ACCESS_KEY` and `CAIRN_SECRET_KEY` or `CAIRN_KEY_FILE`, `CAIRN_CA_FILE` and `CAIRN_PROFILE`, and the profiles in
+    /// `~/.config/cairn/config.toml` ([`settings`](crate::settings)).
     ///
     /// Fails within about a second with [`StoreError::Unavailable`], which names the addresses, if no server listens there.
     pub async fn from_env() -> Result<Store, StoreError> {
@@ -91,7 +91,7 @@ impl Store {
         Ok(Client::connect(config).await?.into())
     }
 
-    /// The client behind it: for versions, history, snapshots, atomic changes of several files, and administration.
+    /// The underlying client: for versions, history, snapshots, atomic changes of several files, and administration.
     pub fn client(&self) -> &Client {
         &self.client
     }
@@ -113,7 +113,7 @@ impl Store {
         Get::new(&self.client, path.as_ref())
     }
 
-    /// What is known about a file. [`StoreError::NotFound`] if it is not there. Cancel-safe.
+    /// A file's metadata. [`StoreError::NotFound`] if it does not exist. Cancel-safe.
     pub async fn head(&self, path: impl AsRef<str>) -> Result<Metadata, StoreError> {
         let path = file(path.as_ref())?;
         let info = match self.client.stat(&path, Condition::default()).await.or_path(&path)? {
@@ -138,8 +138,8 @@ impl Store {
         }
     }
 
-    /// All files below a bucket or a folder in it, at any depth, in the order of their keys. `photos/2026` means what is in the folder
-    /// `2026`: neither `photos/2026-old/x` nor a file `photos/2026`.
+    /// All files below a bucket or a directory in it, at any depth, in the order of their keys. `photos/2026` means what is in the
+    /// directory `2026`: neither `photos/2026-old/x` nor a file `photos/2026`.
     ///
     /// Comes page by page as it is read, and may be dropped at any time. Files that are stored or removed meanwhile may or may not come.
     pub fn list(&self, prefix: impl AsRef<str>) -> BoxStream<'static, Result<Entry, StoreError>> {
@@ -159,7 +159,7 @@ impl Store {
         files.try_flatten().boxed()
     }
 
-    /// Removes a file. One that is not there is no error. `Ok`: no later read sees it; the bucket's history and versions may keep it. Dropped
+    /// Removes a file. A missing file is not an error. `Ok`: no later read sees it; the bucket's history and versions may keep it. Dropped
     /// before it ends: it may or may not be removed.
     pub async fn delete(&self, path: impl AsRef<str>) -> Result<(), StoreError> {
         let path = file(path.as_ref())?;
@@ -172,16 +172,16 @@ impl Store {
         }
     }
 
-    /// Makes a file of the bytes of another one, with its content type and metadata, and replaces what is there. Moves no bytes, whatever
-    /// their number. The bucket may be another one. Durable as [`Store::put`]; dropped before it ends, it may or may not have happened.
+    /// Copies a file, with its content type and metadata, and replaces the destination. Moves no data, whatever the size. The bucket may
+    /// be another one. Durable as [`Store::put`]; dropped before it ends, it may or may not have happened.
     pub async fn copy(&self, from: impl AsRef<str>, to: impl AsRef<str>) -> Result<PutResult, StoreError> {
         let (from, to) = (file(from.as_ref())?, file(to.as_ref())?);
         let any = Condition::default;
         Ok(self.client.copy(&from, any(), &to, any(), None).await.or_path(&from)?.into())
     }
 
-    /// Gives a file another name in its bucket, in one step that no reader sees half of, and replaces what is there. Durable as
-    /// [`Store::put`]; dropped before it ends, it may or may not have happened.
+    /// Renames a file within its bucket, atomically, and replaces the destination. Durable as [`Store::put`]; dropped before it
+    /// ends, it may or may not have happened.
     pub async fn rename(&self, from: impl AsRef<str>, to: impl AsRef<str>) -> Result<PutResult, StoreError> {
         let (from, to) = (file(from.as_ref())?, file(to.as_ref())?);
         if from.bucket != to.bucket {
@@ -192,7 +192,7 @@ impl Store {
         Ok(self.client.rename(&from, any(), &to.key, any()).await.or_path(&from)?.into())
     }
 
-    /// Makes a bucket. [`StoreError::AlreadyExists`] if the name is taken, by whomever.
+    /// Makes a bucket. [`StoreError::AlreadyExists`] if the name is taken, by any tenant.
     pub async fn create_bucket(&self, name: &str) -> Result<(), StoreError> {
         let bucket = BucketName::new(name).or_path(name)?;
         self.client.create_bucket(&bucket, None).await.or_path(name).map(drop)
@@ -217,7 +217,7 @@ impl Store {
     }
 }
 
-/// The bucket of a path, and what stands behind it.
+/// The bucket of a path, and the text after it.
 fn place(text: &str) -> Result<(BucketName, String), StoreError> {
     let invalid = |reason: String| StoreError::Invalid { path: text.to_owned(), reason };
     let address: Address = text.parse().map_err(|error| invalid(format!("{error}; write bucket/key")))?;

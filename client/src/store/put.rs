@@ -36,15 +36,15 @@ impl Put {
         Put { client: client.clone(), path: file(path), body, options }
     }
 
-    /// Only if there is no such file: otherwise [`StoreError::AlreadyExists`]. Of several that try it at once, one succeeds.
+    /// Only if there is no such file: otherwise [`StoreError::AlreadyExists`]. Of several concurrent attempts, one succeeds.
     pub fn if_absent(mut self) -> Put {
         let if_none_match = Some(ETagCondition::Any);
         self.options.condition = Condition { if_none_match, ..Condition::default() };
         self
     }
 
-    /// Only if the file has these bytes now, by the `etag` of an earlier answer: otherwise [`StoreError::Conflict`]. So nothing is replaced that
-    /// nobody has seen.
+    /// Only if the file has these bytes now, by the `etag` of an earlier answer: otherwise [`StoreError::Conflict`]. So no unseen version is
+    /// replaced.
     pub fn if_match(mut self, etag: impl Into<String>) -> Put {
         let if_match = Some(ETagCondition::OneOf(vec![etag.into()]));
         self.options.condition = Condition { if_match, ..Condition::default() };
