@@ -40,20 +40,20 @@ fn parse_rate(text: &str) -> Result<u64, String> {
 #[command(name = "cairn", version, about = ABOUT, after_help = AFTER, max_term_width = 110)]
 #[command(subcommand_required = true, arg_required_else_help = true)]
 pub(crate) struct Cli {
-    /// Where and as whom.
+    /// Which cluster, and which credentials.
     #[command(flatten)]
     pub(crate) connection: ConnectionArgs,
     /// What is printed.
     #[command(flatten)]
     pub(crate) output: OutputArgs,
-    /// Files at once
+    /// Number of files to process in parallel
     #[arg(short, long, global = true, default_value_t = 8, value_name = "N")]
     #[arg(value_parser = clap::value_parser!(u16).range(1..=i64::from(JOBS_MAX)))]
     pub(crate) jobs: u16,
-    /// At most so many bytes of files each second, all together: 50M, 512K
+    /// Limit file transfers to this many bytes per second in total: 50M, 512K
     #[arg(long, global = true, value_name = "SIZE", value_parser = parse_rate)]
     pub(crate) limit_rate: Option<u64>,
-    /// Take addresses as they stand: `*` and `?` are part of keys
+    /// Take addresses literally: `*` and `?` are part of keys
     #[arg(long, global = true)]
     pub(crate) literal: bool,
     /// What to do.
@@ -64,26 +64,26 @@ pub(crate) struct Cli {
 /// What to do.
 #[derive(Subcommand, Debug)]
 pub(crate) enum Verb {
-    /// Make buckets
+    /// Create buckets
     Mb(mb::MbArgs),
     /// Remove empty buckets
     Rb(rb::RbArgs),
-    /// How buckets are configured
+    /// Show or change bucket settings
     #[command(subcommand)]
     Bucket(bucket::BucketVerb),
-    /// List buckets, or what is in one
+    /// List buckets or their contents
     Ls(ls::LsArgs),
-    /// Show everything known about files or buckets
+    /// Show all details of files or buckets
     Stat(stat::StatArgs),
     /// Store local files
     Put(put::PutArgs),
-    /// Fetch files; each appears whole under its name or not at all
+    /// Download files; each appears complete under its name or not at all
     Get(get::GetArgs),
-    /// Store what comes from standard input: put - ADDRESS
+    /// Store standard input; the same as put - ADDRESS
     Pipe(put::PipeArgs),
     /// Write files to standard output
     Cat(cat::CatArgs),
-    /// Write how files begin to standard output
+    /// Write the beginning of files to standard output
     Head(cat::HeadArgs),
     /// Copy files within Cairn, without moving their bytes
     Cp(cp::CpArgs),
@@ -91,55 +91,55 @@ pub(crate) enum Verb {
     Mv(mv::MvArgs),
     /// Remove files
     Rm(rm::RmArgs),
-    /// Make files again what they were
+    /// Restore files to an earlier state
     Restore(restore::RestoreArgs),
-    /// Take back the last change, or all since a time
+    /// Undo the last change, or all changes since a time
     Undo(restore::UndoArgs),
-    /// Show what happened in a bucket
+    /// Show the change history of a bucket
     Log(log::LogArgs),
-    /// Make a bucket that begins as another one; nothing is copied
+    /// Create a bucket as a fork of another; no data is copied
     Fork(fork::ForkArgs),
-    /// Show what happens in a bucket, until interrupted
+    /// Show changes in a bucket as they happen, until interrupted
     Watch(watch::WatchArgs),
-    /// Snapshots of buckets
+    /// Manage snapshots of buckets
     #[command(subcommand)]
     Snap(snap::SnapVerb),
     /// Sum up sizes
     Du(du::DuArgs),
     /// Find files by name, size and age
     Find(find::FindArgs),
-    /// Show folders and files indented
+    /// Show directories and files as a tree
     Tree(tree::OutlineArgs),
-    /// Make one tree like another, moving only what differs
+    /// Synchronize one tree to another, transferring only what differs
     Sync(sync::SyncArgs),
-    /// Bring buckets from another S3 store, with all that belongs to them
+    /// Import buckets from another S3 store, with their metadata and settings
     Import(Box<import::ImportCommand>),
-    /// Show in what two trees differ
+    /// Show the differences between two trees
     Diff(diff::DiffArgs),
-    /// Read stored files to their end and check every byte
+    /// Read stored files in full and check every byte
     Verify(verify::VerifyArgs),
-    /// Show what identifies the bytes of files, here or stored
+    /// Show checksums of local or stored files
     Checksum(checksum::ChecksumArgs),
-    /// Make a URL with which one file can be fetched or stored without a key
+    /// Create a presigned URL to download or upload one file without an access key
     #[command(visible_alias = "share")]
     Presign(presign::PresignArgs),
-    /// Multipart uploads that are not finished
+    /// Manage unfinished multipart uploads
     #[command(subcommand)]
     Uploads(uploads::UploadsVerb),
-    /// Print settings for programs that speak S3
+    /// Print settings for S3 clients
     S3Config(s3_config::S3ConfigArgs),
-    /// Clusters by name, in the configuration file
+    /// Manage profiles: named clusters in the configuration file
     #[command(subcommand)]
     Profile(profile::ProfileVerb),
-    /// Look why something does not work, and say what to do
+    /// Diagnose problems and suggest fixes
     Doctor,
-    /// Put an S3 endpoint or the cluster under load, and show how it answers
+    /// Benchmark an S3 endpoint or the cluster
     Bench(bench::BenchArgs),
     /// Print a script that completes verbs and options in a shell
     Completion(completion::CompletionArgs),
     /// Show which nodes hold the chunks of a file
     Where(locate::LocateArgs),
-    /// Look after the cluster
+    /// Administer the cluster
     #[command(subcommand)]
     Admin(admin::AdminVerb),
     /// Show the version

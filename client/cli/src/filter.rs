@@ -14,7 +14,7 @@ pub(crate) struct FilterArgs {
     /// Only names that match (quote it; may be repeated)
     #[arg(long, value_name = "PATTERN")]
     include: Vec<String>,
-    /// Not names that match, nor what is in folders that do; wins over --include
+    /// Skip names that match, and the contents of directories that match; wins over --include
     #[arg(long, value_name = "PATTERN")]
     exclude: Vec<String>,
 }

@@ -21,22 +21,22 @@ const BLOCK_ROWS: usize = 1000;
 /// Flags about what is printed.
 #[derive(Args, Clone, Debug, Default)]
 pub(crate) struct OutputArgs {
-    /// One JSON object a line on standard output, errors as JSON on standard error
+    /// Print one JSON object per line on standard output, and errors as JSON on standard error
     #[arg(long, global = true, help_heading = "Output")]
     pub(crate) json: bool,
-    /// Exact sizes in bytes
+    /// Show exact sizes in bytes
     #[arg(long, global = true, help_heading = "Output")]
     pub(crate) bytes: bool,
     /// How progress is shown
     #[arg(long, global = true, value_enum, default_value_t, value_name = "HOW", help_heading = "Output")]
     pub(crate) progress: Shown,
-    /// No progress, no notes; errors only
+    /// Print only errors: no progress, no notes
     #[arg(short, long, global = true, help_heading = "Output")]
     pub(crate) quiet: bool,
-    /// Say more: every item (-v), and what the client does (-vv)
+    /// Print more: every item (-v), and what the client does (-vv)
     #[arg(short, long, global = true, action = clap::ArgAction::Count, help_heading = "Output")]
     pub(crate) verbose: u8,
-    /// Log each HTTP call and its answer, without headers and queries, which may hold secrets
+    /// Log each HTTP request and response, without headers and query strings, which may hold secrets
     #[arg(long, global = true, help_heading = "Output")]
     pub(crate) trace_http: bool,
     /// No colours [env: NO_COLOR]

@@ -13,13 +13,13 @@ use clap::Args;
 use std::io;
 use std::path::PathBuf;
 
-/// Whether bytes go straight to and from the chunkservers.
+/// Whether data is transferred directly to and from the chunkservers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Direct {
-    /// Straight; through the HTTP API where no chunkserver can be reached and --endpoint says where that is
+    /// Directly; through the HTTP API if no chunkserver is reachable and --endpoint is set
     #[default]
     Auto,
-    /// Straight, or not at all
+    /// Directly, or fail
     Always,
     /// Through the HTTP API at --endpoint
     Never,
@@ -28,24 +28,25 @@ pub(crate) enum Direct {
 /// Connection flags.
 #[derive(Args, Clone, Debug, Default)]
 pub(crate) struct ConnectionArgs {
-    /// Profile of the configuration file [env: CAIRN_PROFILE]
+    /// Profile to use from the configuration file [env: CAIRN_PROFILE]
     #[arg(long, global = true, value_name = "NAME", help_heading = "Connection")]
     pub(crate) profile: Option<String>,
-    /// Node URLs of masters, separated by commas; one that answers is enough [env: CAIRN_MASTERS]
+    /// Node URLs of masters, separated by commas; one reachable master is enough [env: CAIRN_MASTERS]
     #[arg(long, global = true, value_name = "URL,…", value_delimiter = ',', help_heading = "Connection")]
     pub(crate) masters: Vec<String>,
-    /// URL of the HTTP API, for bytes of files. A master must be reached as well; where none is, use S3 (cairn s3-config)
+    /// URL of the HTTP API, for file data. A master must be reachable too; if none is, use S3 (cairn s3-config)
     /// [env: CAIRN_ENDPOINT]
     #[arg(long, global = true, value_name = "URL", help_heading = "Connection")]
     pub(crate) endpoint: Option<String>,
-    /// URL of the S3 API, for signed URLs and settings of other programs [env: CAIRN_S3_ENDPOINT, or AWS_ENDPOINT_URL_S3]
+    /// URL of the S3 API, for presigned URLs and settings of other programs [env: CAIRN_S3_ENDPOINT, or
+    /// AWS_ENDPOINT_URL_S3]
     #[arg(long, global = true, value_name = "URL", help_heading = "Connection")]
     pub(crate) s3_endpoint: Option<String>,
-    /// Whether bytes of files go straight to and from the chunkservers, or through the HTTP API
+    /// Whether file data is transferred directly to and from the chunkservers, or through the HTTP API
     #[arg(long, global = true, value_enum, default_value_t, value_name = "WHEN", help_heading = "Connection")]
     pub(crate) direct: Direct,
-    /// File with the access key and the secret, a line each, as servers write admin.key
-    /// [env: CAIRN_ACCESS_KEY and CAIRN_SECRET_KEY, CAIRN_KEY_FILE, or AWS_…]
+    /// File with the access key and the secret, one per line, like the admin.key that servers write [env:
+    /// CAIRN_ACCESS_KEY and CAIRN_SECRET_KEY, CAIRN_KEY_FILE, or AWS_…]
     #[arg(long, global = true, value_name = "FILE", help_heading = "Connection")]
     pub(crate) key_file: Option<PathBuf>,
     /// Certificates to trust, in PEM [env: CAIRN_CA_FILE]

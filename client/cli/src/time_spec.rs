@@ -46,7 +46,7 @@ impl TimeSpec {
 /// The option of verbs that read.
 #[derive(Args, Clone, Debug, Default)]
 pub(crate) struct AtArgs {
-    /// As it was: at a time (2026-12-24T18:00:00Z), so long ago (2d, 90m), or when a snapshot was made
+    /// Point in time: a time (2026-12-24T18:00:00Z), the start of a day (2026-12-24), an age (2d, 90m), or a snapshot
     #[arg(long, value_name = "TIME|AGE|SNAPSHOT")]
     pub(crate) at: Option<TimeSpec>,
 }

@@ -12,13 +12,13 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// What to do with symbolic links inside a folder. One that is named on the command line is always followed.
+/// What to do with symbolic links inside a directory. A link named on the command line is always followed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, clap::ValueEnum)]
 pub(crate) enum Links {
-    /// Store what they point at; one that leads back into its own folders, or nowhere, is a failure
+    /// Store their targets; a link that loops or dangles is a failure
     #[default]
     Follow,
-    /// Leave them out, and count them as skipped
+    /// Omit them, and count them as skipped
     Skip,
 }
 

@@ -25,11 +25,11 @@ use std::time::Duration;
 /// Verbs of `bucket`.
 #[derive(Subcommand, Debug)]
 pub(crate) enum BucketVerb {
-    /// Show how buckets are configured
+    /// Show bucket settings
     Info(InfoArgs),
-    /// Change who may read, labels, and whether earlier versions are kept
+    /// Change public access, tags, versioning and other settings
     Set(SetArgs),
-    /// Show how much buckets may hold, or change it
+    /// Show or change the quotas of buckets
     Quota(QuotaArgs),
     /// Show, replace or remove the policy of a bucket
     Policy(PolicyArgs),
@@ -46,52 +46,53 @@ pub(crate) struct InfoArgs {
 /// Arguments of `bucket set`.
 #[derive(Args, Debug)]
 pub(crate) struct SetArgs {
-    /// Which bucket
+    /// Name of the bucket
     #[arg(value_name = "BUCKET")]
     bucket: String,
-    /// Anybody may read what lies below this prefix, and below no other (may be repeated); "" is everything
+    /// Allow anonymous reads below this prefix and no other (may be repeated); "" is the whole bucket
     #[arg(long, value_name = "PREFIX", conflicts_with = "private")]
     public: Vec<String>,
-    /// Nobody may read without a key
+    /// Allow no anonymous reads
     #[arg(long)]
     private: bool,
-    /// All labels that it is to have (may be repeated)
+    /// Replace all tags of the bucket with these (may be repeated)
     #[arg(long, value_name = "NAME=VALUE", value_parser = label, conflicts_with = "no_tags")]
     tag: Vec<(String, String)>,
-    /// Take all labels off
+    /// Remove all tags
     #[arg(long)]
     no_tags: bool,
-    /// Whether earlier versions are kept; once they are, it can only be suspended
+    /// Whether noncurrent versions are kept; once enabled, versioning can only be suspended
     #[arg(long, value_enum, value_name = "WHAT")]
     versioning: Option<VersioningArg>,
-    /// Whether everything that is stored from now on is encrypted
+    /// Whether to encrypt everything that is stored from now on
     #[arg(long, value_name = "YES", value_parser = clap::value_parser!(bool), action = clap::ArgAction::Set)]
     encrypt: Option<bool>,
-    /// Whether objects and the bucket can have ACLs, as `x-amz-acl: public-read` asks for; off: they belong to the bucket's owner, and ACLs do not count
+    /// Whether objects and the bucket can have ACLs, such as `x-amz-acl: public-read`; off: they belong to the bucket's
+    /// owner, and ACLs are ignored
     #[arg(long, value_enum, value_name = "WHAT")]
     acls: Option<AclsArg>,
-    /// For how long it can be read as it was, and changes be undone, such as 30d; 0s: not at all, which frees what is kept
+    /// How long past states can be read and changes undone, such as 30d; 0s: keep no history, and free what is kept
     #[arg(long, value_name = "AGE", value_parser = parse_age)]
     history: Option<Duration>,
     #[command(flatten)]
     dry: DryRun,
 }
 
-/// Whether earlier versions are kept.
+/// Whether noncurrent versions are kept.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum VersioningArg {
-    /// From now on
+    /// Keep versions from now on
     On,
-    /// Not from now on; those that are there stay
+    /// Keep no new versions; existing ones stay
     Suspended,
 }
 
-/// Whether access control lists count.
+/// Whether access control lists apply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum AclsArg {
-    /// They do
+    /// ACLs apply
     On,
-    /// They do not; those that were given stay, and count again later
+    /// ACLs are ignored; existing ones stay, and apply again if turned on
     Off,
 }
 
@@ -101,10 +102,10 @@ pub(crate) struct QuotaArgs {
     /// Buckets
     #[arg(required = true, value_name = "BUCKET")]
     buckets: Vec<String>,
-    /// Most bytes, such as 500GiB, in all versions and open uploads; none: any number
+    /// Maximum size of all versions and open uploads, such as 500GiB; none: unlimited
     #[arg(long, value_name = "SIZE", value_parser = size_or_none)]
     max_size: Option<LimitArg>,
-    /// Most files; none: any number
+    /// Maximum number of files; none: unlimited
     #[arg(long, value_name = "N", value_parser = number_or_none)]
     max_files: Option<LimitArg>,
     #[command(flatten)]
@@ -114,13 +115,13 @@ pub(crate) struct QuotaArgs {
 /// Arguments of `bucket policy`.
 #[derive(Args, Debug)]
 pub(crate) struct PolicyArgs {
-    /// Which bucket
+    /// Name of the bucket
     #[arg(value_name = "BUCKET")]
     bucket: String,
-    /// File with the policy that it is to have, in JSON; - is standard input
+    /// JSON file with the new policy; - is standard input
     #[arg(long, value_name = "FILE", conflicts_with = "remove")]
     set: Option<PathBuf>,
-    /// Take the policy off
+    /// Remove the policy
     #[arg(long)]
     remove: bool,
     #[command(flatten)]

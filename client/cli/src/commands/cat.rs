@@ -29,10 +29,10 @@ pub(crate) struct HeadArgs {
     /// Files
     #[arg(required = true, value_name = "ADDRESS")]
     addresses: Vec<String>,
-    /// So many lines
+    /// Number of lines
     #[arg(short = 'l', long, value_name = "N", default_value_t = 10, conflicts_with = "size")]
     lines: u64,
-    /// So many bytes, such as 4KiB, instead of lines
+    /// Number of bytes, such as 4KiB, instead of lines
     #[arg(short = 'c', long, value_name = "SIZE", value_parser = parse_size)]
     size: Option<u64>,
     #[command(flatten)]

@@ -27,17 +27,17 @@ pub(crate) struct ChecksumArgs {
     /// Local paths, addresses, or - for standard input
     #[arg(required = true, value_name = "PATH")]
     paths: Vec<OsString>,
-    /// What to compute; of a stored file all but `root` mean reading it
+    /// Checksum to compute; all but `root` require reading a stored file
     #[arg(short, long, value_enum, default_value_t)]
     algorithm: Algorithm,
-    /// How a local file is cut for its root
+    /// How a local file is chunked to compute its root
     #[arg(long, value_enum, default_value_t)]
     cut: Cut,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 enum Algorithm {
-    /// The root, as native ETags show it: `b3-` and 64 hex digits
+    /// The root hash, as native ETags show it: `b3-` and 64 hex digits
     #[default]
     Root,
     /// BLAKE3 of all bytes, as `b3sum`

@@ -18,7 +18,7 @@ powershell: cairn completion powershell >> $PROFILE";
 #[derive(Args, Debug)]
 #[command(after_help = AFTER)]
 pub(crate) struct CompletionArgs {
-    /// Which shell
+    /// Shell to print the script for
     #[arg(value_name = "SHELL", value_enum)]
     shell: Shell,
 }

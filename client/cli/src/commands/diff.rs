@@ -23,15 +23,15 @@ use std::sync::atomic::{AtomicU64, Ordering};
 /// Arguments of `diff`.
 #[derive(Args, Debug)]
 pub(crate) struct DiffArgs {
-    /// A folder or an address
+    /// A directory or an address
     #[arg(value_name = "ONE")]
     one: OsString,
-    /// Another; at least one of both is an address
+    /// The other tree; at least one of the two must be an address
     #[arg(value_name = "OTHER")]
     other: OsString,
     #[command(flatten)]
     compared: CompareOptions,
-    /// ONE as it was: with the same address twice, what has changed since
+    /// Read ONE at this point in time; with the same address twice, show what has changed since
     #[arg(long, value_name = "TIME|AGE|SNAPSHOT")]
     at: Option<TimeSpec>,
 }

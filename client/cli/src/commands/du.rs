@@ -16,7 +16,7 @@ use serde::Serialize;
 /// Arguments of `du`.
 #[derive(Args, Debug)]
 pub(crate) struct DuArgs {
-    /// Buckets or folders; without any: all buckets
+    /// Buckets or directories; if omitted, all buckets
     #[arg(value_name = "ADDRESS")]
     addresses: Vec<String>,
     #[command(flatten)]

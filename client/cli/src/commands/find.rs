@@ -20,19 +20,19 @@ use std::time::Duration;
 /// Arguments of `find`.
 #[derive(Args, Debug)]
 pub(crate) struct FindArgs {
-    /// Buckets or folders
+    /// Buckets or directories
     #[arg(required = true, value_name = "ADDRESS")]
     addresses: Vec<String>,
-    /// At least so large, such as 10M
+    /// Minimum size, such as 10M
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
     larger: Option<u64>,
-    /// At most so large
+    /// Maximum size
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
     smaller: Option<u64>,
-    /// Stored within this time, such as 7d or 12h
+    /// Maximum age, such as 7d or 12h
     #[arg(long, value_name = "AGE", value_parser = parse_age)]
     newer: Option<Duration>,
-    /// Stored before this time
+    /// Minimum age
     #[arg(long, value_name = "AGE", value_parser = parse_age)]
     older: Option<Duration>,
     #[command(flatten)]

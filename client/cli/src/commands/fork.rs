@@ -14,10 +14,10 @@ pub(crate) struct ForkArgs {
     /// A bucket
     #[arg(value_name = "BUCKET")]
     from: String,
-    /// The new one: it has the same files, until one of the two is changed
+    /// The new bucket: it has the same files until either bucket is changed
     #[arg(value_name = "NEW")]
     to: String,
-    /// As it was when this snapshot was made
+    /// Fork the bucket as of this snapshot
     #[arg(long, value_name = "SNAPSHOT")]
     at: Option<String>,
     #[command(flatten)]

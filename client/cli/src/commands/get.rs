@@ -36,10 +36,10 @@ use std::pin::{Pin, pin};
 #[derive(Args, Debug)]
 #[command(override_usage = "cairn get [OPTIONS] SOURCE… [DESTINATION]")]
 pub(crate) struct GetArgs {
-    /// Files, and then where they go: a path, or - for standard output; a single file goes into . without one
+    /// Files, then the destination: a path, or - for standard output; for a single file the default is .
     #[arg(required = true, value_name = "PATH")]
     paths: Vec<OsString>,
-    /// Folders with everything below them
+    /// Include directories and everything below them
     #[arg(short, long)]
     recursive: bool,
     #[command(flatten)]

@@ -17,10 +17,10 @@ use serde::Serialize;
 /// Arguments of `log`.
 #[derive(Args, Debug)]
 pub(crate) struct LogArgs {
-    /// A bucket, a folder or a file
+    /// A bucket, a directory or a file
     #[arg(value_name = "ADDRESS")]
     address: String,
-    /// So many changes, the newest first; 0: all
+    /// Number of changes to show, newest first; 0: all
     #[arg(short = 'l', long, value_name = "N", default_value_t = 20)]
     limit: u64,
 }

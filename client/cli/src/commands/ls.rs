@@ -20,10 +20,10 @@ use serde::Serialize;
 /// Arguments of `ls`.
 #[derive(Args, Debug)]
 pub(crate) struct LsArgs {
-    /// Buckets, folders or files; without any: all buckets
+    /// Buckets, directories or files; if omitted, all buckets
     #[arg(value_name = "ADDRESS")]
     addresses: Vec<String>,
-    /// Everything below, not folder by folder
+    /// List everything below, not just one directory level
     #[arg(short, long)]
     recursive: bool,
     #[command(flatten)]

@@ -14,13 +14,13 @@ use futures::stream;
 /// Arguments of `mb`.
 #[derive(Args, Debug)]
 pub(crate) struct MbArgs {
-    /// Buckets to make
+    /// Buckets to create
     #[arg(required = true, value_name = "BUCKET")]
     buckets: Vec<String>,
-    /// Copies of each chunk; without it the cluster's number, whatever it becomes
+    /// Replica count; if omitted, the bucket follows the cluster's replica count, even when that changes
     #[arg(long, value_name = "R", value_parser = clap::value_parser!(u8).range(1..=i64::from(REPLICAS_MAX)))]
     replicas: Option<u8>,
-    /// It is fine if it exists already
+    /// Succeed if the bucket already exists
     #[arg(short = 'p', long)]
     exist_ok: bool,
     #[command(flatten)]

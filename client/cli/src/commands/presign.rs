@@ -22,7 +22,7 @@ pub(crate) struct PresignArgs {
     /// What the URL allows
     #[arg(short = 'X', long, value_enum, ignore_case = true, default_value_t)]
     method: Method,
-    /// How long, at most seven days
+    /// How long the URL is valid, at most seven days
     #[arg(short, long, value_name = "TIME", value_parser = parse_age, default_value = "1h")]
     expires: Duration,
     #[command(flatten)]

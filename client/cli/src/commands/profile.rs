@@ -15,24 +15,24 @@ use std::path::{Path, PathBuf};
 /// Verbs of `profile`.
 #[derive(Subcommand, Debug)]
 pub(crate) enum ProfileVerb {
-    /// Write down a cluster: what --masters, --endpoint, --s3-endpoint, --ca-file and --key-file say
+    /// Save a cluster as a profile, from --masters, --endpoint, --s3-endpoint, --ca-file and --key-file
     #[command(override_usage = "cairn profile add [OPTIONS] --masters URL,… <NAME>")]
     Add(AddArgs),
     /// List the profiles, without their secrets
     Ls,
-    /// Make one of them the current one
+    /// Make a profile the current one
     Use(NameArgs),
-    /// Remove one, and its secret with it
+    /// Remove a profile, including its secret
     Rm(NameArgs),
 }
 
 /// Arguments of `profile add`.
 #[derive(Args, Debug)]
 pub(crate) struct AddArgs {
-    /// Its name, for --profile and cairn://NAME@bucket
+    /// Name of the profile, for --profile and cairn://NAME@bucket
     name: String,
-    /// Command that prints the access key and the secret, a line each, whenever they are needed; instead of --key-file, whose contents
-    /// are copied
+    /// Command that prints the access key and the secret, one per line, whenever they are needed; instead of
+    /// --key-file, whose contents are copied
     #[arg(long, value_name = "COMMAND", conflicts_with = "key_file")]
     credential_command: Option<String>,
     /// Replace a profile of that name
@@ -45,7 +45,7 @@ pub(crate) struct AddArgs {
 /// Arguments of the verbs that need only a name.
 #[derive(Args, Debug)]
 pub(crate) struct NameArgs {
-    /// Its name
+    /// Name of the profile
     name: String,
     #[command(flatten)]
     dry: DryRun,

@@ -33,13 +33,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 #[derive(Args, Debug)]
 #[command(override_usage = "cairn put [OPTIONS] SOURCE… DESTINATION")]
 pub(crate) struct PutArgs {
-    /// Local files or folders, or - for standard input; and then where they go
+    /// Local files or directories, or - for standard input; then the destination
     #[arg(required = true, num_args = 2.., value_name = "PATH")]
     paths: Vec<OsString>,
-    /// Folders with everything below them
+    /// Include directories and everything below them
     #[arg(short, long)]
     recursive: bool,
-    /// Symbolic links inside folders
+    /// How to treat symbolic links inside directories
     #[arg(long, value_enum, default_value_t)]
     links: Links,
     #[command(flatten)]
@@ -53,7 +53,7 @@ pub(crate) struct PutArgs {
 /// Arguments of `pipe`: those of `put` that a stream can have.
 #[derive(Args, Debug)]
 pub(crate) struct PipeArgs {
-    /// Where it goes
+    /// The destination
     #[arg(value_name = "ADDRESS")]
     address: OsString,
     #[command(flatten)]

@@ -27,16 +27,16 @@ use std::pin::pin;
 /// Arguments of `restore`.
 #[derive(Args, Debug)]
 pub(crate) struct RestoreArgs {
-    /// Files, or with -r folders and buckets
+    /// Files, or with -r directories and buckets
     #[arg(required = true, value_name = "ADDRESS")]
     addresses: Vec<String>,
-    /// As it was: at a time (2026-12-24T18:00:00Z), so long ago (2d, 90m), or when a snapshot was made
+    /// Point in time: a time (2026-12-24T18:00:00Z), the start of a day (2026-12-24), an age (2d, 90m), or a snapshot
     #[arg(long, required = true, value_name = "TIME|AGE|SNAPSHOT")]
     at: TimeSpec,
-    /// Folders with everything below them
+    /// Include directories and everything below them
     #[arg(short, long)]
     recursive: bool,
-    /// Also remove files that were not there
+    /// Also remove files that did not exist at that time
     #[arg(long, requires = "recursive")]
     exact: bool,
     #[command(flatten)]
@@ -46,11 +46,11 @@ pub(crate) struct RestoreArgs {
 /// Arguments of `undo`.
 #[derive(Args, Debug)]
 pub(crate) struct UndoArgs {
-    /// A bucket, a folder or a file. Each further undo goes back one change more
+    /// A bucket, a directory or a file. Each further undo reverts one more change
     #[arg(value_name = "ADDRESS")]
     address: String,
-    /// Everything since then, and not the last change alone; removing a folder may take several changes.
-    /// A time before an undo brings back what that took away
+    /// Undo all changes since then, not only the last; removing a directory may take several changes. A time before an
+    /// earlier undo restores what that undo removed
     #[arg(long, value_name = "TIME|AGE|SNAPSHOT")]
     since: Option<TimeSpec>,
     #[command(flatten)]

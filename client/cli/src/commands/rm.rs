@@ -21,20 +21,20 @@ use std::collections::BTreeSet;
 /// Arguments of `rm`.
 #[derive(Args, Debug)]
 pub(crate) struct RmArgs {
-    /// Files, or with -r folders
+    /// Files, or with -r directories
     #[arg(required = true, value_name = "ADDRESS")]
     addresses: Vec<String>,
-    /// Folders with everything below them
+    /// Include directories and everything below them
     #[arg(short, long)]
     recursive: bool,
-    /// It is fine if a file is not there
+    /// Ignore files that do not exist
     #[arg(short, long)]
     force: bool,
-    /// Really everything in a bucket
+    /// Confirm removing everything in a bucket
     #[arg(long)]
     yes: bool,
-    /// Keep nothing of it in the history, and no earlier version. It cannot be undone, and the space is free an hour later, when nobody can be reading it any
-    /// more. Needs the right to configure the bucket
+    /// Delete permanently, including history and noncurrent versions. This cannot be undone. The space is freed an hour
+    /// later, when no read can still be in progress. Requires the right to configure the bucket
     #[arg(long)]
     now: bool,
     #[command(flatten)]

@@ -13,13 +13,13 @@ use std::path::PathBuf;
 /// Arguments of `s3-config`.
 #[derive(Args, Debug)]
 pub(crate) struct S3ConfigArgs {
-    /// Which program
+    /// Program to print settings for
     #[arg(value_name = "PROGRAM", value_enum)]
     program: Program,
-    /// Write the secret too, instead of the word SECRET
+    /// Print the secret instead of the word SECRET
     #[arg(long)]
     with_secret: bool,
-    /// Bucket to name where one is needed
+    /// Bucket name to use where one is needed
     #[arg(long, value_name = "BUCKET", default_value = "BUCKET")]
     bucket: String,
     #[command(flatten)]

@@ -18,11 +18,11 @@ use serde::Serialize;
 /// Verbs of `snap`.
 #[derive(Subcommand, Debug)]
 pub(crate) enum SnapVerb {
-    /// Keep what is in a bucket now
+    /// Create a snapshot of a bucket
     Create(ChangeArgs),
     /// List the snapshots of a bucket
     Ls(LsArgs),
-    /// Remove a snapshot, and by and by what only it kept
+    /// Remove a snapshot; data that only it kept is freed gradually
     Rm(ChangeArgs),
     /// Show what has changed since a snapshot, or between two
     Diff(DiffArgs),
@@ -34,7 +34,7 @@ pub(crate) struct ChangeArgs {
     /// A bucket
     #[arg(value_name = "BUCKET")]
     bucket: String,
-    /// The snapshot: a letter, then letters, digits, - _ and .
+    /// Name of the snapshot: a letter, then letters, digits, - _ and .
     #[arg(value_name = "NAME")]
     name: String,
     #[command(flatten)]
@@ -52,13 +52,13 @@ pub(crate) struct LsArgs {
 /// Arguments of `snap diff`.
 #[derive(Args, Debug)]
 pub(crate) struct DiffArgs {
-    /// A bucket, or a folder in one
+    /// A bucket, or a directory in one
     #[arg(value_name = "ADDRESS")]
     address: String,
     /// A snapshot
     #[arg(value_name = "ONE")]
     one: String,
-    /// Another; without it what there is now
+    /// Another snapshot; if omitted, the current state
     #[arg(value_name = "OTHER")]
     other: Option<String>,
     #[command(flatten)]

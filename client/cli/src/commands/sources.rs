@@ -19,13 +19,13 @@ use std::ffi::OsString;
 /// Arguments of verbs that copy or move within Cairn.
 #[derive(Args, Debug)]
 pub(crate) struct SourceArgs {
-    /// Files, and then where they go
+    /// Files, then the destination
     #[arg(required = true, num_args = 2.., value_name = "PATH")]
     pub(super) paths: Vec<OsString>,
-    /// Folders with everything below them
+    /// Include directories and everything below them
     #[arg(short, long)]
     pub(super) recursive: bool,
-    /// Replace nothing: a file that exists is a conflict (exit code 6)
+    /// Do not overwrite: an existing file is a conflict (exit code 6)
     #[arg(long)]
     pub(super) no_clobber: bool,
     #[command(flatten)]

@@ -9,7 +9,7 @@ use std::os::unix::fs::MetadataExt as _;
 /// How files are stored.
 #[derive(Args, Clone, Debug, Default)]
 pub(crate) struct StoreArgs {
-    /// Replace nothing: a file that exists is a conflict (exit code 6)
+    /// Do not overwrite: an existing file is a conflict (exit code 6)
     #[arg(long)]
     pub(super) no_clobber: bool,
     /// Content type to store with each file

@@ -15,10 +15,10 @@ use serde::Serialize;
 /// Arguments of `tree`.
 #[derive(Args, Debug)]
 pub(crate) struct OutlineArgs {
-    /// A bucket or a folder
+    /// A bucket or a directory
     #[arg(value_name = "ADDRESS")]
     address: String,
-    /// Levels to show
+    /// Number of levels to show
     #[arg(short, long, value_name = "N", default_value_t = usize::MAX, hide_default_value = true)]
     depth: usize,
     #[command(flatten)]

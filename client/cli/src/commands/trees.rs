@@ -15,10 +15,10 @@ use std::path::PathBuf;
 /// Which files of two trees are compared, and how.
 #[derive(Args, Debug)]
 pub(super) struct CompareOptions {
-    /// Files of the same size are the same: reads nothing, and misses changes that keep the size
+    /// Compare only sizes: reads nothing, and misses changes that keep the size
     #[arg(long)]
     pub(super) size_only: bool,
-    /// Symbolic links in a local folder; in the destination of a sync they are never followed
+    /// How to treat symbolic links in a local directory; in the destination of a sync they are never followed
     #[arg(long, value_enum, default_value_t)]
     pub(super) links: Links,
     #[command(flatten)]

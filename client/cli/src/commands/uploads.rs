@@ -25,14 +25,14 @@ use std::time::Duration;
 pub(crate) enum UploadsVerb {
     /// List open uploads
     Ls(LsArgs),
-    /// Give uploads up and let their parts go
+    /// Abort uploads and release their parts
     Abort(AbortArgs),
 }
 
 /// Arguments of `uploads ls`.
 #[derive(Args, Debug)]
 pub(crate) struct LsArgs {
-    /// A bucket, or a prefix of keys
+    /// A bucket, or a key prefix
     #[arg(value_name = "ADDRESS")]
     address: String,
 }
@@ -40,16 +40,16 @@ pub(crate) struct LsArgs {
 /// Arguments of `uploads abort`.
 #[derive(Args, Debug)]
 pub(crate) struct AbortArgs {
-    /// A bucket, or a prefix of keys
+    /// A bucket, or a key prefix
     #[arg(value_name = "ADDRESS")]
     address: String,
     /// Ids of uploads, as `uploads ls` shows them
     #[arg(value_name = "UPLOAD", required_unless_present_any = ["all", "older"])]
     uploads: Vec<String>,
-    /// All of them
+    /// Abort all uploads at the address
     #[arg(long, conflicts_with = "uploads")]
     all: bool,
-    /// Only those that were begun before this time, such as 7d
+    /// Only uploads of at least this age, such as 7d
     #[arg(long, value_name = "AGE", value_parser = parse_age)]
     older: Option<Duration>,
     #[command(flatten)]

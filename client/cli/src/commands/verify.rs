@@ -27,13 +27,13 @@ use std::sync::Arc;
 /// Arguments of `verify`.
 #[derive(Args, Debug)]
 pub(crate) struct VerifyArgs {
-    /// A file, or with -r what is below an address
+    /// A file, or with -r everything below an address
     #[arg(value_name = "ADDRESS")]
     address: String,
-    /// Local file or folder that should have the same bytes, named as in `cairn get`
+    /// Local file or directory that should have the same bytes, named as in `cairn get`
     #[arg(value_name = "LOCAL")]
     local: Option<PathBuf>,
-    /// Everything below the address
+    /// Verify everything below the address
     #[arg(short, long)]
     recursive: bool,
     #[command(flatten)]

@@ -23,11 +23,11 @@ const PAUSE: Duration = Duration::from_millis(500);
 /// Arguments of `watch`.
 #[derive(Args, Debug)]
 pub(crate) struct WatchArgs {
-    /// A bucket, a folder or a file
+    /// A bucket, a directory or a file
     #[arg(value_name = "ADDRESS")]
     address: String,
-    /// First all that happened since a time (2026-12-24T18:00:00Z), since so long ago (2d, 90m), since a snapshot, or after a change, by its
-    /// `version` as log and watch show it with --json
+    /// First show all changes since a time (2026-12-24T18:00:00Z), an age (2d, 90m) or a snapshot, or after the change
+    /// with this `version`, as log and watch show it with --json
     #[arg(long, value_name = "TIME|AGE|VERSION|SNAPSHOT")]
     since: Option<TimeSpec>,
 }

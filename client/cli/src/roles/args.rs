@@ -25,9 +25,9 @@ pub(super) struct RoleCommand {
 pub(super) enum Role {
     /// All roles in one process: a whole cluster on one machine, which others can join
     Server(RoleArgs),
-    /// Keeps buckets, keys and manifests
+    /// Stores buckets, keys and manifests
     Master(RoleArgs),
-    /// Keeps chunks on its disks
+    /// Stores chunks on its disks
     Chunkserver(RoleArgs),
     /// Serves S3 and the HTTP API
     Gateway(RoleArgs),
@@ -54,7 +54,7 @@ pub(super) enum LogFormat {
     Json,
 }
 
-/// What S3 takes of Signature Version 2.
+/// Which Signature Version 2 requests S3 accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum SignatureVersion2Arg {
     Off,
@@ -72,7 +72,7 @@ impl From<SignatureVersion2Arg> for SignatureVersion2 {
     }
 }
 
-/// Whose objects are, by the names of S3.
+/// Object ownership, with S3's names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum OwnershipArg {
     #[value(name = "BucketOwnerEnforced")]
@@ -99,50 +99,51 @@ pub(super) struct RoleArgs {
     /// TOML file with any of these settings
     #[arg(long, env = "CAIRN_CONFIG", value_name = "FILE")]
     pub(super) config: Option<PathBuf>,
-    /// Folder for identity, metadata and, unless --disk is given, chunks
+    /// Directory for identity, metadata and, unless --disk is given, chunks
     #[arg(long, env = "CAIRN_DATA", value_name = "DIR")]
     pub(super) data: Option<PathBuf>,
-    /// Refuse to start if the data folder holds no node yet, for instance because it is not mounted: no new cluster is made, none
-    /// is joined
+    /// Refuse to start if the data directory holds no node yet, for instance because it is not mounted: no cluster is
+    /// created or joined
     #[arg(long, env = "CAIRN_REQUIRE_DATA", num_args = 0..=1, default_missing_value = "true")]
     pub(super) require_data: Option<bool>,
     /// Number of disks, DIR/disk-1 and so on [default: 1]
     #[arg(long, env = "CAIRN_DISKS", value_name = "K", conflicts_with = "disk")]
     pub(super) disks: Option<u16>,
-    /// A folder on a disk of its own; may be repeated
+    /// A directory on a disk of its own; may be repeated
     #[arg(long, env = "CAIRN_DISK", value_name = "PATH", value_delimiter = ',')]
     pub(super) disk: Option<Vec<PathBuf>>,
     /// Use at most this much of each disk: bytes, or a size such as 500G [default: its size]
     #[arg(long, env = "CAIRN_DISK_CAPACITY", value_name = "BYTES", value_parser = parse_size)]
     pub(super) disk_capacity: Option<u64>,
-    /// Name of this node, for people [default: the host's]
+    /// Display name of this node [default: the host's]
     #[arg(long, env = "CAIRN_NAME")]
     pub(super) name: Option<String>,
-    /// Failure domain of this node when it joins: copies are spread over zones first; later `cairn admin node set` changes it
-    /// [default: its name]
+    /// Failure domain of this node when it joins: replicas are spread over zones first; change it later with
+    /// `cairn admin node set` [default: its name]
     #[arg(long, env = "CAIRN_ZONE")]
     pub(super) zone: Option<String>,
-    /// Share of the data this node should hold when it joins, by convention its capacity in GiB; later `cairn admin node set`
-    /// changes it [default: the size of its disks]
+    /// Share of the data this node should hold when it joins, by convention its capacity in GiB; change it later with
+    /// `cairn admin node set` [default: the size of its disks]
     #[arg(long, env = "CAIRN_WEIGHT", value_name = "GIB")]
     pub(super) weight: Option<u32>,
-    /// Copies of each chunk, in a new cluster; without it, 1 at first and 3 as soon as three nodes serve
+    /// Replica count of a new cluster; if omitted, 1 at first and 3 as soon as three nodes serve
     #[arg(long, env = "CAIRN_REPLICAS", value_name = "R", value_parser = value_parser!(u8).range(1..=i64::from(REPLICAS_MAX)))]
     pub(super) replicas: Option<u8>,
-    /// Where nodes and clients reach this process [default: 127.0.0.1:7070]
+    /// Listen address for nodes and clients [default: 127.0.0.1:7070]
     #[arg(long, env = "CAIRN_LISTEN", value_name = "HOST:PORT")]
     pub(super) listen: Option<String>,
-    /// Where S3 is served [default: 127.0.0.1:9000]
+    /// Listen address for S3 [default: 127.0.0.1:9000]
     #[arg(long, env = "CAIRN_S3_LISTEN", value_name = "HOST:PORT")]
     pub(super) s3_listen: Option<String>,
-    /// Where the HTTP API is served [default: 127.0.0.1:7080]
+    /// Listen address for the HTTP API [default: 127.0.0.1:7080]
     #[arg(long, env = "CAIRN_API_LISTEN", value_name = "HOST:PORT")]
     pub(super) api_listen: Option<String>,
-    /// Where buckets that are websites are shown to everybody, each under a host of its own [default: nowhere]
+    /// Listen address for public bucket websites, each under its own host name [default: nowhere]
     #[arg(long, env = "CAIRN_WEBSITE_LISTEN", value_name = "HOST:PORT")]
     pub(super) website_listen: Option<String>,
-    /// Domain whose sub-domains are websites of buckets by their first part; other hosts are those of buckets with the whole name.
-    /// Masters and gateways need the same [default: a host is either, and of two tenants' buckets the older one's]
+    /// Domain for websites: a sub-domain's first part names the bucket; any other host names the bucket in full.
+    /// Masters and gateways need the same value [default: a host is either, and of two tenants' buckets the older
+    /// one's]
     #[arg(long, env = "CAIRN_WEBSITE_DOMAIN", value_name = "DOMAIN")]
     pub(super) website_domain: Option<String>,
     /// Base URL that others use to reach --listen, if it is not the address itself
@@ -151,19 +152,20 @@ pub(super) struct RoleArgs {
     /// Domain whose sub-domains are buckets (virtual-host style S3)
     #[arg(long, env = "CAIRN_S3_DOMAIN", value_name = "DOMAIN")]
     pub(super) s3_domain: Option<String>,
-    /// The region that S3 clients must sign for; others learn it from their refusal [default: any, and buckets are in us-east-1]
+    /// Region that S3 clients must sign for; a request for another gets an error that names it
+    /// [default: any, and buckets are in us-east-1]
     #[arg(long, env = "CAIRN_S3_REGION", value_name = "REGION", value_parser = parse_region)]
     pub(super) s3_region: Option<String>,
-    /// What S3 takes that is signed by Signature Version 2, which rests on SHA-1: nothing, URLs and forms (boto3 signs them so by default), or
-    /// all requests [default: presigned]
+    /// What S3 accepts with Signature Version 2, which relies on SHA-1: nothing, presigned URLs and forms (boto3's
+    /// default for them), or all requests [default: presigned]
     #[arg(long, env = "CAIRN_SIGNATURE_VERSION_2", value_name = "WHAT")]
     pub(super) signature_version_2: Option<SignatureVersion2Arg>,
-    /// Whose objects are in buckets that are made through S3: the bucket's owner's, or those of who stores them, which lets buckets and objects
-    /// have ACLs (`cairn bucket set BUCKET --acls on` does so for one) [default: BucketOwnerEnforced]
+    /// Who owns objects in buckets created through S3: the bucket's owner, or the writer, which lets buckets and
+    /// objects have ACLs (for one bucket: `cairn bucket set BUCKET --acls on`) [default: BucketOwnerEnforced]
     #[arg(long, env = "CAIRN_NEW_BUCKET_OWNERSHIP", value_name = "WHAT", ignore_case = true)]
     pub(super) new_bucket_ownership: Option<OwnershipArg>,
-    /// Address or network of a proxy in front of S3, the HTTP API or websites: what it says in `X-Forwarded-For` is the client's address for
-    /// policies, limits and the access log; may be repeated [default: nobody's word counts]
+    /// Address or network of a proxy in front of S3, the HTTP API or websites: its `X-Forwarded-For` is trusted as the
+    /// client's address for policies, limits and the access log; may be repeated [default: nobody's word counts]
     #[arg(long, env = "CAIRN_TRUSTED_PROXY", value_name = "ADDRESS", value_delimiter = ',')]
     pub(super) trusted_proxy: Option<Vec<TrustedProxy>>,
     /// Join the cluster of the master at this base URL; may be repeated
@@ -175,64 +177,67 @@ pub(super) struct RoleArgs {
     /// Certificate chain (PEM), for TLS on every port
     #[arg(long, env = "CAIRN_TLS_CERT", value_name = "FILE", requires = "tls_key")]
     pub(super) tls_cert: Option<PathBuf>,
-    /// Its key (PEM)
+    /// Private key of that certificate (PEM)
     #[arg(long, env = "CAIRN_TLS_KEY", value_name = "FILE", requires = "tls_cert")]
     pub(super) tls_key: Option<PathBuf>,
-    /// TLS on every port by a certificate authority of the cluster's own: DIR/tls/ca.pem is for clients to trust. With
-    /// --tls-cert as well, that is for S3 and the HTTP API, this for the nodes
+    /// TLS on every port with the cluster's own certificate authority: clients must trust DIR/tls/ca.pem. If --tls-cert
+    /// is also given, it serves S3 and the HTTP API, and this serves the nodes
     #[arg(long, env = "CAIRN_TLS_SELF_SIGNED", num_args = 0..=1, default_missing_value = "true")]
     pub(super) tls_self_signed: Option<bool>,
-    /// A further name or address that the self-signed certificate is for; may be repeated
+    /// Additional name or address for the self-signed certificate; may be repeated
     #[arg(long, env = "CAIRN_TLS_NAME", value_name = "NAME", value_delimiter = ',')]
     pub(super) tls_name: Option<Vec<String>>,
-    /// Certificates (PEM) that other nodes' certificates must come from [default: those of the system]
+    /// CA certificates (PEM) to verify other nodes' certificates [default: those of the system]
     #[arg(long, env = "CAIRN_CA_FILE", value_name = "FILE")]
     pub(super) ca_file: Option<PathBuf>,
-    /// Serve plain HTTP on addresses other than loopback. Everyone on the way can read and alter what is sent
+    /// Serve plain HTTP on addresses other than loopback. Anyone on the network path can read and alter the traffic
     #[arg(long, env = "CAIRN_INSECURE_PLAIN_HTTP", num_args = 0..=1, default_missing_value = "true")]
     pub(super) insecure_plain_http: Option<bool>,
-    /// A chunkserver that is silent for so long leaves the ring, if the others can do without it [default: 600]
+    /// A chunkserver that is unresponsive for this long leaves the ring, if the others can do without it [default: 600]
     #[arg(long, env = "CAIRN_DEAD_AFTER", value_name = "SECONDS", value_parser = value_parser!(u64).range(1..PAUSE_MAX))]
     pub(super) dead_after: Option<u64>,
-    /// Pause between two rounds of comparing what this node holds with what it should [default: 60]
+    /// Pause between repair rounds, which compare what this node holds with what it should hold [default: 60]
     #[arg(long, env = "CAIRN_REPAIR_PAUSE", value_name = "SECONDS", value_parser = value_parser!(u64).range(1..PAUSE_MAX))]
     pub(super) repair_pause: Option<u64>,
-    /// Fetch at most this much from other nodes [default: 64]
+    /// Maximum rate of fetching from other nodes [default: 64]
     #[arg(long, env = "CAIRN_REPAIR_RATE", value_name = "MIB/S", value_parser = value_parser!(u64).range(1..1 << 20))]
     pub(super) repair_rate: Option<u64>,
-    /// Pause before each pass of reading everything back [default: 86400]
+    /// Pause before each scrub pass, which verifies all data [default: 86400]
     #[arg(long, env = "CAIRN_SCRUB_PAUSE", value_name = "SECONDS", value_parser = value_parser!(u64).range(1..PAUSE_MAX))]
     pub(super) scrub_pause: Option<u64>,
-    /// Read back at most this much [default: 8]
+    /// Maximum read rate of the scrub [default: 8]
     #[arg(long, env = "CAIRN_SCRUB_RATE", value_name = "MIB/S", value_parser = value_parser!(u64).range(1..1 << 20))]
     pub(super) scrub_rate: Option<u64>,
-    /// Pause between two backups of the masters' state that are kept on chunkservers; 0: none are made [default: 21600]
+    /// Pause between backups of the masters' state to chunkservers; 0: no backups [default: 21600]
     #[arg(long, env = "CAIRN_BACKUP_PAUSE", value_name = "SECONDS", value_parser = value_parser!(u64).range(..PAUSE_MAX))]
     pub(super) backup_pause: Option<u64>,
-    /// Of a master: below this share of free space on all disks, in percent, the history of buckets gives way, the oldest first; 0: never [default: 20]
+    /// For masters: below this percentage of free space on all disks, bucket history is trimmed, oldest first; 0: never
+    /// [default: 20]
     #[arg(long, env = "CAIRN_FREE_SPACE", value_name = "PERCENT", value_parser = value_parser!(u8).range(0..=90))]
     pub(super) free_space: Option<u8>,
-    /// Of a master: history that is younger than this never gives way, such as 1d or 6h [default: 1d]
+    /// For masters: history younger than this is never trimmed for space, such as 1d or 6h [default: 1d]
     #[arg(long, env = "CAIRN_HISTORY_FLOOR", value_name = "AGE", value_parser = parse_age)]
     pub(super) history_floor: Option<Duration>,
-    /// The clock of this machine is right, though it is months ahead of what the only master has last: it was off for so long
+    /// Trust this machine's clock although it is months ahead of the last log entry. For a single master that was off
+    /// that long
     #[arg(long, env = "CAIRN_BELIEVE_CLOCK", num_args = 0..=1, default_missing_value = "true")]
     pub(super) believe_clock: Option<bool>,
-    /// File of keys that objects can be encrypted under by name (SSE-KMS), a line each: NAME:KEY, 32 bytes in base64. Every gateway
-    /// needs the same
+    /// File of named keys for encrypting objects (SSE-KMS), one per line: NAME:KEY, 32 bytes in base64. Every gateway
+    /// needs the same keys
     #[arg(long, env = "CAIRN_KMS_KEYS", value_name = "FILE")]
     pub(super) kms_keys: Option<PathBuf>,
-    /// FOR TESTS ALONE: lifecycles take so many seconds for a day, and remove what they should keep
+    /// FOR TESTS ONLY: lifecycle rules count this many seconds as a day, and so remove what they should keep
     #[arg(long, env = "CAIRN_TEST_LIFECYCLE_DAY", value_name = "SECONDS")]
     pub(super) test_lifecycle_day: Option<NonZeroU32>,
-    /// After SIGTERM, serve for so long while `/readyz` says that this node is stopping, so that load balancers send requests elsewhere. Where
-    /// nobody asks for it, there is no delay [default: 10]
+    /// After SIGTERM, keep serving for this long while `/readyz` reports that this node is stopping, so that load
+    /// balancers send requests elsewhere. If nothing polls it, there is no delay [default: 10]
     #[arg(long, env = "CAIRN_SHUTDOWN_DELAY", value_name = "SECONDS", value_parser = value_parser!(u64).range(0..=3600))]
     pub(super) shutdown_delay: Option<u64>,
-    /// Write a line for each request at the gateway to standard output. Requests that fail through a fault of the server are in the log anyway
+    /// Write a line for each gateway request to standard output. Requests that fail with a server error are logged in
+    /// any case
     #[arg(long, env = "CAIRN_ACCESS_LOG", num_args = 0..=1, default_missing_value = "true")]
     pub(super) access_log: Option<bool>,
-    /// Form of the log, which goes to standard error; what is logged is set by RUST_LOG [default: text]
+    /// Format of the log, which is written to standard error; RUST_LOG selects what is logged [default: text]
     #[arg(long, env = "CAIRN_LOG_FORMAT")]
     pub(super) log_format: Option<LogFormat>,
 }

@@ -14,7 +14,7 @@ use clap::Parser;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// What `cairn master restore` is told.
+/// Arguments of `cairn master restore`.
 #[derive(Parser, Debug)]
 #[command(
     name = "cairn master restore",
@@ -24,22 +24,22 @@ pub(super) struct RestoreArgs {
     /// A file from `cairn admin backup`
     #[arg(required_unless_present = "from_chunkservers")]
     file: Option<PathBuf>,
-    /// Take the newest backup that chunkservers keep: base URLs of all that are left
+    /// Use the newest backup stored on chunkservers: base URLs of all remaining chunkservers
     #[arg(long, value_name = "URL", value_delimiter = ',', requires = "cluster_key", conflicts_with = "file")]
     from_chunkservers: Option<Vec<String>>,
-    /// The file cluster.key from the data folder of any master: what chunkservers keep is sealed under it
+    /// The file cluster.key from the data directory of any master: backups on chunkservers are encrypted with it
     #[arg(long, value_name = "FILE")]
     cluster_key: Option<PathBuf>,
-    /// Certificates (PEM) that the chunkservers' certificates must come from [default: those of the system]
+    /// CA certificates (PEM) to verify the chunkservers' certificates [default: those of the system]
     #[arg(long, env = "CAIRN_CA_FILE", value_name = "FILE")]
     ca_file: Option<PathBuf>,
-    /// Folder of the new master: empty, or that of a node whose master's folder in it was lost
+    /// Data directory of the new master: empty, or that of a node that lost its master subdirectory
     #[arg(long, env = "CAIRN_DATA", value_name = "DIR")]
     data: PathBuf,
-    /// Name of this node, if the folder is empty [default: the host's]
+    /// Name of this node, if the directory is empty [default: the host's]
     #[arg(long, env = "CAIRN_NAME")]
     name: Option<String>,
-    /// Be this node of the cluster again, whose data folder is lost and whose disks are here
+    /// Take the identity of this node of the cluster, whose data directory is lost and whose disks are here
     #[arg(long, value_name = "NAME", conflicts_with = "name")]
     as_node: Option<String>,
 }

@@ -15,13 +15,13 @@ use std::collections::BTreeSet;
 /// Arguments of `admin audit`.
 #[derive(Args, Debug)]
 pub(crate) struct AuditArgs {
-    /// Read every copy back from its disk and hash it
+    /// Read every replica from its disk and verify its hash
     #[arg(long)]
     deep: bool,
-    /// Name the copies that nothing refers to, too: after a restore, those of files that came after the backup
+    /// Also list unreferenced replicas: after a restore, those of files written after the backup
     #[arg(long)]
     unreferenced: bool,
-    /// Begin with this slot: where an audit that was broken off says that it ended
+    /// Start at this slot; an interrupted audit reports where it stopped
     #[arg(long, value_name = "SLOT", default_value_t = 0, value_parser = clap::value_parser!(u16).range(..SLOTS as i64))]
     from: u16,
 }

@@ -20,11 +20,11 @@ const TRIES: u32 = 5;
 /// Arguments of `admin backup`.
 #[derive(Args, Debug)]
 pub(crate) struct BackupArgs {
-    /// Where to write it. It holds every secret of the cluster: keep it as safe as the masters themselves
+    /// File to write. It holds every secret of the cluster: keep it as safe as the masters themselves
     #[arg(value_name = "FILE")]
     file: PathBuf,
-    /// For so long the bytes of files that are removed meanwhile are kept, so that it can bring them back; `cairn admin collect
-    /// release` ends it before
+    /// How long to keep the data of files removed after the backup, so that it can restore them;
+    /// `cairn admin collect release` ends the hold early
     #[arg(long, value_name = "TIME", value_parser = parse_age, default_value = "7d")]
     hold: Duration,
 }

@@ -13,9 +13,9 @@ use clap::{Args, Subcommand};
 /// Verbs of `admin certificate`.
 #[derive(Subcommand, Debug)]
 pub(crate) enum CertificateVerb {
-    /// List the names that nodes want certificates for, and whether they get them
+    /// List the names that nodes request certificates for, and whether they are granted
     Ls,
-    /// Let a node have a certificate for names that wait; it fetches it within a minute
+    /// Approve pending names for a node's certificate; the node fetches it within a minute
     Approve(ApproveArgs),
 }
 

@@ -12,19 +12,19 @@ use serde::Serialize;
 /// Verbs of `admin cluster-key`.
 #[derive(Subcommand, Debug)]
 pub(crate) enum ClusterKeyVerb {
-    /// How its replacement goes
+    /// Show the progress of the key rotation
     Status,
-    /// Begin to replace it. Until it is retired, everything goes on working with the old one
+    /// Start a key rotation. The old key keeps working until it is retired
     Rotate(DryRun),
-    /// End that: whoever has only the old key, or the certificates that follow from it, is locked out
+    /// Finish the rotation: clients and nodes with only the old key, or certificates derived from it, are locked out
     Retire {
-        /// Also within a day of `rotate`: downloads and uploads that began before it fail
+        /// Retire even within a day of `rotate`: downloads and uploads that began before the rotation fail
         #[arg(long)]
         now: bool,
         #[command(flatten)]
         dry: DryRun,
     },
-    /// Print the certificates for clients to trust, of clusters with --tls-self-signed
+    /// Print the CA certificates for clients to trust, in clusters with --tls-self-signed
     Ca,
 }
 

@@ -14,23 +14,23 @@ use std::time::Duration;
 /// Verbs of `admin collect`.
 #[derive(Subcommand, Debug)]
 pub(crate) enum CollectVerb {
-    /// How it goes, by node
+    /// Show the progress by node
     Status,
-    /// Go on now, also where it stopped because it would free more than a tenth of a node
+    /// Run now, even where collection stopped because it would free more than a tenth of a node
     Run(DryRun),
-    /// Remove nothing until it is resumed
+    /// Pause collection: remove nothing until it is resumed
     Pause(DryRun),
-    /// Go on after a pause
+    /// Resume after a pause
     Resume(DryRun),
-    /// Change how long bytes of removed files are kept
+    /// Change how long the data of removed files is kept
     Set {
-        /// In seconds: for so long readers that began before can finish, and nothing is freed
+        /// Grace period in seconds: nothing is freed, so reads in progress can finish
         #[arg(long, value_name = "SECONDS")]
         read_grace: u64,
         #[command(flatten)]
         dry: DryRun,
     },
-    /// Free what is kept for a backup only
+    /// Free the data that is kept only for a backup
     Release {
         /// The stamp of the backup, as `cairn admin collect status` shows it
         #[arg(value_name = "STAMP")]

@@ -11,18 +11,18 @@ use clap::{Args, Subcommand};
 /// Verbs of `admin disk`.
 #[derive(Subcommand, Debug)]
 pub(crate) enum DiskVerb {
-    /// Move everything on a disk to the other disks of its node, so that it can be taken out
+    /// Move all data from a disk to the other disks of its node, so that it can be removed
     Drain(DrainArgs),
 }
 
 /// Arguments of `admin disk drain`.
 #[derive(Args, Debug)]
 pub(crate) struct DrainArgs {
-    /// Name of its node
+    /// Name of the disk's node
     node: String,
-    /// Its label, as `admin status` shows it
+    /// Label of the disk, as `admin status` shows it
     disk: String,
-    /// Take it into use again instead
+    /// Return the disk to service instead
     #[arg(long)]
     undo: bool,
     #[command(flatten)]

@@ -13,14 +13,14 @@ use serde::Serialize;
 /// Verbs of `admin join-token`.
 #[derive(Subcommand, Debug)]
 pub(crate) enum JoinTokenVerb {
-    /// Make a token with which one node can join within 24 hours, and print it
+    /// Create and print a token that lets one node join within 24 hours
     Create(NewJoinToken),
 }
 
 /// What the token is for.
 #[derive(clap::Args, Debug)]
 pub(crate) struct NewJoinToken {
-    /// What the node may be, separated by commas: it then cannot join as anything else. A master gets the key of the cluster
+    /// Roles that the node may have, separated by commas; it cannot join with any other. A master gets the cluster key
     /// [default: everything]
     #[arg(long, value_name = "ROLE", value_delimiter = ',')]
     roles: Vec<Role>,

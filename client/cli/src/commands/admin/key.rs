@@ -23,7 +23,7 @@ const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 /// Verbs of `admin key`.
 #[derive(Subcommand, Debug)]
 pub(crate) enum KeyVerb {
-    /// Make a key; its secret is shown this once
+    /// Create an access key; its secret is shown only once
     Create(CreateArgs),
     /// List the keys, without their secrets
     Ls,
@@ -34,22 +34,22 @@ pub(crate) enum KeyVerb {
 /// Arguments of `admin key create`.
 #[derive(Args, Debug)]
 pub(crate) struct CreateArgs {
-    /// Its name, for people
+    /// Display name of the key
     name: String,
-    /// What it may do: BUCKET[/PREFIX]=RIGHT,… or *=RIGHT,… with rights read, write, list, delete, admin, all; or monitoring:
-    /// read /metrics and the cluster's status (may be repeated); without it: everything in all buckets
+    /// Rights of the key: BUCKET[/PREFIX]=RIGHT,… or *=RIGHT,… with rights read, write, list, delete, admin, all; or
+    /// monitoring: read /metrics and the cluster's status (may be repeated); if omitted, all rights in all buckets
     #[arg(long, value_name = "GRANT", value_parser = parse_grant)]
     grant: Vec<Grant>,
-    /// It may also administer the cluster
+    /// Also give the key admin rights on the cluster
     #[arg(long)]
     admin: bool,
-    /// Number of the tenant whose buckets it sees, from 1; without it: your own
+    /// Number of the tenant whose buckets the key sees, from 1; if omitted, your own
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     tenant: Option<u32>,
-    /// It ends after this many days; without it: never
+    /// Expire the key after this many days; if omitted, it never expires
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     days: Option<u16>,
-    /// Take over a key from a file of two lines, access key and secret
+    /// Import a key from a file with two lines: access key and secret
     #[arg(long, value_name = "FILE")]
     import: Option<PathBuf>,
     /// Write the key to a new file that only you can read, for --key-file, instead of showing the secret

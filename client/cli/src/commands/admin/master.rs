@@ -22,15 +22,15 @@ const PAUSE: Duration = Duration::from_millis(200);
 /// Verbs of `admin master`.
 #[derive(Subcommand, Debug)]
 pub(crate) enum MasterVerb {
-    /// List the members of the group: who leads, who votes, who lags behind
+    /// List the members of the Raft group: the leader, the voters, and which members lag
     Ls,
-    /// Put a node into the group again that was taken out; a new one joins by itself when it starts
+    /// Add a removed node back to the Raft group; a new node joins automatically when it starts
     Add(NodeArgs),
-    /// Take a node out of the group; its process goes on with its other roles
+    /// Remove a node from the Raft group; its process continues with its other roles
     Remove(NodeArgs),
-    /// Let another master lead
+    /// Transfer leadership to another master
     Transfer(NodeArgs),
-    /// Set how many masters vote: 1, 3 or 5; one more follows, the others wait until they are needed
+    /// Set the number of voters: 1, 3 or 5; one more master is a learner, the others are on standby
     Voters(VotersArgs),
 }
 
@@ -46,7 +46,7 @@ pub(crate) struct NodeArgs {
 /// Arguments of `admin master voters`.
 #[derive(Args, Debug)]
 pub(crate) struct VotersArgs {
-    /// How many
+    /// Number of voters
     #[arg(value_parser = ["1", "3", "5"])]
     voters: String,
     #[command(flatten)]

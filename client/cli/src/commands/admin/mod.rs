@@ -24,44 +24,44 @@ use clap::Subcommand;
 /// Verbs of `admin`.
 #[derive(Subcommand, Debug)]
 pub(crate) enum AdminVerb {
-    /// The cluster in figures
+    /// Show the status of the cluster
     Status,
-    /// Nodes
+    /// Manage nodes
     #[command(subcommand)]
     Node(NodeVerb),
-    /// Disks of nodes
+    /// Manage the disks of nodes
     #[command(subcommand)]
     Disk(disk::DiskVerb),
-    /// The masters' group
+    /// Manage the masters' Raft group
     #[command(subcommand)]
     Master(master::MasterVerb),
-    /// Access keys
+    /// Manage access keys
     #[command(subcommand)]
     Key(key::KeyVerb),
-    /// Tokens with which new nodes join
+    /// Manage join tokens for new nodes
     #[command(subcommand)]
     JoinToken(join_token::JoinTokenVerb),
-    /// Names that nodes want TLS certificates for, by the cluster's own authority
+    /// Manage the names that nodes request TLS certificates for from the cluster's own CA
     #[command(subcommand)]
     Certificate(certificate::CertificateVerb),
-    /// The key that every other secret of the cluster follows from
+    /// Manage the cluster key, from which every other secret of the cluster is derived
     #[command(subcommand)]
     ClusterKey(cluster_key::ClusterKeyVerb),
-    /// Where buckets can have events sent
+    /// Manage webhooks, which receive bucket events
     #[command(subcommand)]
     Webhook(webhook::WebhookVerb),
-    /// Removal of bytes that no file needs any more
+    /// Control garbage collection of data that no file references
     #[command(subcommand)]
     Collect(collect::CollectVerb),
-    /// How chunks move when nodes come, go or change
+    /// Control how chunks move when nodes join, leave or change
     #[command(subcommand)]
     Rebalance(rebalance::RebalanceVerb),
-    /// Which release runs where, and when what is new in it is used
+    /// Show which release runs where, and control when its new features are enabled
     #[command(subcommand)]
     Upgrade(upgrade::UpgradeVerb),
-    /// Check that every chunk of every file is where it belongs
+    /// Check that every chunk of every file is stored where it belongs
     Audit(audit::AuditArgs),
-    /// Write the masters' state into a file, for `cairn master restore`
+    /// Back up the masters' state to a file, for `cairn master restore`
     Backup(backup::BackupArgs),
 }
 
@@ -70,12 +70,12 @@ pub(crate) enum AdminVerb {
 pub(crate) enum NodeVerb {
     /// List the nodes
     Ls,
-    /// Move everything off a node, so that it can be unplugged
+    /// Move all data off a node, so that it can be unplugged
     Drain(node_change::DrainArgs),
-    /// Forget a node that is drained
+    /// Remove a drained node
     #[command(visible_alias = "remove")]
     Rm(node_change::RmArgs),
-    /// Let a new machine take the place of a node that is gone: prints what to type there
+    /// Replace a lost node with a new machine: prints the command to run there
     Replace(node_change::ReplaceArgs),
     /// Change a node's weight or zone
     Set(node_change::SetArgs),

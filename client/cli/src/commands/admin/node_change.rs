@@ -18,9 +18,9 @@ use serde::Serialize;
 /// Arguments of `admin node drain`.
 #[derive(Args, Debug)]
 pub(crate) struct DrainArgs {
-    /// Its name
+    /// Name of the node
     name: String,
-    /// Take it back into the ring instead
+    /// Return the node to the ring instead
     #[arg(long)]
     undo: bool,
     /// Only show what would move
@@ -31,9 +31,9 @@ pub(crate) struct DrainArgs {
 /// Arguments of `admin node rm`.
 #[derive(Args, Debug)]
 pub(crate) struct RmArgs {
-    /// Its name
+    /// Name of the node
     name: String,
-    /// Even if it may hold what no other node has; for a node that will never come back
+    /// Remove the node even if it may hold the only replica of some data; for a node that will never return
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -43,7 +43,7 @@ pub(crate) struct RmArgs {
 /// Arguments of `admin node replace`.
 #[derive(Args, Debug)]
 pub(crate) struct ReplaceArgs {
-    /// Name of the node that is gone
+    /// Name of the lost node
     name: String,
     #[command(flatten)]
     dry: DryRun,
@@ -83,12 +83,12 @@ impl OutputRecord for ReplacementRecord {
 /// Arguments of `admin node set`.
 #[derive(Args, Debug)]
 pub(crate) struct SetArgs {
-    /// Its name
+    /// Name of the node
     name: String,
-    /// Share of the data it should hold, by convention its capacity in GiB
+    /// Share of the data that the node should hold, by convention its capacity in GiB
     #[arg(long, value_name = "GIB", value_parser = clap::value_parser!(u32).range(1..))]
     weight: Option<u32>,
-    /// Its failure domain
+    /// Failure domain of the node
     #[arg(long)]
     zone: Option<String>,
     /// Only show what would move

@@ -12,15 +12,15 @@ use clap::Subcommand;
 /// Verbs of `admin rebalance`.
 #[derive(Subcommand, Debug)]
 pub(crate) enum RebalanceVerb {
-    /// How it goes, by node
+    /// Show the progress by node
     Status,
-    /// Move nothing until it is resumed; what is lost is made up for all the same
+    /// Pause rebalancing until it is resumed; lost replicas are still repaired
     Pause(DryRun),
-    /// Go on after a pause
+    /// Resume after a pause
     Resume(DryRun),
-    /// Change how fast chunks move, also to repair
+    /// Limit the transfer rate of rebalancing and repair
     Limit {
-        /// MiB a second that each node fetches; 0: as each is configured
+        /// MiB per second that each node fetches; 0: use each node's own setting
         #[arg(value_name = "MIB", value_parser = clap::value_parser!(u64).range(..1 << 20))]
         mib_per_second: u64,
         #[command(flatten)]

@@ -14,17 +14,17 @@ use clap::Subcommand;
 /// Verbs of `admin upgrade`.
 #[derive(Subcommand, Debug)]
 pub(crate) enum UpgradeVerb {
-    /// Which release runs where, and what is left to do
+    /// Show which release runs where, and what is left to do
     Status,
-    /// Keep the way back to the release before open until `finish`, and not for a day only
+    /// Keep rollback to the previous release possible until `finish`, instead of for one day
     Hold {
-        /// Wait for a day only, as without `hold`
+        /// Wait only one day, as without `hold`
         #[arg(long)]
         undo: bool,
         #[command(flatten)]
         dry: DryRun,
     },
-    /// Use what is new from now on: masters of the release before do not start any more
+    /// Enable the new features: masters of the previous release no longer start
     Finish(DryRun),
 }
 

@@ -16,11 +16,11 @@ use std::path::{Path, PathBuf};
 /// Verbs of `admin webhook`.
 #[derive(Subcommand, Debug)]
 pub(crate) enum WebhookVerb {
-    /// Make a webhook, or change one: what is not given stays as it is
+    /// Create or change a webhook; omitted settings stay unchanged
     Set(SetArgs),
     /// List the webhooks, without their tokens
     Ls,
-    /// Remove a webhook that no bucket has notifications for
+    /// Remove a webhook that no bucket notification uses
     #[command(visible_alias = "remove")]
     Rm(RmArgs),
 }
@@ -28,22 +28,22 @@ pub(crate) enum WebhookVerb {
 /// Arguments of `admin webhook set`.
 #[derive(Args, Debug)]
 pub(crate) struct SetArgs {
-    /// Its name: letters, digits, - and _
+    /// Name of the webhook: letters, digits, - and _
     name: WebhookName,
-    /// Where the leading master sends events with POST: https://… or http://…
+    /// URL to which the leader sends events with POST: https://… or http://…
     #[arg(value_name = "URL")]
     url: String,
-    /// A file with a token that is sent along, as `Authorization: Bearer` [default: the one that it has, on the same server]
+    /// File with a token to send as `Authorization: Bearer` [default: the one that it has, on the same server]
     #[arg(long, value_name = "FILE")]
     token_file: Option<PathBuf>,
-    /// Send no token any more
+    /// Stop sending a token
     #[arg(long, conflicts_with = "token_file")]
     no_token: bool,
-    /// Number of a tenant whose buckets may send it events, beside those of tenants that have an administrator of the cluster; may be repeated
-    /// [default: those that it has]
+    /// Number of a tenant whose buckets may send events to the webhook, in addition to tenants that have a cluster
+    /// administrator; may be repeated [default: those that it has]
     #[arg(long = "tenant", value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     tenants: Vec<u32>,
-    /// Let no such tenant send it events any more
+    /// Remove all tenants that were allowed with --tenant
     #[arg(long, conflicts_with = "tenants")]
     no_tenant: bool,
     #[command(flatten)]
@@ -53,7 +53,7 @@ pub(crate) struct SetArgs {
 /// Arguments of `admin webhook rm`.
 #[derive(Args, Debug)]
 pub(crate) struct RmArgs {
-    /// Its name
+    /// Name of the webhook
     name: WebhookName,
     #[command(flatten)]
     dry: DryRun,

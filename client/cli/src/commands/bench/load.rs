@@ -23,9 +23,9 @@ pub(super) enum Phase {
     Put,
     /// Read whole objects
     Get,
-    /// Read 64 KiB out of objects
+    /// Read 64 KiB ranges of objects
     Range,
-    /// Ask about objects
+    /// Read the metadata of objects
     Head,
     /// List all objects of the run
     List,

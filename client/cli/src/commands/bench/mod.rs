@@ -32,35 +32,36 @@ const SIZE_MAX: u64 = 1 << 30;
 /// Arguments of `bench`.
 #[derive(Args, Debug)]
 pub(crate) struct BenchArgs {
-    /// Bucket to work in; made over S3 if it is not there
+    /// Bucket to use; created over S3 if it does not exist
     #[arg(value_name = "BUCKET")]
     bucket: String,
     /// What to put under load
     #[arg(long, value_enum, default_value_t)]
     target: ApiKind,
-    /// What to do, in this order
+    /// Phases to run, in this order
     #[arg(long, value_enum, value_delimiter = ',', value_name = "PHASE,…")]
     #[arg(default_values_t = [Phase::Put, Phase::Get, Phase::Range, Phase::Head, Phase::List, Phase::Mixed, Phase::Delete])]
     phases: Vec<Phase>,
-    /// Bytes of an object, such as 4K or 64M
+    /// Object size, such as 4K or 64M
     #[arg(long, value_name = "SIZE", value_parser = parse_size, default_value = "1M")]
     size: u64,
-    /// Operations at once
+    /// Number of concurrent operations
     #[arg(short, long, value_name = "N", default_value_t = 16, value_parser = clap::value_parser!(u16).range(1..=1024))]
     concurrency: u16,
-    /// Time of each phase, at least 5 seconds
+    /// Duration of each phase, at least 5 seconds
     #[arg(long, value_name = "TIME", value_parser = parse_age, default_value = "5s")]
     time: Duration,
-    /// Objects to store at least
+    /// Minimum number of objects to store
     #[arg(long, value_name = "N", default_value_t = 1)]
     count: u64,
-    /// Time over which the workers begin; what they do in it does not count
+    /// Ramp-up time over which the workers start; operations during it are not counted
     #[arg(long, value_name = "TIME", value_parser = parse_age, default_value = "1s")]
     ramp: Duration,
     /// Compare what is read with what was stored
     #[arg(long)]
     verify: bool,
-    /// Prefix of the objects' keys; without one a new one is made. With --phases, objects of an earlier run are not known
+    /// Key prefix of the objects; if omitted, a new one is generated. With --phases, objects of an earlier run are not
+    /// known
     #[arg(long, value_name = "PREFIX")]
     prefix: Option<String>,
     #[command(flatten)]
@@ -72,7 +73,7 @@ enum ApiKind {
     /// The S3 API at --s3-endpoint
     #[default]
     S3,
-    /// The masters and chunkservers themselves
+    /// The masters and chunkservers directly
     Direct,
 }
 

@@ -23,10 +23,10 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// Arguments of `import status`.
 #[derive(Args, Debug)]
 pub(super) struct StatusArgs {
-    /// The bucket here; without it all that have such an import
+    /// The destination bucket; if omitted, all buckets with such an import
     #[arg(value_name = "BUCKET")]
     bucket: Option<String>,
-    /// Wait for the end. Ctrl-C ends only the waiting
+    /// Wait until the import ends. Ctrl-C stops only the waiting
     #[arg(long)]
     wait: bool,
 }
@@ -34,7 +34,7 @@ pub(super) struct StatusArgs {
 /// Arguments of `import stop`.
 #[derive(Args, Debug)]
 pub(super) struct StopArgs {
-    /// The bucket here
+    /// The destination bucket
     #[arg(value_name = "BUCKET")]
     bucket: String,
     #[command(flatten)]

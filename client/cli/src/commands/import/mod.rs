@@ -40,63 +40,64 @@ pub(crate) struct ImportCommand {
 /// Verbs of `import`.
 #[derive(Subcommand, Debug)]
 enum ImportVerb {
-    /// Show how far imports with --in-cluster are, or what they came to. The exit code is 0 only if all are complete
+    /// Show the progress or result of imports with --in-cluster. The exit code is 0 only if all are complete
     Status(job::StatusArgs),
-    /// End an import with --in-cluster. What was copied stays, and the next one goes on from there
+    /// Stop an import with --in-cluster. Copied objects stay, and the next import resumes from there
     Stop(job::StopArgs),
-    /// Let applications use the bucket here: what was not copied yet is fetched from the old store when it is asked for
+    /// Switch applications to the bucket in Cairn: objects not yet copied are fetched from the old store on demand
     Switch(switch::SwitchArgs),
-    /// Fetch all that is left, and forget the old store
+    /// Fetch all remaining objects and detach the old store
     Finish(switch::FinishArgs),
 }
 
 /// Arguments of `import`.
 #[derive(Args, Debug)]
 struct ImportArgs {
-    /// Where it comes from: http://HOST:PORT/BUCKET[/PREFIX], or without BUCKET with --all. Its key is in AWS_ACCESS_KEY_ID and
+    /// The source: http://HOST:PORT/BUCKET[/PREFIX], or without BUCKET with --all. Its key is in AWS_ACCESS_KEY_ID and
     /// AWS_SECRET_ACCESS_KEY, or in --source-profile
     #[arg(value_name = "URL", required = true)]
     source: Option<String>,
-    /// Bucket that it goes to, made if it does not exist; without it one of the same name
+    /// Destination bucket, created if it does not exist; if omitted, the source bucket's name
     #[arg(long, value_name = "BUCKET", conflicts_with = "all")]
     to: Option<String>,
-    /// All buckets of the old store
+    /// Import all buckets of the old store
     #[arg(long)]
     all: bool,
     #[command(flatten)]
     old: OldStoreArgs,
-    /// Current versions alone
+    /// Import only current versions
     #[arg(long)]
     current: bool,
-    /// Also tags, locks and access control lists that were changed after an object was copied: some more requests for each
+    /// Also update tags, locks and ACLs that changed after an object was copied; costs extra requests per object
     #[arg(long)]
     details: bool,
-    /// Also remove the objects and versions that an import has brought, and that were removed there since
+    /// Also remove imported objects and versions that have since been removed from the old store
     #[arg(long)]
     delete: bool,
-    /// Really remove more than half of them
+    /// Confirm removing more than half of them
     #[arg(long)]
     yes: bool,
-    /// Although the import was finished: what applications have deleted since comes back
+    /// Run even though the import was finished: objects that applications have deleted since then reappear
     #[arg(long, conflicts_with = "all")]
     again: bool,
-    /// Settings of the bucket that stay behind
+    /// Bucket settings not to import
     #[arg(long, value_parser = settings::parser(), value_delimiter = ',', value_name = "SETTING,…")]
     without: Vec<Setting>,
-    /// The old store is MinIO: quotas come along too, and with --all its users and service accounts as access keys with new secrets. Its key
-    /// has to administer it
+    /// The old store is MinIO: also import quotas, and with --all its users and service accounts as access keys with
+    /// new secrets. The source key needs admin rights
     #[arg(long)]
     from_minio: bool,
-    /// File for these keys, which only you can read: a section for each, as in ~/.aws/credentials. Without it they are only listed
+    /// File to write these keys to, readable only by you: one section per key, as in ~/.aws/credentials. If omitted,
+    /// they are only listed
     #[arg(long, value_name = "FILE", requires = "from_minio", requires = "all")]
     keys: Option<PathBuf>,
-    /// Begin to copy objects at these hours alone, by local time: 22-6
+    /// Start copying objects only during these hours, in local time: 22-6
     #[arg(long, value_name = "FROM-UNTIL")]
     hours: Option<Hours>,
-    /// Have the gateways of the cluster copy, all at once, and return: `cairn import status` says how far they are
+    /// Let all gateways of the cluster copy in parallel, and return; `cairn import status` shows the progress
     #[arg(long)]
     in_cluster: bool,
-    /// Objects to read in full on both sides at the end, and to compare
+    /// Number of objects to read in full on both sides and compare at the end
     #[arg(long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u16).range(0..=1000))]
     sample: u16,
     #[command(flatten)]

@@ -39,19 +39,19 @@ pub(super) struct SwitchArgs {
     /// in --source-profile, and has to stay until `cairn import finish`
     #[arg(value_name = "URL")]
     source: String,
-    /// Bucket that it was copied to; without it one of the same name
+    /// Bucket that it was copied to; if omitted, the source bucket's name
     #[arg(long, value_name = "BUCKET")]
     to: Option<String>,
-    /// Also remove the objects that an import has brought, and that are deleted there
+    /// Also remove imported objects that are deleted in the old store
     #[arg(long)]
     delete: bool,
-    /// Really remove more than half of them
+    /// Confirm removing more than half of them
     #[arg(long)]
     yes: bool,
-    /// Although the import was finished: what applications have deleted since comes back
+    /// Run even though the import was finished: objects that applications have deleted since then reappear
     #[arg(long)]
     again: bool,
-    /// What stays behind of objects that are fetched: earlier versions (versioning), acl, encryption
+    /// What not to import with fetched objects: noncurrent versions (versioning), acl, encryption
     #[arg(long, value_parser = settings::parser(), hide_possible_values = true, value_delimiter = ',', value_name = "SETTING,…")]
     without: Vec<Setting>,
     #[command(flatten)]
@@ -65,10 +65,10 @@ pub(super) struct SwitchArgs {
 /// Arguments of `import finish`.
 #[derive(Args, Debug)]
 pub(super) struct FinishArgs {
-    /// The bucket here
+    /// The destination bucket
     #[arg(value_name = "BUCKET")]
     bucket: String,
-    /// Forget the old store without fetching anything
+    /// Detach the old store without fetching anything
     #[arg(long)]
     force: bool,
     #[command(flatten)]

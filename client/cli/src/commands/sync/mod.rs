@@ -35,16 +35,16 @@ use std::path::Path;
 /// Arguments of `sync`.
 #[derive(Args, Debug)]
 pub(crate) struct SyncArgs {
-    /// The folder or address whose files are wanted; a slash at its end changes nothing
+    /// Source directory or address; a trailing slash makes no difference
     #[arg(value_name = "SOURCE")]
     source: OsString,
-    /// The folder or address that is to have them
+    /// Destination directory or address
     #[arg(value_name = "DESTINATION")]
     destination: OsString,
-    /// Remove what only the destination has
+    /// Remove files that exist only in the destination
     #[arg(long)]
     delete: bool,
-    /// Really remove everything, if the source has no files
+    /// Confirm removing everything if the source has no files
     #[arg(long, requires = "delete")]
     yes: bool,
     #[command(flatten)]
