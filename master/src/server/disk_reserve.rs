@@ -1,10 +1,10 @@
-//! Room on the disk of a master.
+//! Free space on a master's disk.
 //!
 //! A log that cannot be written ends the process, and with it whatever else runs in it. So a master has a reserve: a file that
-//! takes up space. It is given back when the disk runs full: at the latest by the log itself, when a write finds no room
-//! (`raft::log`), and then the write is made after all. From then on nothing new is taken in. A leader hands over to a
-//! member that has room; where none has, it goes on with reads, with removals, and with what keeps the cluster running. When
-//! somebody has made room the reserve is made again, and all is as before.
+//! takes up space. It is freed when the disk runs full: at the latest by the log itself, when a write finds no space
+//! (`raft::log`), and then the write is retried. From then on no new data is accepted. A leader hands over to a member that
+//! has space; if none has, it still serves reads, deletes, and what keeps the cluster running. Once space is free again the
+//! reserve is recreated, and normal service resumes.
 
 use crate::server::{MasterServer, periodic};
 use cairn_common::bucket::BucketChange;
@@ -30,11 +30,11 @@ const LOOKS_BETWEEN_HANDOVERS: u32 = 50;
 /// How much there is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum SpaceLevel {
-    /// What was the reserve is nearly used up: only reads go on.
+    /// The freed reserve is nearly used up: only reads are served.
     Exhausted,
     /// The reserve is in use.
     Low,
-    /// The reserve is there.
+    /// The reserve exists.
     Enough,
 }
 
@@ -43,7 +43,7 @@ impl SpaceLevel {
     fn now(self, free: u64) -> SpaceLevel {
         match self {
             SpaceLevel::Enough if free >= FLOOR_BYTES => SpaceLevel::Enough,
-            // The reserve's room is free then.
+            // The reserve's space is free then.
             SpaceLevel::Enough => SpaceLevel::Low,
             // Twice its size, or it would come and go.
             SpaceLevel::Low | SpaceLevel::Exhausted if free >= 2 * RESERVE_BYTES => SpaceLevel::Enough,
@@ -53,7 +53,7 @@ impl SpaceLevel {
     }
 }
 
-/// The disk that a master's folder is on.
+/// The disk that a master's directory is on.
 pub(crate) struct ReservedDisk {
     disk: Arc<dyn Disk>,
     folder: PathBuf,
@@ -61,7 +61,7 @@ pub(crate) struct ReservedDisk {
 }
 
 impl ReservedDisk {
-    /// Looks for the first time, and makes the folder if need be. What an earlier run left as a reserve may be a piece of one.
+    /// Does the first check, and creates the directory if needed. A reserve left by an earlier run may be incomplete.
     pub(crate) fn open(disk: Arc<dyn Disk>, folder: &Path) -> io::Result<ReservedDisk> {
         disk.create_dir_all(folder)?;
         let watched = ReservedDisk { disk, folder: folder.to_owned(), room: Mutex::new(SpaceLevel::Low) };
@@ -72,12 +72,12 @@ impl ReservedDisk {
         Ok(watched)
     }
 
-    /// How much room there was at the last look.
+    /// The space level at the last check.
     pub(crate) fn room(&self) -> SpaceLevel {
         *self.lock()
     }
 
-    /// Gives the reserve back, for a write that found no room; whether there was one.
+    /// Frees the reserve for a write that found no space; returns whether there was one.
     pub(crate) fn give_back(&self) -> bool {
         let mut room = self.lock();
         if *room < SpaceLevel::Enough {
@@ -113,7 +113,7 @@ impl ReservedDisk {
         Ok(now)
     }
 
-    /// Whether there was room for it after all.
+    /// Whether there was space for it after all.
     fn make_reserve(&self) -> io::Result<bool> {
         let file = self.disk.open(&self.reserve(), OpenMode::CreateNew)?;
         let is_made = file.allocate(RESERVE_BYTES).is_ok();
@@ -132,10 +132,10 @@ impl ReservedDisk {
     }
 }
 
-/// Whether a command brings something new for the state to keep. All others make room, or keep the cluster running.
+/// Whether a command adds data to the state. All others free space, or keep the cluster running.
 fn brings(command: &Command) -> bool {
     if let Command::SetBucket { change, .. } = command {
-        // To end a bucket's history is how removed files make room; who is told of its events must be taken off before.
+        // Ending a bucket's history frees the space of deleted files; its notifications must be removed first.
         let quiet = BucketChange { notifications: Some(Vec::new()), ..BucketChange::default() };
         return *change != BucketChange { history_ms: Some(0), ..BucketChange::default() } && *change != quiet;
     }
@@ -167,7 +167,7 @@ fn brings(command: &Command) -> bool {
 }
 
 impl MasterServer {
-    /// Whether a command may be proposed with the room that there is.
+    /// Whether a command may be proposed at the current space level.
     pub(crate) fn check_room(&self, command: &Command) -> Result<(), MasterError> {
         let is_refused = match self.disk.room() {
             SpaceLevel::Enough => false,
@@ -191,7 +191,7 @@ impl MasterServer {
         })
     }
 
-    /// The voter that has most of the log, of those that were heard lately and have room themselves.
+    /// The voter with the longest log, among those that were recently active and have free space.
     fn best_successor(&self) -> Option<NodeId> {
         let (members, others) = (self.group_members(), self.other_voters());
         let able = members.progress.into_iter().filter(|member| member.active && others.contains(&member.node));

@@ -1,15 +1,15 @@
 //! Feature levels: when all masters know new commands, and only then, they are used.
 //!
-//! A release that brings commands gives them its level. Masters of the release before would not know what to do with them, and must
-//! not guess: they stop where they meet one. So while any member of the group lacks a level, nothing of it is proposed, and both
-//! releases work side by side, whoever leads. A member that is down counts as one that lacks it.
+//! A release that brings commands gives them its level. Masters of the release before would not know what to do with them, and must not guess:
+//! they stop where they meet one. So while any member of the group lacks a level, nothing of it is proposed, and both releases work together,
+//! whichever leads. A member that is down counts as one that lacks it.
 //!
-//! When the last member has been replaced by the newer release, the way back to the older one stays open for a day, or for as long as an operator
-//! wants. Then the leader says the level in the log, once and for ever: from then on the older release does not start on that state, and says
-//! why. A new cluster has the level of the release that makes it from its first command on.
+//! When the last member has been replaced by the newer release, a rollback to the older one stays possible for a day, or for as long as an
+//! operator wants. Then the leader writes the level to the log, permanently: from then on the older release does not start on that state, and
+//! says why. A new cluster has the level of the release that makes it from its first command on.
 //!
-//! While a master may be of the older release, the log can say nothing that it does not know. So each master keeps in a file of its own
-//! whether the way back is held open, and says with its answers for how long it has run.
+//! While a master may be of the older release, the log can contain nothing that it does not know. So each master keeps in a file of its own
+//! whether rollback is held open, and reports in its answers for how long it has run.
 
 use crate::query::QueryError;
 use crate::raft::feature_level;
@@ -38,7 +38,7 @@ const WAY_BACK_MS: u64 = 24 * 3_600_000;
 /// The first level whose masters can be asked for a [`ReleaseReport`].
 const REPORTING_LEVEL: u16 = 3;
 
-/// Whether this master keeps the way back to the release before open.
+/// Whether this master keeps rollback to the previous release open.
 pub(crate) struct UpgradeHold {
     file: PathBuf,
     disk: Arc<dyn Disk>,
@@ -49,7 +49,7 @@ pub(crate) struct UpgradeHold {
 }
 
 impl UpgradeHold {
-    /// Reads what an earlier run was told.
+    /// Reads the hold that an earlier run stored.
     pub(crate) fn open(folder: &Path, disk: Arc<dyn Disk>, now: Duration) -> io::Result<UpgradeHold> {
         let file = folder.join("upgrade-held");
         let text = if disk.exists(&file)? { disk.read(&file)? } else { Vec::new() };
@@ -57,7 +57,7 @@ impl UpgradeHold {
         Ok(UpgradeHold { file, disk, held: AtomicU16::new(held), started: now })
     }
 
-    /// Holds the way back to `level` open; 0: no more. Durable on return.
+    /// Holds rollback to `level` open; 0 ends the hold. Durable on return.
     fn set(&self, level: u16) -> io::Result<()> {
         self.disk.replace(&self.file, format!("{level}\n").as_bytes())?;
         self.held.store(level, Ordering::Relaxed);
@@ -79,7 +79,7 @@ impl MasterReleases {
         self.each.values().map(|report| report.map_or(0, |report| report.level)).min().unwrap_or(0)
     }
 
-    /// Whether one of them holds the way back open.
+    /// Whether one of them holds rollback open.
     pub(crate) fn is_held(&self) -> bool {
         self.each.values().flatten().any(|report| report.held == self.level)
     }
@@ -90,7 +90,7 @@ impl MasterReleases {
         self.each.iter().filter(|(_, report)| !knows(report)).map(|(node, _)| *node).collect()
     }
 
-    /// In how many milliseconds the upgrade is finished by itself; `None`: there is nothing to finish, or it waits for something.
+    /// In how many milliseconds the upgrade finishes automatically; `None`: there is nothing to finish, or it waits for something.
     pub(crate) fn finishes_in_ms(&self) -> Option<u64> {
         let shortest = self.each.values().flatten().map(|report| report.up_ms).min()?;
         (self.common() > self.level && !self.is_held()).then(|| WAY_BACK_MS.saturating_sub(shortest))
@@ -112,7 +112,7 @@ impl MasterServer {
         check(command.level(), self.level()?)
     }
 
-    /// Leader: raises the level to what every master has, those that wait to be in the group included, if the way back may be closed.
+    /// Leader: raises the level to what every master has, standbys included, if rollback may be closed.
     pub(crate) async fn raise_level(&self) -> Result<(), MasterError> {
         if self.level()? >= feature_level() {
             return Ok(());
@@ -145,8 +145,8 @@ impl MasterServer {
         Ok(())
     }
 
-    /// Leader: has all masters hold the way back open, or no more. One that does not hear it now learns nothing of it: one that does is enough to
-    /// hold it, and all that hold it must be there to end that.
+    /// Leader: has all masters hold rollback open, or end the hold. One that misses this request never learns of it: one holder is enough to keep
+    /// the hold, and all holders must be reachable to end it.
     pub(crate) async fn hold_upgrade(&self, hold: bool) -> Result<(), MasterError> {
         let releases = self.releases().await?;
         if hold && releases.level >= feature_level() {
@@ -168,7 +168,7 @@ impl MasterServer {
         Ok(())
     }
 
-    /// Keeps in mind whether the way back is held open. Blocks on the disk for a moment.
+    /// Stores whether rollback is held open. Blocks briefly on the disk.
     pub(crate) fn keep_hold(&self, level: u16) -> io::Result<()> {
         self.upgrade.set(level)
     }

@@ -113,8 +113,8 @@ fn to_conf(members: &RaftMembers) -> ConfState {
     }
 }
 
-/// In order: raft-rs lists what its hash sets hold as it comes, which differs between members that came to the same set in
-/// different ways, and rows are the same on all of them.
+/// Sorted: raft-rs lists its hash sets in iteration order, which differs between members that came to the same set in different ways, and rows
+/// must be the same on all of them.
 fn from_conf(conf: &ConfState) -> RaftMembers {
     let nodes = |ids: &[u64]| {
         let mut nodes: Vec<NodeId> = ids.iter().filter_map(|id| u32::try_from(*id).ok()).map(NodeId).collect();

@@ -1,10 +1,11 @@
-//! Whether enough masters answer. Without a majority nothing is read or written, and only those that are left can say why.
+//! Whether enough masters answer. Without a majority nothing is read or written, and only the remaining masters can say
+//! why.
 
 use super::MasterServer;
 use cairn_common::ids::NodeId;
 use std::time::Duration;
 
-/// A master that was silent for so long does not answer; nor is it known before this one has run for longer.
+/// A master without a sign of life for this long is unresponsive; that is unknown until this one has run for longer.
 const SILENCE: Duration = Duration::from_secs(3);
 
 impl MasterServer {

@@ -1,4 +1,4 @@
-//! What this master is, as metrics.
+//! This master's own metrics.
 
 use crate::server::MasterServer;
 use cairn_common::membership::NodeState;

@@ -1,6 +1,6 @@
-//! A master that serves, on the store that keeps data: its folder, its threads, and the life of both. What it has to do with the
-//! others is in [`peer_status`], how it opens what it keeps in [`open`], the ways to the others in [`peer_connections`], what it answers in [`api`],
-//! and what it does unasked in [`tasks`].
+//! A master that serves, on the store that keeps data: its directory, its threads, and their lifecycle. How it deals with the other masters is in
+//! [`peer_status`], how it opens its data in [`open`], its connections in [`peer_connections`], what it answers in [`api`], and its background work
+//! in [`tasks`].
 
 mod api;
 mod cluster_metrics;
@@ -77,7 +77,7 @@ const SCANS_MAX: usize = 8;
 
 /// What a master is made of.
 pub struct MasterConfig {
-    /// Folder for log and state.
+    /// Directory for log and state.
     pub folder: PathBuf,
     /// This node.
     pub node: NodeId,
@@ -87,20 +87,20 @@ pub struct MasterConfig {
     pub generation: Generation,
     /// The root of its secrets.
     pub cluster_key: ClusterKey,
-    /// Where others reach this node; `None`: nobody does.
+    /// Where others reach this node; `None`: it is not reachable.
     pub address: Option<String>,
     /// The membership that this node joined, if it was not the first: until it has a state of its own, the other masters are
     /// found by it.
     pub joined: Option<Membership>,
-    /// A chunkserver that is silent for so long leaves the ring.
+    /// A chunkserver that is unresponsive for this long leaves the ring.
     pub dead_after: Duration,
-    /// Whether a lone master goes by its machine's clock however far that is ahead of the last command.
+    /// Whether a lone master trusts its machine's clock however far that is ahead of the last command.
     pub believe_clock: bool,
     /// How long a day is to lifecycles while this master leads.
     pub lifecycle_day: DayLength,
     /// Below it hosts name websites by their first part alone, and elsewhere as a whole; `None`: by either.
     pub website_domain: Option<String>,
-    /// When what is kept beside files gives way to new ones.
+    /// When history is given up to make space for new files.
     pub room: RoomPolicy,
 }
 
@@ -121,7 +121,7 @@ pub struct MasterSeams {
 
 /// A new cluster's first node and first access key.
 pub struct Bootstrap {
-    /// Copies of buckets that ask for none; `None`: 1, rising to 3 when three chunkservers serve.
+    /// Replica count of buckets that set none; `None`: 1, rising to 3 when three chunkservers serve.
     pub replicas: Option<u8>,
     /// Name of the first node.
     pub name: String,
@@ -189,7 +189,7 @@ pub enum StartError {
         node: NodeId,
         /// The same for people: its name, and its number.
         called: String,
-        /// Address of who hears the other one.
+        /// Address of the member that hears the other process.
         witness: String,
     },
     /// The clock cannot be right, or this master was off for very long.
@@ -305,7 +305,7 @@ impl MasterServer {
         });
         let snapshots = Arc::new(SnapshotServer::new(Arc::clone(&stores), Arc::clone(&seams.clock)));
         let answers = stale_copy::ask_others(&peers, &stores).await?;
-        // A copy of a running master's folder is behind it as well, and this says more.
+        // A copy of a running master's directory is also stale, and this error is more specific.
         process_fence::check(&peers, answers.keys().copied()).await?;
         stale_copy::check(&folder, &log, &answers)?;
         let group = start_group(node, &peers, &snapshots, machine, log)?;
@@ -364,7 +364,7 @@ impl MasterServer {
         Ok(false)
     }
 
-    /// Makes a new cluster. Repeating it after a crash in the middle goes on where it stopped.
+    /// Makes a new cluster. Repeating it after a crash in the middle resumes where it stopped.
     pub async fn bootstrap(&self, bootstrap: Bootstrap) -> Result<(), StartError> {
         let Bootstrap { replicas, name, zone, weight, address, roles, admin: (access, secret), buckets } = bootstrap;
         let sealed_secret = self.keyring.seal_key_secret(self.random.as_ref(), &access, &secret);
@@ -381,7 +381,7 @@ impl MasterServer {
         let make = |name| Command::CreateBucket { name, tenant: TenantId::FIRST, replicas: None, lock: false };
         let mut commands = vec![
             Command::Init { cluster: self.cluster, replicas: replicas.unwrap_or(1), rise: replicas.is_none() },
-            // Nobody else is a master yet. One of an earlier release that joins later does not start on this state, and says why.
+            // There is no other master yet. One of an earlier release that joins later does not start on this state, and says why.
             Command::SetLevel { level: feature_level() },
             Command::CreateKey(Box::new(key)),
         ];
@@ -434,8 +434,8 @@ impl MasterServer {
         self.barrier().await.is_ok()
     }
 
-    /// Whether this member can answer by itself: it is in the group, and knows who leads it. If not, others should be asked at
-    /// once instead of waiting for a round that cannot come about.
+    /// Whether this member can answer on its own: it is in the group, and knows the leader. If not, others should be asked immediately instead of
+    /// waiting for a round that cannot complete.
     pub fn can_answer(&self) -> bool {
         let status = self.group.status();
         status.leader.is_some() && status.member
@@ -457,7 +457,7 @@ impl MasterServer {
         others.map(|node| node.address.clone()).collect()
     }
 
-    /// Tells a master that waits outside of the group what the cluster's keys are by now. Others know it from their state.
+    /// Gives a standby master the cluster's current keys. Members know them from their state.
     pub fn learn_cluster_keys(&self, present: Secret, next: Option<Secret>) {
         if self.is_waiting() {
             self.keyring.learn(present, next);
@@ -507,7 +507,7 @@ impl MasterServer {
 
     /// Waits until the local state holds everything that was acknowledged before the call (P2).
     pub(crate) async fn barrier(&self) -> Result<(), MasterError> {
-        // Who is not in the group hears nothing, and need not find that out by waiting.
+        // A non-member hears nothing, and need not wait to find that out.
         let status = self.group.status();
         let is_in = status.leading || (status.member && self.is_master(self.node));
         if !is_in {
@@ -565,7 +565,7 @@ impl MasterServer {
         self.group.transfer_leader(to).map_err(|error| self.group_error(&error))
     }
 
-    /// Where a question goes that only the leader can answer.
+    /// The error that redirects a request which only the leader can answer.
     pub(crate) fn not_leading(&self) -> MasterError {
         self.group_error(&GroupError::NotLeader(self.group.status().leader))
     }
@@ -585,10 +585,10 @@ impl MasterServer {
     }
 }
 
-/// The outcome of a command, for who asked for it.
+/// The outcome of a command, for its caller.
 fn answer_of(outcome: CommandResult) -> Result<CommandOutput, MasterError> {
     match outcome {
-        // Nothing was done, and whoever asked asks again, as when the leader changes; then it is judged by the new rules.
+        // Nothing was done. The caller retries, as after a leader change, and is then authorized by the new rules.
         Err(refusal @ Refusal::RulesChanged) => Err(MasterError::Unavailable(refusal.to_string())),
         outcome => Ok(outcome?),
     }

@@ -1,4 +1,4 @@
-//! Opening what a master keeps, and starting its member of the group.
+//! Opens a master's data, and starts its member of the Raft group.
 
 use super::{PeerConnections, StartError};
 use crate::raft::{Batch, EngineLog, GroupConfig, LogError, LogStore as _, RaftMember};
@@ -12,9 +12,9 @@ use cairn_common::limits::CLOCK_JUMP_MAX_DAYS;
 use std::path::Path;
 use std::sync::{Arc, OnceLock, Weak};
 
-/// What a master goes by until others have told it what time it is: the time of the newest command that it has. One that has
-/// nobody to ask goes by its machine's clock, and does not start if that cannot be: stamps never fall again, and everything
-/// would run out at once.
+/// The time that a master uses until others have reported theirs: that of its newest command. A master with no peer to ask
+/// uses its machine's clock, and does not start if that is implausible: stamps never decrease, and everything would expire
+/// immediately.
 pub(super) fn last_ms(
     stores: &Stores,
     log: &EngineLog,
@@ -64,7 +64,7 @@ pub(super) fn open_log(
         init_state(store.as_ref(), node)?;
         log.reset(FIRST.0, FIRST.1)?;
     }
-    // The state was taken over from elsewhere, and a crash came before the log was begun anew behind it.
+    // The state was installed from a snapshot, and a crash came before the log was restarted after it.
     if let Some((index, term)) = stores.taken_over()
         && log.truncated()?.0 < index
     {
@@ -80,7 +80,7 @@ pub(super) fn start_group(
     machine: StoreMachine,
     log: EngineLog,
 ) -> Result<Arc<RaftMember>, LogError> {
-    // The links tell the group who cannot be reached, and the group sends through the links.
+    // The links report unreachable members to the group, and the group sends through the links.
     let group: Arc<OnceLock<Weak<RaftMember>>> = Arc::default();
     let unreachable = {
         let group = Arc::clone(&group);
@@ -107,7 +107,7 @@ pub(super) fn start_group(
     Ok(started)
 }
 
-/// A log or a state in doubt must not be written to, nor read from, any more.
+/// A log or a state in doubt must no longer be written or read.
 pub(super) fn end_process(reason: String) {
     tracing::error!(reason, "this master cannot go on and ends its process");
     std::process::abort();

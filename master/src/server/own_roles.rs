@@ -1,9 +1,9 @@
-//! What a master does besides being one: the cluster must know that, or it refuses what the gateway in the same process asks, and places
-//! nothing on its disks.
+//! A master's other roles: the cluster must know them, or it refuses the requests of the gateway in the same process, and places nothing on its
+//! disks.
 //!
-//! A node says what it does when it joins. A master that was restored into an empty folder has not joined, and one may be started with other roles
-//! than before. So each master says at its start what it does, and the leader takes note. Only masters are believed: they have the cluster's key,
-//! so that no role gives them anything. A role that one has no more stays until the node is removed: it may only be away.
+//! A node declares its roles when it joins. A master that was restored into an empty directory has not joined, and one may be started with other
+//! roles than before. So each master declares them at its start, and the leader records them. Only masters are trusted: they have the cluster's
+//! key, so that no role gives them anything. A role that one no longer has stays until the node is removed: it may only be away.
 
 use super::{MasterServer, periodic};
 use crate::server::peers::{PeerReply, PeerRequest};
@@ -16,7 +16,7 @@ use cairn_common::wire::{decode, encode};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Pause before the masters are told once more.
+/// Pause before the roles are declared again.
 const PAUSE: Duration = Duration::from_millis(100);
 /// How long one of them may take to answer.
 const ANSWER: Duration = Duration::from_secs(2);
@@ -24,7 +24,7 @@ const ANSWER: Duration = Duration::from_secs(2);
 const PATIENCE: Duration = Duration::from_secs(30);
 
 impl MasterServer {
-    /// Has the cluster know that this node has these roles, and waits until it does; for 30 seconds at most, then it goes on by itself.
+    /// Declares this node's roles, and waits until the cluster has them: for 30 seconds at most, then it continues in the background.
     pub async fn declare_roles(self: &Arc<Self>, roles: Roles) {
         if self.has_roles(roles) {
             return;
@@ -51,12 +51,12 @@ impl MasterServer {
     /// Whether the state knows. One that does not know this node is that of a master which has just joined, as what it is.
     fn has_roles(&self, roles: Roles) -> bool {
         let Ok(members) = self.members() else { return true };
-        // Who is in the group is said by administrators alone.
+        // Only administrators decide group membership.
         let others = Roles { master: false, ..roles };
         members.membership.nodes.get(&self.node).is_none_or(|known| others.are_among(known.roles))
     }
 
-    /// Tells the leader, whoever that is. `false`: nobody who leads has heard it.
+    /// Sends the roles to the current leader. `false`: no leader received them.
     async fn tell_roles(&self, roles: Roles) -> bool {
         if self.leads() {
             return self.note_roles(self.node, roles).await;

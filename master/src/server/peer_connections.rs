@@ -42,7 +42,8 @@ impl PeerConnections {
         Some(link)
     }
 
-    /// Who can say whether another process runs as this node: the other voters, or the masters that it joined while it has no state that names any.
+    /// The nodes that can say whether another process runs as this node: the other voters, or the masters that it joined while it has no state that
+    /// names any.
     pub(crate) fn witnesses(&self, voters: &[u64]) -> Vec<NodeId> {
         let joined = self.joined.iter().filter(|_| voters.is_empty()).flat_map(|joined| joined.nodes.values());
         let joined = joined.filter(|node| node.roles.master && node.state != NodeState::Removed).map(|node| node.id);
@@ -50,7 +51,7 @@ impl PeerConnections {
         voters.chain(joined).filter(|node| *node != self.node).collect()
     }
 
-    /// A connection to whoever is at the address that is known for this node, if this process is elsewhere.
+    /// A connection to whichever process is at the address that is known for this node, if this process is elsewhere.
     pub(crate) fn link_to_own_address(&self) -> Option<Arc<FrameClient>> {
         let address =
             self.address_of(self.node).filter(|known| !known.is_empty() && Some(known) != self.address.as_ref())?;
@@ -62,7 +63,7 @@ impl PeerConnections {
         self.look_up(node, |known| format!("{} ({node})", known.name)).unwrap_or_else(|| node.to_string())
     }
 
-    /// The same with its address, for who has to go there.
+    /// The same with its address, for the operator.
     pub(crate) fn where_is(&self, node: NodeId) -> String {
         self.look_up(node, |known| format!("{} ({})", known.name, known.address)).unwrap_or_else(|| node.to_string())
     }

@@ -1,4 +1,4 @@
-//! What a master has to do with the others: who may speak to it, what they say, and whether they agree.
+//! A master's dealings with the others: which may send to it, what they report, and whether they agree.
 
 use super::open::end_process;
 use super::{MasterServer, PeerConnections};
@@ -17,15 +17,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 impl MasterServer {
-    /// Whether a node may speak in the group: it should be in it, or still is. One that is to go hands over first, and must be
-    /// heard until it is out.
+    /// Whether a node may speak in the group: it should be in it, or still is. One that is leaving hands over first, and must
+    /// be heard until it is out.
     pub(crate) fn may_speak(&self, node: NodeId) -> bool {
         let ConfState { voters, voters_outgoing, learners, .. } = self.group.members().conf;
         let id = u64::from(node.0);
         self.is_master(node) || [voters, voters_outgoing, learners].iter().any(|members| members.contains(&id))
     }
 
-    /// Whether a node should be in the group. A master without a state believes whoever has a node's key.
+    /// Whether a node should be in the group. A master without a state trusts any holder of a node's key.
     pub(crate) fn is_master(&self, node: NodeId) -> bool {
         let members = self.members.load();
         let Some(members) = members.as_ref() else { return true };
@@ -48,7 +48,7 @@ impl MasterServer {
         self.time.own_ms()
     }
 
-    /// How far another member is known to have come: by its own word, whoever led then, and by its progress, if this one leads.
+    /// Another member's known log progress: from its own reports, under any leader, and from replication, if this one leads.
     pub(crate) fn reached_by(&self, node: NodeId) -> LogProgress {
         let members = self.group.members();
         let matched = members.progress.iter().find(|member| member.node == node).map(|member| member.matched);
@@ -62,12 +62,12 @@ impl MasterServer {
         MemberReport { reached, has_room: self.disk.room() == SpaceLevel::Enough }
     }
 
-    /// Whether another member has room on its disk, as far as is known.
+    /// Whether another member has free space on its disk, as far as is known.
     pub(crate) fn has_room(&self, node: NodeId) -> bool {
         self.runs.sign(node).has_room
     }
 
-    /// Who votes in the group besides this member.
+    /// The voters other than this member.
     pub(crate) fn other_voters(&self) -> Vec<NodeId> {
         let voters = self.group.members().conf.voters;
         let nodes = voters.iter().filter_map(|id| u32::try_from(*id).ok()).map(NodeId);
@@ -96,12 +96,12 @@ impl MasterServer {
         self.divergence.store(found.map(Arc::new));
     }
 
-    /// Ends the process: its state must not be read or written any more.
+    /// Ends the process: its state must no longer be read or written.
     pub(crate) fn end_process(&self, reason: String) {
         end_process(reason);
     }
 
-    /// Whether the process that asks or speaks is the one that is heard as this node: see `runs`.
+    /// Whether the sending process is the one that is accepted as this node: see `process_fence`.
     pub(crate) fn hears(&self, node: NodeId, run: u64) -> bool {
         if node == self.node { run == self.peers.run } else { self.runs.admit(node, run, self.clock.monotonic()) }
     }
@@ -125,7 +125,7 @@ impl MasterServer {
         if node == self.node { run == self.peers.run } else { self.runs.would_admit(node, run, self.clock.monotonic()) }
     }
 
-    /// The ways to the other masters.
+    /// The connections to the other masters.
     pub(crate) fn peers(&self) -> &PeerConnections {
         &self.peers
     }

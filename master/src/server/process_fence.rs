@@ -1,19 +1,19 @@
-//! That one process at a time speaks as a member of the group.
+//! Ensures that only one process at a time acts as a given member of the group.
 //!
-//! A data folder that was copied with its identity, and started in two places, would be one member that votes twice and forgets
-//! what it acknowledged. So each process draws a number, its run, which all its messages carry, and every member hears one run
-//! of another: the one that it heard last, until that has been silent for [`ALIVE`]. Followers do not talk to each other, so a
-//! running process shows itself to all voters, several times in that time.
+//! A data directory that was copied with its identity, and started in two places, would be one member that votes twice and
+//! forgets what it acknowledged. So each process draws a random number, its run, which all its messages carry, and every member
+//! accepts one run of another: the one that it heard last, until that has been unresponsive for [`ALIVE`]. Followers do not
+//! talk to each other, so a running process contacts all voters, several times in that time.
 //!
-//! Before a process takes part it asks all other voters whether they hear another one, which changes nothing: one that does not
-//! start must not have taken the place of one that runs. Only when none does, it asks them, the lowest first, to be the one
-//! that they hear; of two that start at the same moment, the first to reach the lowest voter wins. A group of one asks whoever
-//! answers at the address that is known for it. Who is told later that it is not the one that is heard, again and again, ends.
+//! Before a process takes part it asks all other voters whether they accept another one, which changes nothing: one that does
+//! not start must not have taken the place of one that runs. Only when none does, it asks them, the lowest first, to accept it;
+//! of two that start concurrently, the first to reach the lowest voter wins. A group of one asks whichever process answers at
+//! the address that is known for it. A process that is later refused repeatedly exits.
 //!
-//! What remains: two that start while each reaches other voters only. Each voter counts one of them, but not all need count the
-//! same, until they hear of each other. Excluding that would take the word of every voter for every start.
+//! Remaining gap: two processes that start while each reaches other voters only. Each voter counts one of them, but not all
+//! need count the same, until they hear of each other. Excluding that would need an answer from every voter for every start.
 //!
-//! Not by the count of starts in the log: a member votes before it can write there, and must be known by then.
+//! The count of starts in the log cannot serve here: a member votes before it can write there, and must be known by then.
 
 use crate::server::peers::{MemberReport, PeerReply, PeerRequest};
 use crate::server::{MasterServer, PeerConnections, StartError, periodic};
@@ -27,15 +27,15 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 use tokio::sync::Notify;
 
-/// A member that was silent for so long may be another process by now.
+/// A member that was unresponsive for this long may be another process by now.
 const ALIVE: Duration = Duration::from_secs(1);
 /// How long one that is asked at a start may take.
 const PATIENCE: Duration = Duration::from_millis(700);
-/// Pause before those who refused are asked again.
+/// Pause before voters that refused are asked again.
 const RETRY: Duration = Duration::from_millis(250);
 /// How often they are asked at a start: for longer than [`ALIVE`], so that a process which was killed just now is no hindrance.
 const TRIES: u32 = 8;
-/// Pause between two looks of a running process, and how long each waits for answers: what it is for is to be heard.
+/// Pause between two checks of a running process, and how long each waits for answers: their purpose is to be heard.
 const PAUSE: Duration = Duration::from_millis(200);
 /// Looks one after the other in which it is refused before it ends.
 const REFUSALS: u32 = 10;
@@ -44,7 +44,7 @@ const _: () =
     assert!(RETRY.as_millis() * (TRIES as u128 - 1) > ALIVE.as_millis(), "a killed process would be a hindrance");
 const _: () = assert!(PAUSE.as_millis() * 4 < ALIVE.as_millis(), "a running process would seem to be silent");
 
-/// Which run is heard of each other member. As many entries as there are masters.
+/// The accepted run of each other member. As many entries as there are masters.
 #[derive(Default)]
 pub(crate) struct ProcessFence(Mutex<BTreeMap<NodeId, Known>>);
 
@@ -54,12 +54,12 @@ struct Known {
     heard: Duration,
     /// The run before, which is over whatever it says.
     before: Option<u64>,
-    /// How far any run had come, and whether the one that is heard has room.
+    /// How far any run had come, and whether the accepted one has free space.
     sign: MemberReport,
 }
 
 impl Known {
-    /// Whether `run` is the one that is heard, or would be if it spoke.
+    /// Whether `run` is the accepted one, or would be if it sent a message.
     fn admits(&self, run: u64, now: Duration) -> bool {
         let is_silent = now.saturating_sub(self.heard) >= ALIVE;
         self.run == run || (is_silent && self.before != Some(run))
@@ -67,7 +67,7 @@ impl Known {
 }
 
 impl ProcessFence {
-    /// Whether `run`, of which there is a sign of life, is the one that is heard as `node`.
+    /// Whether `run`, of which there is a sign of life, is accepted as `node`.
     pub(crate) fn admit(&self, node: NodeId, run: u64, now: Duration) -> bool {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let known = all.entry(node).or_insert(Known { run, heard: now, before: None, sign: MemberReport::default() });
@@ -122,7 +122,7 @@ pub(crate) async fn check(peers: &PeerConnections, voters: impl Iterator<Item = 
     Ok(())
 }
 
-/// Who hears another process as this node; if nobody does, all hear this one from now on.
+/// The witness that accepts another process as this node; if there is none, all accept this one from now on.
 async fn refused_at_start(peers: &PeerConnections, witnesses: &[Arc<FrameClient>]) -> Option<String> {
     if let Some(witness) = refused(peers, witnesses, &PeerRequest::CanClaimNode(peers.run), PATIENCE).await {
         return Some(witness);
@@ -137,7 +137,7 @@ async fn refused_at_start(peers: &PeerConnections, witnesses: &[Arc<FrameClient>
     None
 }
 
-/// Asks all at once; the first who says no.
+/// Asks all concurrently; returns the first that refuses.
 async fn refused(
     peers: &PeerConnections,
     witnesses: &[Arc<FrameClient>],

@@ -1,12 +1,12 @@
-//! Whether the folder of a master is an old copy of itself.
+//! Detects a master's directory that is a stale copy of itself.
 //!
-//! A log that was put back from a copy is whole, and its marker fits it; but it lacks votes that were given and entries that
-//! were acknowledged. Every member tells all others several times a second how far it has come (`runs`), and a leader knows it
-//! by the entries that it sends. So a member asks them before it takes part. Whoever was there when it was heard last remembers
-//! it, whoever has led since.
+//! A log that was restored from a copy is whole, and its marker fits it; but it lacks votes that were given and entries that were
+//! acknowledged. Every member reports its progress to all others several times a second (`process_fence`), and a leader knows it
+//! by the entries that it sends. So a member asks them before it takes part. Any member that received its last report remembers
+//! it, whichever has led since.
 //!
-//! What nobody remembers: a group that starts as a whole, and a lone master. There the chunkservers do: each leader tells them
-//! where the state is with every heartbeat, and is told with the next. One whose state is before that ends.
+//! No member remembers after the whole group restarts, or with a lone master. There the chunkservers do: the leader sends them the
+//! state's position with every heartbeat, and gets it back with the next. A leader whose state is older exits.
 
 use crate::raft::{EngineLog, LogStore as _};
 use crate::server::machine::conf_in;
@@ -65,8 +65,8 @@ impl MasterServer {
         Ok(StatePosition { generation: self.members()?.membership.generation, applied: self.status().applied })
     }
 
-    /// Leader: compares what a chunkserver remembers of the state. Whoever leads has everything that any leader of this generation
-    /// had applied, so a state that is before that was put back from a copy.
+    /// Leader: compares what a chunkserver remembers of the state. A leader has everything that any leader of this generation had
+    /// applied, so an older state was restored from a copy.
     pub(crate) fn check_position(&self, node: NodeId, known: StatePosition) -> Result<(), MasterError> {
         let (generation, status) = (self.members()?.membership.generation, self.status());
         if status.leading && known.generation == generation && known.applied > status.applied {

@@ -1,9 +1,9 @@
-//! Whether all members have come to the same state.
+//! Checks that all members have the same state.
 //!
 //! Every batch that is applied goes into a running BLAKE3 ([`Position::digest`](crate::store::Position)). Each member remembers it at
-//! the same places of the log, and asks the others for theirs. A bug in what is applied, memory that lies, or a disk that gives
-//! wrong rows shows as a difference at some place, for good. Then nobody can say by looking at two which is right; so a
-//! member ends when voters that could commit without it agree with each other and not with it, and all others raise an alarm.
+//! the same positions of the log, and asks the others for theirs. A bug in what is applied, faulty memory, or a disk that gives wrong
+//! rows shows as a difference from some position on, permanently. Two digests alone cannot show which is right; so a member ends when
+//! voters that could commit without it agree with each other and not with it, and all others raise an alarm.
 
 use crate::server::peers::{PeerReply, PeerRequest};
 use crate::server::{MasterServer, periodic};
@@ -72,7 +72,7 @@ impl Checkpoints {
 enum DigestCheck {
     /// No place is known at which two differ.
     Same,
-    /// At this place these have another digest, and it is not known who is right.
+    /// At this position these members have another digest, and it is not known which is right.
     Differs(StateDigest, Vec<NodeId>),
     /// At this place so many voters as commit an entry have one digest, and this member has another.
     Outvoted(StateDigest, Vec<NodeId>),

@@ -1,8 +1,8 @@
 //! The state's database, and its replacement by one that came from another master.
 //!
-//! A database is a folder `state-N`; the file `state.current` says which one counts, and at which position of the log it was taken over
-//! from elsewhere, if it was. A new one is filled beside it, and named only when it is whole and durable, so that a crash leaves
-//! the old or the new one. The old one is not needed by anybody then: what this member acknowledged from its log is in the new.
+//! A database is a directory `state-N`; the file `state.current` says which one is current, and at which position of the log it was
+//! installed from a snapshot, if it was. A new one is filled beside it, and named only when it is complete and durable, so that a crash
+//! leaves the old or the new one. The old one is then no longer needed: what this member acknowledged from its log is in the new.
 
 use crate::store::{MetaStore as _, RocksMemory, RocksStore, StoreError};
 use arc_swap::ArcSwap;
@@ -29,8 +29,8 @@ pub(crate) struct Stores {
     memory: RocksMemory,
     current: ArcSwap<RocksStore>,
     named: std::sync::Mutex<Current>,
-    /// Number of the newest database that was made, whether or not it ever counts: a folder is never used twice in a run, so that
-    /// nothing is removed under one that is about to count.
+    /// Number of the newest database that was made, whether or not it ever becomes current: a directory is never used twice in a run,
+    /// so that nothing is removed under one that is about to become current.
     made: AtomicU64,
 }
 
@@ -41,7 +41,7 @@ pub(crate) struct NewStore {
 }
 
 impl Stores {
-    /// Opens the database in `folder`, or makes it. Removes those that do not count.
+    /// Opens the database in `folder`, or creates it. Removes all but the current one.
     pub(crate) fn open(folder: &Path, disk: Arc<dyn Disk>, memory: RocksMemory) -> Result<Stores, StoreError> {
         let pointer = folder.join("state.current");
         let failed = |error: &dyn std::fmt::Display| StoreError::Failed(format!("{}: {error}", pointer.display()));
@@ -103,7 +103,7 @@ impl Stores {
         Ok(())
     }
 
-    /// Remembers, outside the folder, that this node is a member of its group. Durable on return.
+    /// Records, outside the directory, that this node is a member of its group. Durable on return.
     pub(crate) fn note_member(&self) -> Result<(), StoreError> {
         note_member(self.disk.as_ref(), &self.folder).map_err(|error| StoreError::Failed(error.to_string()))
     }
@@ -113,8 +113,8 @@ impl Stores {
     }
 }
 
-/// Makes the first database of a folder that holds none, whatever it held before, and has `fill` fill it. It counts from the
-/// moment on at which it is whole and durable. `None`: the folder has a database, or a log.
+/// Creates the first database of a directory that holds none, whatever it held before, and has `fill` fill it. It becomes current once
+/// it is complete and durable. `None`: the directory has a database, or a log.
 pub(crate) fn make_first<T, E: From<StoreError>>(
     folder: &Path,
     disk: &dyn Disk,
@@ -140,9 +140,9 @@ pub(crate) fn make_first<T, E: From<StoreError>>(
     Ok(Some(made))
 }
 
-/// Beside the folder, not in it: there from before this node can first vote, so that a member whose folder is empty (wiped, or
-/// not mounted) is told from a node that joins. It would vote again in terms in which it voted, and miss what it
-/// acknowledged; the first of a cluster would even begin a second one under the same identity.
+/// Beside the directory, not in it: exists before this node can first vote, so that a member whose directory is empty (wiped, or not
+/// mounted) can be distinguished from a node that joins. It would vote again in terms in which it voted, and miss what it acknowledged;
+/// the first of a cluster would even begin a second one under the same identity.
 fn witness(folder: &Path) -> PathBuf {
     folder.with_extension("member")
 }
@@ -177,7 +177,7 @@ fn write(disk: &dyn Disk, folder: &Path, named: Current) -> io::Result<()> {
     disk.replace(&folder.join("state.current"), &serde_json::to_vec(&named)?)
 }
 
-/// RocksDB's folders are its own: they are made and removed with the standard library, not through the seam.
+/// RocksDB's directories are its own: they are made and removed with the standard library, not through the seam.
 fn remove_others(folder: &Path, keep: u64) -> io::Result<()> {
     let keep = path(folder, keep);
     for entry in std::fs::read_dir(folder)? {

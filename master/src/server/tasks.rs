@@ -1,5 +1,5 @@
-//! What the leader does by itself: ends what has run out, and lets go what nobody needs. It only waits, looks, and proposes;
-//! what happens is decided where every command is.
+//! The leader's background tasks: they end what has expired, and release what is unused. They only wait, check and propose; the
+//! state machine decides what happens, as for every command.
 
 use crate::group_plan::{self, GroupStep};
 use crate::query;
@@ -14,7 +14,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::Notify;
 
-/// Pause between two looks at the group, which should not stay for long in a shape that nobody wants.
+/// Pause between two checks of the group, which should not stay long in an unwanted configuration.
 const PAUSE: Duration = Duration::from_millis(200);
 /// Looks at the group for one at everything else.
 const LOOKS: u32 = 5;

@@ -1,7 +1,7 @@
-//! Hand-offs go home: a row that says a chunk lies off its owners is forgotten when every owner has shown that it has the chunk.
+//! Cleans up after hand-offs: the row of a misplaced chunk is deleted once every owner has shown that it has the chunk.
 //!
-//! The copies themselves are moved by the owners, which find that they lack them, and dropped by the holders. Whether a holder
-//! is still there does not matter here, so that the row of a chunk whose holder died goes as well.
+//! The replicas themselves are moved by the owners, which find that they lack them, and dropped by the holders. Whether a holder
+//! still exists does not matter here, so that the row of a chunk whose holder died is deleted as well.
 
 use crate::query::{self, ChunkOwners};
 use crate::server::MasterServer;

@@ -1,9 +1,9 @@
-//! What the leader does about chunkservers: takes out of the ring who is gone, retires rings whose moves are finished, forgets
-//! where chunks were once misplaced, and says what needs a person.
+//! The leader's monitor of chunkservers: takes dead nodes out of the ring, retires rings whose moves are finished, forgets where
+//! chunks were once misplaced, and raises alarms for operators.
 //!
-//! What it goes by (heartbeats) is soft: it is known to this leader only and forgotten with it. So it only ever proposes, a new
-//! leader waits as long for a silent node as the old one did, and nothing here deletes anything. What is to be done is decided
-//! by [`decide`], which is pure.
+//! Its input (heartbeats) is soft state: known to this leader only and forgotten with it. So it only ever proposes, a new leader
+//! waits as long for an unresponsive node as the old one did, and nothing here deletes anything. What is to be done is decided by
+//! [`decide`], which is pure.
 
 mod decide;
 mod misplaced;
@@ -28,7 +28,7 @@ use tokio::sync::Notify;
 /// Pause between two looks.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// What was last heard from a node, and when on the monotonic clock.
+/// Each node's last heartbeat, and its time on the monotonic clock.
 pub(crate) type Heartbeats = Mutex<BTreeMap<NodeId, (Duration, Heartbeat)>>;
 
 /// What this leader knows by watching.
@@ -44,12 +44,12 @@ struct MonitorState {
     /// Since when this master leads, on the monotonic clock.
     leading_since: Option<Duration>,
     alarms: Vec<String>,
-    /// What is to be said of room on the disks, if they are nearly full.
+    /// The alarm about disk space, if the disks are nearly full.
     short_of_room: Option<String>,
 }
 
 impl ChunkserverMonitor {
-    /// A node that is silent for `dead_after` leaves the ring.
+    /// A node that is unresponsive for `dead_after` leaves the ring.
     pub(crate) fn new(dead_after: Duration, room: RoomPolicy) -> ChunkserverMonitor {
         let down_after = Duration::from_millis(DOWN_AFTER_MS).min(dead_after);
         ChunkserverMonitor { limits: SilenceLimits { down_after, dead_after }, room, state: Mutex::default() }
@@ -61,7 +61,7 @@ impl ChunkserverMonitor {
         seen.alarms.iter().chain(&seen.short_of_room).cloned().collect()
     }
 
-    /// Notes what is to be said of room on the disks; `None`: there is enough.
+    /// Records the alarm about disk space; `None`: there is enough.
     fn note_room(&self, alarm: Option<String>) {
         let mut seen = self.seen();
         if let Some(alarm) = alarm.as_ref().filter(|_| seen.short_of_room.is_none()) {
@@ -98,7 +98,7 @@ impl ChunkserverMonitor {
     }
 }
 
-/// Whether one of `alarms` says the same, whatever its figures are.
+/// Whether one of `alarms` says the same, ignoring numbers.
 fn is_among(alarm: &str, alarms: &[String]) -> bool {
     fn words(alarm: &str) -> impl Iterator<Item = &str> {
         alarm.split([' ', '(']).filter(|word| word.parse::<u64>().is_err())
@@ -190,12 +190,12 @@ async fn weigh_by_heartbeats(server: &MasterServer) -> Result<(), MasterError> {
 }
 
 impl MasterServer {
-    /// Since when this master leads, on the monotonic clock: what was heard before says little.
+    /// Since when this master leads, on the monotonic clock: older heartbeats say little.
     pub(crate) fn leading_since(&self, now: Duration) -> Duration {
         self.watch.seen().leading_since.unwrap_or(now)
     }
 
-    /// Has something judged by what this leader has heard.
+    /// Calls `judge` with the facts that this leader has gathered.
     fn with_facts<T>(&self, judge: impl FnOnce(&ClusterFacts<'_>) -> T) -> Result<T, MasterError> {
         let (lost, left_silent) = (self.read(query::lost)?, self.read(query::left_silent)?);
         let replaced: Vec<NodeId> = self.read(query::replaced_nodes)?.into_iter().map(|(old, _)| old).collect();
@@ -215,23 +215,23 @@ impl MasterServer {
         }))
     }
 
-    /// How much room there is on the disks; `None`: a node has not said it yet, or there are no disks.
+    /// Space on the disks; `None`: a node has not reported yet, or there are no disks.
     pub(crate) fn disk_room(&self) -> Result<Option<DiskRoom>, MasterError> {
         let (members, limits) = (self.members()?, self.watch.limits);
         self.with_facts(|facts| DiskRoom::of(&members.membership, facts, limits))
     }
 
-    /// Whether this master leads and the disks are so full that what is kept beside files gives way.
+    /// Whether this master leads and the disks are so full that history is given up.
     pub fn is_short_of_room(&self) -> bool {
         self.watch.seen().short_of_room.is_some()
     }
 
-    /// Whether files that were removed take room only because of a hold for this purpose.
+    /// Whether deleted files use space only because of a hold for this purpose.
     pub fn holds_back(&self, purpose: &str) -> bool {
         self.read(|view| query::holds_back(view, purpose)).unwrap_or(false)
     }
 
-    /// Whether a node was not heard for so long that it is called down. A master that has not started fully is heard as one.
+    /// Whether a node has been unresponsive long enough to count as down. A master that has not fully started is heard as a master.
     pub(crate) fn is_silent(&self, node: NodeId) -> Result<bool, MasterError> {
         let (limits, as_master) = (self.watch.limits, self.silence_of_master(node));
         self.with_facts(|facts| {
@@ -239,8 +239,8 @@ impl MasterServer {
         })
     }
 
-    /// Refuses to let a node go if the others have no room for what it holds; or if that is not known yet, because this master leads
-    /// since a moment ago.
+    /// Refuses to let a node leave if the others have no space for what it holds; or if that is not known yet, because this master
+    /// has only just become leader.
     pub(crate) fn check_room_without(&self, node: NodeId) -> Result<(), MasterError> {
         let members = self.members()?;
         let membership = &members.membership;

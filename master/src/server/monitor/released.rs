@@ -1,4 +1,4 @@
-//! Forgetting, after a time, that chunks were let go: by then every chunkserver has removed them.
+//! Forgets released chunks after a delay: by then every chunkserver has removed them.
 
 use crate::query;
 use crate::server::MasterServer;
@@ -14,7 +14,7 @@ const PAUSE: Duration = Duration::from_secs(60 * 60);
 /// Rows that are looked at together.
 const LOOKS: usize = 10_000;
 
-/// A walk over the rows, a stretch at a time.
+/// A sweep over the rows, one batch at a time.
 #[derive(Default)]
 pub(super) struct ReleasedSweep {
     after: Option<ChunkAddress>,

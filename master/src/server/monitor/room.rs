@@ -1,8 +1,8 @@
-//! Room comes back when it is needed: history uses what nobody needs, and gives way when the disks fill up.
+//! Reclaims space when it is needed: history uses spare space, and is trimmed when the disks fill up.
 //!
-//! The oldest goes first, and of whoever has written most since there was room: nobody who may write can push out everybody's history. What is
-//! younger than a floor stays, whatever happens. What was given up takes some minutes to be free; until then it counts as if it were, so that no
-//! more goes than must. A new leader does not know of it, and may give up as much once more.
+//! The oldest history goes first, from the tenant that has written most since space was sufficient: no writer can push out everyone's history.
+//! History younger than a floor always stays. Trimmed history takes some minutes to become free; until then it counts as free, so that no more
+//! is trimmed than necessary. A new leader does not know of it, and may trim as much again.
 
 use crate::query::{self, HeldByBucket};
 use crate::server::MasterServer;
@@ -15,17 +15,17 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-/// Pause between two looks while there is room.
+/// Pause between two checks while there is enough space.
 const PAUSE: Duration = Duration::from_secs(10);
-/// How long after its grace room may take to be free: chunkservers look once a minute, and compact what they have collected.
+/// How long after its grace period space may take to be free: chunkservers check once a minute, and compact what they have collected.
 const COLLECTED_WITHIN: Duration = Duration::from_secs(10 * 60);
-/// The same while history is given up, a stretch at a time.
+/// The same while history is trimmed, one range at a time.
 const STEP_PAUSE: Duration = Duration::from_secs(2);
 
-/// When what is kept beside files gives way to new ones.
+/// When history is trimmed to make space for new files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RoomPolicy {
-    /// Share of the disks that is to be free, in percent; 0: history never gives way.
+    /// Share of the disks that is to be free, in percent; 0: history is never trimmed for space.
     pub free_percent: u8,
     /// History that is younger than this stays.
     pub history_floor: Duration,
@@ -40,7 +40,7 @@ impl Default for RoomPolicy {
 /// What the leader remembers of it.
 #[derive(Debug, Default)]
 pub(super) struct RoomKeeper {
-    /// What each tenant held when there was room last.
+    /// What each tenant held when space was last sufficient.
     before: BTreeMap<TenantId, u64>,
     /// Until when what was given up may not be free yet, and how much that is on the disks.
     coming: VecDeque<(Duration, u64)>,
@@ -94,7 +94,7 @@ impl RoomKeeper {
         Ok(())
     }
 
-    /// What has been collected is free, or in use again: it is not on its way any more.
+    /// What has been collected is free, or in use again: it is no longer pending.
     fn note_collected(&mut self, collected: u64) {
         // A node that starts begins to count anew.
         let mut came = collected.saturating_sub(self.collected);
@@ -106,10 +106,10 @@ impl RoomKeeper {
         self.coming.retain(|(_, bytes)| *bytes > 0);
     }
 
-    /// Whose history goes next: that of who has most more than when there was room, and the oldest of it.
+    /// The history to trim next: the oldest of the tenant that has grown most since space was sufficient.
     fn next(&self, held: &[HeldByBucket], floor: Stamp) -> Option<HeldByBucket> {
         let tenants = by_tenant(held);
-        // Of a leader that never saw room, nobody has written more than others.
+        // For a leader that never saw enough space, no tenant has grown more than another.
         let before = if self.before.is_empty() { &tenants } else { &self.before };
         let of = |tenants: &BTreeMap<TenantId, u64>, tenant| tenants.get(&tenant).copied().unwrap_or(0);
         let grown = |tenant| of(&tenants, tenant).saturating_sub(of(before, tenant));
@@ -118,7 +118,7 @@ impl RoomKeeper {
     }
 }
 
-/// What an administrator is told of disks that are `full` percent full.
+/// The alarm for disks that are `full` percent full.
 fn alarm(full: u64, policy: RoomPolicy, gives_way: bool, held: &[HeldByBucket]) -> String {
     let grace = "Space is free after the grace for readers, which `cairn admin collect set --read-grace` shortens";
     if gives_way {

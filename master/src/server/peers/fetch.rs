@@ -1,7 +1,7 @@
-//! Taking a state over from another master.
+//! Fetches a snapshot of the state from another master.
 //!
-//! The pages go into a new database beside the one that counts, and are hashed on the way. Only when the last one has come and the
-//! hash over all is right is the snapshot's message given to Raft, and the new database made the one that counts.
+//! The pages are written to a new database beside the current one, and are hashed on the way. Only when the last one has arrived
+//! and the hash over all is right is the snapshot's message given to Raft, and the new database made current.
 
 use super::message::{PeerReply, PeerRequest, SnapshotTag, batch_of};
 use crate::server::stores::{NewStore, Stores};
@@ -26,7 +26,7 @@ pub(crate) enum FetchError {
     /// It has dropped the snapshot.
     #[error("the other master does not keep the snapshot any more")]
     Gone,
-    /// It was altered on the way.
+    /// It was altered in transit.
     #[error("the hash over the snapshot is wrong: it was altered on the way")]
     Damaged,
     /// Another release, or altered.
@@ -57,7 +57,7 @@ impl Default for FetchedStates {
 }
 
 impl FetchedStates {
-    /// The right to fetch; `None`: somebody has it.
+    /// The permit to fetch; `None`: it is taken.
     pub(crate) fn begin(&self) -> Option<OwnedSemaphorePermit> {
         Arc::clone(&self.fetching).try_acquire_owned().ok()
     }
@@ -112,7 +112,7 @@ impl Incoming {
                 self.new.store.write(&batch, &Position::default())?;
                 Ok(false)
             }
-            // It is not kept any more; anything else is no answer to this.
+            // It is no longer kept; any other reply is invalid here.
             _ => Err(FetchError::Gone),
         }
     }

@@ -1,4 +1,4 @@
-//! What masters say to each other in frames of the Raft service.
+//! Messages between masters, in frames of the Raft service.
 
 use crate::server::state_digests::StateDigest;
 use crate::store::{Position, Table, WriteBatch};
@@ -39,12 +39,12 @@ pub(crate) struct SnapshotTag {
     pub(crate) position: Position,
 }
 
-/// How far a member has come. Neither ever falls: a log that has less is an old copy of itself.
+/// A member's log progress. Neither field ever decreases: a log that has less is a stale copy.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LogProgress {
     /// Its term.
     pub(crate) term: u64,
-    /// Index of the last entry that it has applied, or is otherwise known to have had for good.
+    /// Index of the last entry that it has applied, or is otherwise known to have had permanently.
     pub(crate) index: u64,
 }
 
@@ -60,7 +60,7 @@ impl LogProgress {
 pub(crate) struct MemberReport {
     /// How far it has come.
     pub(crate) reached: LogProgress,
-    /// Whether its disk has room: one that has none must not be given the lead.
+    /// Whether its disk has free space: a member without must not be given leadership.
     pub(crate) has_room: bool,
 }
 
@@ -90,7 +90,7 @@ pub(crate) enum PeerRequest {
     DeclareRoles(Roles),
     /// What the member says of its release. Those of feature levels below 3 cannot read this, nor what follows.
     Release,
-    /// Hold the way back to the release of this feature level open; 0: no more.
+    /// Hold rollback to the release of this feature level open; 0 ends the hold.
     HoldLevel(u16),
 }
 
@@ -101,7 +101,7 @@ pub(crate) enum PeerReply {
     Page { rows: Vec<(Table, Bytes, Bytes)> },
     /// BLAKE3 over all pages, in place of a page after the last.
     End { digest: [u8; 32] },
-    /// The snapshot is not kept (any more).
+    /// The snapshot is not, or no longer, kept.
     Gone,
     /// Oldest first, and what the member's own clock says, in milliseconds since 1970.
     Checkpoints(Vec<StateDigest>, u64),
@@ -122,7 +122,7 @@ pub(crate) struct ReleaseReport {
     pub(crate) level: u16,
     /// For how long it has run, in milliseconds.
     pub(crate) up_ms: u64,
-    /// The feature level whose release it holds the way back to; 0: none.
+    /// The feature level to whose release it holds rollback open; 0: none.
     pub(crate) held: u16,
 }
 

@@ -1,6 +1,6 @@
 //! Messages to other members.
 //!
-//! Raft's messages may be lost: a queue that is full loses them, and the loss is told to raft-rs, which sends again at its own pace.
+//! Raft's messages may be lost: a full queue drops them, and the loss is reported to raft-rs, which sends again at its own pace.
 
 use super::message::encode_messages;
 use cairn_common::ids::NodeId;
@@ -20,7 +20,7 @@ const FRAME_BYTES: usize = 2 << 20;
 
 /// Makes a connection to a member, if it is known where it is.
 pub(crate) type Connect = Box<dyn Fn(NodeId) -> Option<Arc<FrameClient>> + Send + Sync>;
-/// Told that a member could not be reached.
+/// Called when a member could not be reached.
 pub(crate) type Unreachable = Box<dyn Fn(NodeId) + Send + Sync>;
 
 /// Connections to all other members.

@@ -1,9 +1,9 @@
-//! Bringing a state back from a backup, when every master is lost: a new generation of the cluster, with one master.
+//! Restores a state from a backup, when every master is lost: a new generation of the cluster, with one master.
 //!
-//! The world has moved on since the backup was made. So everything that only grows goes on far above where it was: stamps,
-//! the revision of the membership, the ring's epoch, the runs of nodes, and the numbers of nodes. Whatever was given out in
-//! between and is lost with the masters is never given out again for something else. Nothing that chunkservers hold is removed
-//! until a person has looked: collection is paused.
+//! The cluster has changed since the backup was made. So every monotonic counter resumes far above where it was: stamps, the
+//! revision of the membership, the ring's epoch, the runs of nodes, and the numbers of nodes. Whatever was given out in
+//! between and is lost with the masters is never reused for something else. Nothing that chunkservers hold is removed until an
+//! operator has checked: collection is paused.
 
 use crate::raft::feature_level;
 use crate::server::machine::{FIRST, members_of_one};
@@ -23,11 +23,11 @@ use cairn_common::wire::DecodeError;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-/// How much later stamps go on.
+/// How far stamps jump ahead.
 const STAMPS: u64 = 1 << 40;
-/// How much higher the membership's revision and the ring's epoch go on.
+/// How far the membership's revision and the ring's epoch jump ahead.
 const CHANGES: u64 = 1 << 20;
-/// How much higher the runs of nodes and their numbers go on.
+/// How far the runs of nodes and their numbers jump ahead.
 const RUNS: u32 = 1 << 16;
 const NODES: u32 = 1 << 12;
 
@@ -83,7 +83,7 @@ pub enum RestoredMaster {
 pub struct Restored {
     /// The node that is the master now.
     pub node: NodeId,
-    /// Its name. A new node whose name another one has gets its number behind it.
+    /// Its name. A new node whose name is taken gets its number appended.
     pub name: String,
     /// The generation that has begun.
     pub generation: Generation,
@@ -91,7 +91,7 @@ pub struct Restored {
     pub stamp: Stamp,
 }
 
-/// Makes a master's folder from a backup. Durable on return; a folder that was only begun has no state that counts. Blocks.
+/// Creates a master's directory from a backup. Durable on return; an unfinished directory has no current state. Blocks.
 pub fn restore(
     folder: &Path,
     disk: &dyn Disk,

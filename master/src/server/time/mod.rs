@@ -1,8 +1,8 @@
-//! The time that a master goes by.
+//! The time that a master trusts.
 //!
-//! A leader's time goes into every entry and never falls again, so a leader whose clock is years ahead would end every lease
-//! there is. So masters do not believe their own wall clocks: they ask each other, and go by what most of them agree on. Between
-//! two comparisons time runs by the monotonic clock, which does not jump. See docs/decisions/0014-masters-that-cannot-be-lost.md.
+//! A leader's time goes into every entry and never decreases, so a leader whose clock is years ahead would expire every lease. So
+//! masters do not trust their own wall clocks: they ask each other, and use what most of them agree on. Between two comparisons
+//! time runs by the monotonic clock, which does not jump. See docs/decisions/0014-masters-that-cannot-be-lost.md.
 
 use cairn_common::limits::CLOCKS_APART_MAX_MS;
 use cairn_common::seam::{Clock, seeded_bug};
@@ -21,7 +21,7 @@ struct Anchored {
     /// What the time was, and when on the monotonic clock.
     wall_ms: u64,
     at: Duration,
-    /// Whether a quorum has been heard since this master started.
+    /// Whether a quorum has answered since this master started.
     agreed: bool,
     alarm: Option<String>,
 }
@@ -31,9 +31,9 @@ struct Anchored {
 enum Agreement {
     /// The own clock is right.
     Own,
-    /// It is not, or nobody can say; this is what the others have, or the earlier.
+    /// It is not, or that is unknown; this is what the others have, or the earlier.
     Theirs(u64),
-    /// Too few were heard.
+    /// Too few answered.
     Unheard,
 }
 
@@ -51,8 +51,8 @@ fn judge(own_ms: u64, others: &[u64], quorum: usize) -> Agreement {
 }
 
 impl TrustedClock {
-    /// A clock on the machine's. `last_ms`: the time of the newest command in the state, which this one goes by until others were
-    /// heard; `None`: there are no others, or there is no state.
+    /// A clock on the machine's. `last_ms`: the time of the newest command in the state, which this one uses until others have
+    /// answered; `None`: there are no others, or there is no state.
     pub(crate) fn new(machine: Arc<dyn Clock>, last_ms: Option<u64>) -> TrustedClock {
         let own_ms = machine.wall_ms();
         let wall_ms = last_ms.map_or(own_ms, |last_ms| last_ms.min(own_ms));
@@ -65,7 +65,7 @@ impl TrustedClock {
         self.machine.wall_ms()
     }
 
-    /// Whether enough masters were heard since the start.
+    /// Whether enough masters have answered since the start.
     pub(crate) fn is_agreed(&self) -> bool {
         self.lock().agreed
     }

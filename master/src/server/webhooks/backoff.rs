@@ -1,4 +1,4 @@
-//! Pauses between tries: a webhook that did not take the events of a bucket is left in peace for a while.
+//! Backoff between retries, for a webhook that did not accept a bucket's events.
 
 use cairn_common::ids::BucketId;
 use cairn_common::limits::{WEBHOOK_RETRY_MAX_MS, WEBHOOK_RETRY_MS};
@@ -10,7 +10,7 @@ use std::time::Duration;
 pub(super) struct WebhookBackoff(BTreeMap<BucketId, (Duration, Duration)>);
 
 impl WebhookBackoff {
-    /// Forgets buckets that are not there any more.
+    /// Forgets buckets that no longer exist.
     pub(super) fn keep(&mut self, is_there: impl Fn(BucketId) -> bool) {
         self.0.retain(|bucket, _| is_there(*bucket));
     }

@@ -1,4 +1,4 @@
-//! Calls to a webhook: events of one file one after the other, of different files side by side.
+//! Calls to a webhook: events of one file in order, of different files in parallel.
 
 use bytes::Bytes;
 use cairn_common::limits::{DELIVERIES_MAX, WEBHOOK_ANSWER_MS};
@@ -56,7 +56,7 @@ impl WebhookClient {
         Some(WebhookClient { transport, clock, address, path, authorization })
     }
 
-    /// Sends events. Ends at the first failure: of those behind it some may have arrived, and will again.
+    /// Sends events. Ends at the first failure: some later events may have arrived, and will again.
     pub(super) async fn send(self: &Arc<Self>, messages: Vec<Message>) -> SendOutcome {
         let count = messages.len();
         let mut by_key: BTreeMap<String, Vec<(usize, Bytes)>> = BTreeMap::new();
@@ -115,7 +115,7 @@ impl WebhookClient {
         {
             length += piece.len();
         }
-        // A redirect is not followed: it could lead to where nobody said that events should go.
+        // A redirect is not followed: it could lead to a destination that was never configured.
         if status.is_success() { Ok(()) } else { Err(format!("it answers with status {status}")) }
     }
 }
@@ -169,7 +169,7 @@ mod tests {
         let of_a: Vec<&str> = taken.iter().map(String::as_str).filter(|body| *body != "2").collect();
         assert_eq!(of_a, ["1", "3", "4"]);
         let (sent, taken) = send(&[("a", "1"), ("a", "bad"), ("b", "2"), ("a", "3")]).await;
-        // A redirect is a failure: what it leads to is nobody's choice.
+        // A redirect is a failure: its destination was not configured.
         assert!(sent.arrived == 1 && sent.problem.unwrap().contains("302"));
         assert!(!taken.contains(&"3".to_owned()), "{taken:?}");
     }

@@ -42,7 +42,7 @@ struct EventRecord<'a> {
     s3: Subject<'a>,
 }
 
-/// Somebody, by an id; `""`: not known, or nobody.
+/// A principal, by id; `""`: unknown or anonymous.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Identity<'a> {
@@ -93,16 +93,16 @@ pub(super) struct Circumstances {
     pub(super) owner: TenantId,
     /// Where the cluster is.
     pub(super) region: String,
-    /// Who asked for it.
+    /// The caller that caused it.
     pub(super) requester: Requester,
-    /// What was stored with the file that is there from then on.
+    /// The attributes of the file that exists after the event.
     pub(super) attributes: Option<Attributes>,
 }
 
-/// Who acts where nobody asked: a rule of the lifecycle.
+/// The principal of changes without a caller: a lifecycle rule.
 const SERVICE: &str = "s3.amazonaws.com";
 
-/// The body of the request that tells of a change. `rule`: the id of the notification that asks for it.
+/// The body of the request that reports a change. `rule`: the id of the notification that asks for it.
 pub(super) fn message(bucket: &BucketName, rule: &str, change: &FileEvent, known: &Circumstances) -> Bytes {
     let by_itself = matches!(change.cause, EventKind::Expire | EventKind::ExpireMark).then_some(SERVICE);
     let Requester { access, address, request } = &known.requester;
@@ -113,7 +113,7 @@ pub(super) fn message(bucket: &BucketName, rule: &str, change: &FileEvent, known
     let owner = format!("{:064x}", known.owner.0);
     let (content_type, user_metadata) = match &known.attributes {
         None => (None, BTreeMap::new()),
-        // What is stored with a file under a customer's key is for whoever has that key.
+        // The attributes of a file under a customer's key are only for holders of that key.
         Some(Attributes { encryption: Some(encryption), .. }) if encryption.holder == KeyHolder::Customer => {
             (None, BTreeMap::new())
         }

@@ -1,9 +1,9 @@
-//! What the leader tells webhooks: the events of the buckets that have notifications for them.
+//! The leader delivers bucket events to the webhooks that the buckets' notifications name.
 //!
-//! Each webhook is served by itself, bucket after bucket, so that one that is down holds up no other. Events are read from the history of the
-//! bucket, sent, and only then noted as delivered: whoever leads next repeats what was not noted, and leaves nothing out. A webhook that
-//! fails is tried again after a second, then after two, up to a minute. Events that are older than the history are lost, which an
-//! administrator is told.
+//! Each webhook is served independently, bucket after bucket, so that one that is down holds up no other. Events are read from the history of
+//! the bucket, sent, and only then recorded as delivered: the next leader repeats what was not recorded, and leaves nothing out. A webhook
+//! that fails is retried after a second, then after two, up to a minute. Events that are older than the history are lost, which is reported
+//! to administrators.
 
 mod backoff;
 mod call;
@@ -42,7 +42,7 @@ const PAUSE: Duration = Duration::from_millis(250);
 /// How long new rules of a bucket wait for events of before them to be taken, and between looks.
 const FINISH_PATIENCE: Duration = Duration::from_secs(2);
 const FINISH_PAUSE: Duration = Duration::from_millis(20);
-/// Events that a webhook need not be told of are noted as passed after so long, and not at once: each note is a command.
+/// Events that a webhook does not need are recorded as passed after this long, not immediately: each record is a command.
 const PASSED_MS: u64 = 10_000;
 
 /// How this leader gets along with webhooks.
@@ -50,7 +50,7 @@ pub(crate) struct Webhooks {
     transport: Arc<dyn Transport>,
     /// Those that fail: since when, in milliseconds since 1970, and how.
     failing: Mutex<BTreeMap<WebhookName, (u64, String)>>,
-    /// Who asked for what they are told of.
+    /// The callers that caused the events.
     pub(crate) requests: Requests,
 }
 
@@ -102,7 +102,7 @@ pub(crate) async fn run(server: Weak<MasterServer>, stop: Arc<Notify>) {
         }
         let Some(strong) = server.upgrade() else { return };
         if !strong.status().leading {
-            // Whoever leads now repeats what was under way.
+            // The new leader repeats what was under way.
             services.clear();
             served.clear();
             strong.webhooks.failing().clear();
@@ -116,7 +116,7 @@ pub(crate) async fn run(server: Weak<MasterServer>, stop: Arc<Notify>) {
     }
 }
 
-/// Sends a webhook its events for as long as it is there; answers which it was.
+/// Sends a webhook its events for as long as it exists; returns its name.
 async fn serve(server: Weak<MasterServer>, webhook: WebhookName) -> WebhookName {
     let (mut rests, mut known) = (WebhookBackoff::default(), None);
     while let Some(strong) = server.upgrade() {
@@ -127,7 +127,7 @@ async fn serve(server: Weak<MasterServer>, webhook: WebhookName) -> WebhookName 
             }
             Ok(Some(found)) => {
                 if known.as_ref() != Some(&found) {
-                    // Somebody may have mended it.
+                    // It may have been fixed.
                     rests = WebhookBackoff::default();
                 }
                 let told = strong.tell(&found, &mut rests).await;
@@ -171,7 +171,7 @@ fn circumstances(
 
 /// The result of delivering a batch of events.
 struct DeliveryOutcome {
-    /// Whether there may be more at once.
+    /// Whether more may be ready to send.
     more: bool,
     /// Events that arrived.
     arrived: usize,
@@ -180,7 +180,7 @@ struct DeliveryOutcome {
 }
 
 impl MasterServer {
-    /// Sends a webhook a stretch of the events of each bucket; answers whether there may be more at once.
+    /// Sends a webhook one batch of each bucket's events; returns whether more may be ready.
     async fn tell(&self, webhook: &Webhook, rests: &mut WebhookBackoff) -> Result<bool, MasterError> {
         let token = match &webhook.sealed_token {
             Some(sealed) => self.keyring.open_webhook_token(&webhook.name, sealed),
@@ -256,8 +256,8 @@ impl MasterServer {
         Ok(DeliveryOutcome { more, arrived, failed: problem.is_some() })
     }
 
-    /// Waits until webhooks have what happened in a bucket whose rules are about to change, and notes how far they are, so that the new rules
-    /// announce nothing older. One that does not take its events is not waited for: it is told of them by the new rules.
+    /// Waits until webhooks have the events of a bucket whose rules are about to change, and records their positions, so that the new rules
+    /// announce nothing older. One that does not accept its events is not waited for: it gets them under the new rules.
     pub(crate) async fn finish_telling(&self, bucket: &BucketName) -> Result<(), MasterError> {
         let deadline = self.clock.monotonic() + FINISH_PATIENCE;
         loop {

@@ -1,5 +1,6 @@
-//! Who asked for changes that webhooks are told of. A bucket's history knows what happened and not who asked for it, so the leader remembers that of
-//! the requests it serves, while their events are on their way. Of what another leader served, or was served long ago, nothing is said.
+//! The callers behind the changes that webhooks get. A bucket's history records what happened but not the caller, so the leader remembers that for
+//! the requests it serves, while their events are pending. Events of requests that another leader served, or that were served long ago, name no
+//! caller.
 
 use cairn_common::ids::Stamp;
 use cairn_common::limits::REQUESTS_REMEMBERED_MAX;
@@ -7,7 +8,7 @@ use cairn_common::name::{BucketName, WebhookName};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// Who asked for something, as far as that is known.
+/// The caller of a request, as far as it is known.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub(crate) struct Requester {
     /// The access key.
@@ -27,11 +28,11 @@ pub(crate) struct Requests(Mutex<Remembered>);
 
 #[derive(Default)]
 struct Remembered {
-    /// Buckets whose events somebody is told of.
+    /// Buckets whose events are sent to a webhook.
     buckets: BTreeMap<WebhookName, BTreeSet<BucketName>>,
     /// Those that got rules here, of which it may not have been seen yet.
     expected: BTreeSet<BucketName>,
-    /// Of each file, the oldest first: who asked, and what had happened before.
+    /// Of each file, the oldest first: the last stamp before the request, and its caller.
     requests: BTreeMap<Place, VecDeque<(Stamp, Requester)>>,
     /// In which order they came.
     order: VecDeque<Place>,
@@ -43,23 +44,23 @@ impl Requests {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Says of which buckets a webhook is told.
+    /// Sets the buckets whose events a webhook gets.
     pub(crate) fn watch(&self, webhook: &WebhookName, buckets: BTreeSet<BucketName>) {
         self.remembered().buckets.insert(webhook.clone(), buckets);
     }
 
-    /// Says that somebody may soon be told of a bucket.
+    /// Records that a webhook may soon get a bucket's events.
     pub(crate) fn expect(&self, bucket: &BucketName) {
         self.remembered().expected.insert(bucket.clone());
     }
 
-    /// Whether anybody is told of a bucket.
+    /// Whether any webhook gets a bucket's events.
     pub(crate) fn are_wanted(&self, bucket: &BucketName) -> bool {
         let remembered = self.remembered();
         remembered.expected.contains(bucket) || remembered.buckets.values().any(|buckets| buckets.contains(bucket))
     }
 
-    /// Remembers who asks for a change of a file. `seen`: the last stamp before it.
+    /// Remembers the caller that changes a file. `seen`: the last stamp before it.
     pub(crate) fn remember(&self, bucket: &BucketName, key: &str, seen: Stamp, requester: Requester) {
         let mut remembered = self.remembered();
         let place = (bucket.clone(), key.to_owned());
@@ -76,7 +77,7 @@ impl Requests {
         }
     }
 
-    /// Who asked for what happened to a file at a stamp.
+    /// The caller that caused a file's change at a stamp.
     pub(crate) fn find(&self, bucket: &BucketName, key: &str, stamp: Stamp) -> Option<Requester> {
         let remembered = self.remembered();
         let requests = remembered.requests.get(&(bucket.clone(), key.to_owned()))?;

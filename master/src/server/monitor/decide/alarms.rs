@@ -1,4 +1,4 @@
-//! What a person is told: what is not as it should be and does not mend itself, and what can be done about it.
+//! Alarms for operators: what is wrong and does not heal automatically, and what to do about it.
 
 use super::{ClusterFacts, NodeReport, SilenceLimits, in_ring, may_hold_chunks};
 use cairn_common::ids::Stamp;
@@ -71,7 +71,7 @@ fn disk(node: &Node, report: &VolumeReport) -> Option<String> {
     }
 }
 
-/// A node that nobody drained.
+/// A node that was not drained.
 fn left_silent(node: &Node, is_silent: bool) -> String {
     let name = &node.name;
     let take_back = format!("take it back in with `cairn admin node drain {name} --undo`");
@@ -134,8 +134,8 @@ fn waits_for(membership: &Membership, facts: &ClusterFacts<'_>, limits: SilenceL
     }
 }
 
-/// That copies share zones, though there are enough nodes: placement puts each into another zone wherever there is one. A cluster in a
-/// single zone was not made to survive one, and is not reminded of it for ever.
+/// Warns that replicas share zones, though there are enough nodes: placement puts each into another zone wherever there is one. A
+/// cluster in a single zone was not made to survive losing one, and gets no permanent alarm.
 fn shared_zones(membership: &Membership) -> Option<String> {
     let (ring, copies) = (membership.ring()?, usize::from(membership.replicas));
     let zones = ring.zone_count();

@@ -1,4 +1,4 @@
-//! Which chunks are good on no node, as far as their owners have told.
+//! Chunks that have no good replica on any node, as far as their owners have reported.
 
 use super::{ClusterFacts, SilenceLimits, in_ring};
 use cairn_common::chunk::ChunkAddress;

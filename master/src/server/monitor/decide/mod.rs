@@ -1,4 +1,4 @@
-//! What is to be done about chunkservers, from who they are and what was heard from them. Pure.
+//! Decides what to do about chunkservers, from the membership and their heartbeats. Pure.
 
 mod alarms;
 mod lost;
@@ -23,7 +23,7 @@ pub(super) struct SilenceLimits {
     pub(super) dead_after: Duration,
 }
 
-/// What was heard from a node.
+/// What a node last reported.
 pub(super) struct NodeReport<'a> {
     pub(super) silent_for: Duration,
     pub(super) heartbeat: &'a Heartbeat,
@@ -32,11 +32,11 @@ pub(super) struct NodeReport<'a> {
 /// What is known.
 pub(super) struct ClusterFacts<'a> {
     pub(super) heard: BTreeMap<NodeId, NodeReport<'a>>,
-    /// A node that was never heard of is silent for as long.
+    /// A node that has never reported counts as unresponsive for this long.
     pub(super) leading_for: Duration,
     /// Chunks that are noted as good on no node.
     pub(super) lost: &'a [ChunkAddress],
-    /// Nodes that left the ring because they were silent, and that nobody drained.
+    /// Nodes that left the ring because they were unresponsive, without being drained.
     pub(super) left_silent: &'a [NodeId],
     /// Nodes whose place another one has taken.
     pub(super) replaced: &'a [NodeId],
@@ -99,8 +99,8 @@ impl ClusterFacts<'_> {
     }
 }
 
-/// Takes out one node that is gone, as long as the others can do without it: with enough of them, most of them there, and room
-/// for what it held. Otherwise taking it out would move data for nothing, or make a partition look like a shrunken cluster.
+/// Takes out one dead node, as long as the others can do without it: there are enough of them, most are up, and they have space for what it held.
+/// Otherwise taking it out would move data for nothing, or make a partition look like a shrunken cluster.
 fn dead(membership: &Membership, facts: &ClusterFacts<'_>, limits: SilenceLimits, decision: &mut Decision) {
     let live: Vec<&Node> = membership.nodes.values().filter(|node| in_ring(node)).collect();
     let up = |node: &&&Node| facts.silence(node.id) < limits.down_after;
@@ -135,7 +135,7 @@ fn dead(membership: &Membership, facts: &ClusterFacts<'_>, limits: SilenceLimits
     }
 }
 
-/// Disks that are to be taken out, and hold nothing any more by the word of a node that knows it.
+/// Draining disks that are empty, as reported by a node that knows they are draining.
 fn emptied(membership: &Membership, facts: &ClusterFacts<'_>) -> Vec<(NodeId, VolumeId)> {
     let reports = facts.heard.iter().flat_map(|(node, heard)| heard.heartbeat.volumes.iter().map(|it| (*node, it)));
     let is_empty = |(node, report): &(NodeId, &VolumeReport)| {
@@ -145,8 +145,8 @@ fn emptied(membership: &Membership, facts: &ClusterFacts<'_>) -> Vec<(NodeId, Vo
     reports.filter(is_empty).map(|(node, report)| (node, report.volume)).collect()
 }
 
-/// A node that was replaced, when all that it held is with others. One that is gone and may have had the last copy of something stays, in case it comes
-/// back after all.
+/// A node that was replaced, once other nodes have all that it held. One that is gone and may have had the last replica of a chunk stays, in case it
+/// returns.
 fn replaced(membership: &Membership, facts: &ClusterFacts<'_>, limits: SilenceLimits) -> Option<NodeId> {
     let is_over = |node: &NodeId| {
         let state = membership.nodes.get(node).map(|node| node.state);

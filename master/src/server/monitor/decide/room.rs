@@ -1,10 +1,10 @@
-//! How much room there is, and whether the other nodes have enough for what one holds.
+//! Free space, and whether the other nodes have enough for what one holds.
 
 use super::{ClusterFacts, SilenceLimits, in_ring};
 use cairn_common::ids::NodeId;
 use cairn_common::membership::{Membership, Node, VolumeState};
 
-/// Room on the disks of the nodes in the ring that are up.
+/// Space on the disks of the nodes in the ring that are up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct DiskRoom {
     /// What they can still take, in bytes.
@@ -16,7 +16,7 @@ pub(crate) struct DiskRoom {
 }
 
 impl DiskRoom {
-    /// As it was last told. `None`: a node has not said it yet, or there are no disks.
+    /// As last reported. `None`: a node has not reported yet, or there are no disks.
     pub(in crate::server::monitor) fn of(
         membership: &Membership,
         facts: &ClusterFacts<'_>,
@@ -71,7 +71,7 @@ impl DrainSpace {
             let space = facts.space(other.id).unwrap_or_default();
             (used, free, weight) = (used + space.0, free + space.1, weight + u64::from(other.weight));
         }
-        // One that was never heard of since this master leads holds as much as its weight says.
+        // A node that has not reported to this leader is assumed to hold its share by weight.
         let share = || u128::from(used) * u128::from(node.weight) / u128::from(weight.max(1));
         let held = facts.space(node.id).map_or_else(|| u64::try_from(share()).unwrap_or(u64::MAX), |(used, _)| used);
         DrainSpace { held, free }

@@ -198,7 +198,7 @@ fn a_node_goes_only_if_those_that_are_up_have_room_for_what_it_holds() {
         scene.heartbeats.get_mut(&NodeId(node)).unwrap().1.volumes[0].free_bytes = 19;
     }
     assert!(!scene.room_without(1).is_enough());
-    // What a new leader never heard of holds its share all the same.
+    // A node that has not reported to a new leader still holds its share.
     scene.heartbeats.remove(&NodeId(4));
     scene.membership.nodes.get_mut(&NodeId(4)).unwrap().weight = 3;
     assert_eq!(scene.room_without(4), DrainSpace { held: 120, free: 60 + 19 + 19 });
