@@ -120,7 +120,7 @@ impl RequestLog {
 
 /// Serves a request with `serve`, or answers with `busy` if too many are running.
 pub(crate) async fn observe<F>(
-    front: &Arc<GatewayContext>,
+    context: &Arc<GatewayContext>,
     api: Api,
     request: Request,
     serve: impl FnOnce(Request, Arc<RequestLog>) -> F,
@@ -129,16 +129,16 @@ pub(crate) async fn observe<F>(
 where
     F: Future<Output = Response>,
 {
-    let begun = front.clock.monotonic();
-    let notes = front.logs.are_wanted(begun).then(|| Box::new(RequestNotes::new(&request, front.clock.wall_ms())));
-    let log = Arc::new(RequestLog::new(format!("{:016X}", front.random.number()), notes));
+    let begun = context.clock.monotonic();
+    let notes = context.logs.are_wanted(begun).then(|| Box::new(RequestNotes::new(&request, context.clock.wall_ms())));
+    let log = Arc::new(RequestLog::new(format!("{:016X}", context.random.number()), notes));
     let span = tracing::info_span!("request", id = %log.id);
     let (method, path) = (request.method().clone(), request.uri().path());
     // The log is read on terminals, which obey what strangers write there.
     let is_plain = !path.contains(char::is_control);
     let path = if is_plain { path.to_owned() } else { path.escape_debug().to_string() };
     let peer = request.extensions().get::<Peer>().copied();
-    let place = front.running.try_acquire(Sharer::at(peer));
+    let place = context.running.try_acquire(Sharer::at(peer));
     let mut response = match place {
         Some(_) => serve(request, Arc::clone(&log)).instrument(span).await,
         None => busy(&log),
@@ -147,10 +147,10 @@ where
         response.headers_mut().insert(api.id_header(), id);
     }
     if let Some(notes) = log.notes() {
-        notes.set_answer(&response, front.clock.monotonic());
+        notes.set_answer(&response, context.clock.monotonic());
     }
-    let (status, front) = (response.status().as_u16(), Arc::clone(front));
-    let line = AccessLogLine { api, peer, method, path, status, begun, front, log, bytes_out: 0, whole: false };
+    let (status, context) = (response.status().as_u16(), Arc::clone(context));
+    let line = AccessLogLine { api, peer, method, path, status, begun, context, log, bytes_out: 0, whole: false };
     response.map(|body| Body::new(ObservedBody { inner: body, line, _place: place }))
 }
 
@@ -162,7 +162,7 @@ struct AccessLogLine {
     path: String,
     status: u16,
     begun: Duration,
-    front: Arc<GatewayContext>,
+    context: Arc<GatewayContext>,
     log: Arc<RequestLog>,
     bytes_out: u64,
     /// Whether the whole answer was taken.
@@ -171,7 +171,7 @@ struct AccessLogLine {
 
 impl Drop for AccessLogLine {
     fn drop(&mut self) {
-        let now = self.front.clock.monotonic();
+        let now = self.context.clock.monotonic();
         let took = now.saturating_sub(self.begun);
         let bytes_in = self.log.arrived.bytes.load(Ordering::Relaxed);
         let RequestFields { operation, access, auth, payload } = self.log.facts().clone();
@@ -211,10 +211,10 @@ impl Drop for AccessLogLine {
                 bytes_sent: self.bytes_out,
                 times: (self.begun, arrived.max(self.begun), now),
             };
-            bucket_log::note(&self.front, notes, &over);
+            bucket_log::note(&self.context, notes, &over);
         }
         let key = access.as_deref().filter(|_| self.log.is_admitted());
-        self.front.figures.count((self.api, operation, self.status), key, took, (bytes_in, self.bytes_out));
+        self.context.metrics.count((self.api, operation, self.status), key, took, (bytes_in, self.bytes_out));
     }
 }
 

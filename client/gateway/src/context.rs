@@ -37,7 +37,7 @@ pub(crate) struct GatewayContext {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) random: Arc<dyn Random>,
     pub(crate) credentials: Credentials,
-    pub(crate) figures: RequestMetrics,
+    pub(crate) metrics: RequestMetrics,
     /// One place for each running request, shared by addresses.
     pub(crate) running: Arc<Shares>,
     /// The same, shared by access keys.
@@ -161,7 +161,7 @@ impl GatewayContext {
             clock,
             random,
             credentials,
-            figures: RequestMetrics::new(),
+            metrics: RequestMetrics::new(),
             running,
             signed,
             appends: Shares::new(APPENDS_MAX),

@@ -119,24 +119,24 @@ impl ObjectCopy {
 
     /// Looks at the source, and copies exactly what it saw: attributes and checksums of one version never go with the bytes of
     /// another.
-    pub(crate) async fn run(&self, front: &GatewayContext, client: &Client) -> Result<CopyOutcome, CopyError> {
+    pub(crate) async fn run(&self, context: &GatewayContext, client: &Client) -> Result<CopyOutcome, CopyError> {
         let mut tries = 1;
         loop {
             let source = match client.stat_version(&self.from, self.version, self.from_condition.clone()).await? {
                 ReadOutcome::Here(info) => info,
                 ReadOutcome::NotModified(_) => return Err(CopyError::Condition),
             };
-            sse::check(front, &source, self.source_key.as_ref()).await?;
+            sse::check(context, &source, self.source_key.as_ref()).await?;
             if self.tags.is_none() && !source.attributes.tags.is_empty() {
                 let is_current = self.version == VersionSelector::Current;
                 let action = if is_current { Action::GetObjectTagging } else { Action::GetObjectVersionTagging };
                 client.check_access(&self.from.bucket, Some(self.from.key.as_str()), action.right(), action).await?;
             }
-            let problem = match self.make(front, client, &source).await {
+            let problem = match self.make(context, client, &source).await {
                 Ok(copied) => return Ok(copied),
                 Err(problem) => problem,
             };
-            let plain = matches!(&problem, CopyError::Put(problem) if must_encrypt(front, &self.to, problem));
+            let plain = matches!(&problem, CopyError::Put(problem) if must_encrypt(context, &self.to, problem));
             if tries == TRIES || !(plain || problem.is_conflict()) {
                 return Err(problem);
             }
@@ -147,52 +147,57 @@ impl ObjectCopy {
         }
     }
 
-    async fn make(&self, front: &GatewayContext, client: &Client, source: &FileInfo) -> Result<CopyOutcome, CopyError> {
-        match self.bytes(front, source).await? {
+    async fn make(
+        &self,
+        context: &GatewayContext,
+        client: &Client,
+        source: &FileInfo,
+    ) -> Result<CopyOutcome, CopyError> {
+        match self.bytes(context, source).await? {
             CopyMode::ByReference => match self.refer(client, source).await {
                 // Two tenants never share a copy of their bytes, whoever lets the other read.
                 Err(PutError::Master(MasterError::Refused(Refusal::WrongDomain))) => {
-                    let sealing = self.seal(front, source).await?;
-                    self.store(front, client, source, sealing).await
+                    let sealing = self.seal(context, source).await?;
+                    self.store(context, client, source, sealing).await
                 }
                 outcome => Ok(outcome?),
             },
-            CopyMode::Rewrite(sealing) => self.store(front, client, source, sealing).await,
+            CopyMode::Rewrite(sealing) => self.store(context, client, source, sealing).await,
         }
     }
 
     /// The key of the gateways that the copy is to be encrypted under, if any: the one that is asked for, that of its bucket, or the cluster's
     /// if its source is encrypted.
-    async fn gateway_key(&self, front: &GatewayContext, source: &FileInfo) -> Result<Option<GatewayKey>, KeyError> {
+    async fn gateway_key(&self, context: &GatewayContext, source: &FileInfo) -> Result<Option<GatewayKey>, KeyError> {
         let is_sealed = source.attributes.encryption.is_some();
         Ok(match &self.wish {
             EncryptionRequest::Customer(_) => None,
             EncryptionRequest::Gateways(key) => Some(key.clone()),
             EncryptionRequest::BucketDefault => {
-                let of_bucket = front.encrypts_under(&self.to.bucket).await?;
+                let of_bucket = context.encrypts_under(&self.to.bucket).await?;
                 of_bucket.or_else(|| is_sealed.then_some(GatewayKey::Cluster))
             }
         })
     }
 
     /// A new key for the copy, if it is to be encrypted.
-    async fn seal(&self, front: &GatewayContext, source: &FileInfo) -> Result<Option<NewObjectKey>, KeyError> {
-        match self.gateway_key(front, source).await? {
-            Some(key) => NewObjectKey::of(front, &self.to.bucket, &EncryptionRequest::Gateways(key)).await,
-            None => NewObjectKey::of(front, &self.to.bucket, &self.wish).await,
+    async fn seal(&self, context: &GatewayContext, source: &FileInfo) -> Result<Option<NewObjectKey>, KeyError> {
+        match self.gateway_key(context, source).await? {
+            Some(key) => NewObjectKey::of(context, &self.to.bucket, &EncryptionRequest::Gateways(key)).await,
+            None => NewObjectKey::of(context, &self.to.bucket, &self.wish).await,
         }
     }
 
     /// The copy shares the bytes of its source if both are plain, or both are encrypted under the same key of the gateways, and no new
     /// checksum of them is wanted. A customer's key seals one file alone.
-    async fn bytes(&self, front: &GatewayContext, source: &FileInfo) -> Result<CopyMode, KeyError> {
+    async fn bytes(&self, context: &GatewayContext, source: &FileInfo) -> Result<CopyMode, KeyError> {
         let is_summed = self.algorithm.is_none_or(|algorithm| has_full(source, algorithm));
         let sealed = source.attributes.encryption.as_ref().map(|encryption| &encryption.holder);
-        let wanted = self.gateway_key(front, source).await?.map(KeyHolder::Gateways);
+        let wanted = self.gateway_key(context, source).await?.map(KeyHolder::Gateways);
         if is_summed && wanted.is_some() && wanted.as_ref() == sealed {
             return Ok(CopyMode::ByReference);
         }
-        Ok(match self.seal(front, source).await? {
+        Ok(match self.seal(context, source).await? {
             None if is_summed => CopyMode::ByReference,
             sealing => CopyMode::Rewrite(sealing),
         })
@@ -239,14 +244,14 @@ impl ObjectCopy {
     /// Reads the source, and stores what it reads.
     async fn store(
         &self,
-        front: &GatewayContext,
+        context: &GatewayContext,
         client: &Client,
         source: &FileInfo,
         sealing: Option<NewObjectKey>,
     ) -> Result<CopyOutcome, CopyError> {
         let (range, version) = (GetRange::All, self.version);
         let options = GetOptions { range, version, condition: pinned(source), sealed: true };
-        let reader = match sse::open(front, client, &self.from, options, self.source_key.as_ref()).await? {
+        let reader = match sse::open(context, client, &self.from, options, self.source_key.as_ref()).await? {
             OpenOutcome::File(reader) => reader,
             OpenOutcome::NotModified(_) => return Err(CopyError::Condition),
         };

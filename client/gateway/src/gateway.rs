@@ -13,7 +13,7 @@ use std::sync::Arc;
 /// clone.
 #[derive(Clone)]
 pub struct Gateway {
-    front: Arc<GatewayContext>,
+    context: Arc<GatewayContext>,
 }
 
 impl Gateway {
@@ -29,12 +29,12 @@ impl Gateway {
         clock: Arc<dyn Clock>,
         random: Arc<dyn Random>,
     ) -> Gateway {
-        Gateway { front: Arc::new(GatewayContext::new(client, options, clock, random)) }
+        Gateway { context: Arc::new(GatewayContext::new(client, options, clock, random)) }
     }
 
     /// S3, for a port of its own: buckets are at the root of its paths. `/-/livez` and `/-/readyz` say how the process is.
     pub fn s3_router(&self) -> Router {
-        s3::router(Arc::clone(&self.front))
+        s3::router(Arc::clone(&self.context))
     }
 
     /// The operations of S3 by name, as the access log has them, each with the right on the object, the prefix or the bucket that it needs.
@@ -45,28 +45,28 @@ impl Gateway {
 
     /// The buckets that are websites, for a port of its own: each is at the root of its host.
     pub fn website_router(&self) -> Router {
-        website::router(Arc::clone(&self.front))
+        website::router(Arc::clone(&self.context))
     }
 
     /// Stores the lines of buckets' access logs that wait in memory: up to ten seconds of them. To be called when all requests are served; returns
     /// after at most five seconds.
     pub async fn finish(&self) {
-        bucket_log::finish(&self.front).await;
+        bucket_log::finish(&self.context).await;
     }
 
     /// Takes part in the imports that run in the cluster, until it is dropped. That is safe at any time: another gateway goes on.
     pub async fn run_imports(self) -> std::convert::Infallible {
-        import::worker::run(self.front).await
+        import::worker::run(self.context).await
     }
 
     /// The native HTTP API under `/v1`, with `/livez`, `/readyz` and `/metrics`.
     pub fn native_router(&self) -> Router {
-        native::router(Arc::clone(&self.front))
+        native::router(Arc::clone(&self.context))
     }
 }
 
 impl std::fmt::Debug for Gateway {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Gateway").field("options", &self.front.options).finish_non_exhaustive()
+        f.debug_struct("Gateway").field("options", &self.context.options).finish_non_exhaustive()
     }
 }

@@ -13,7 +13,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 /// Opens the range that is asked for, or the whole if the version is another than `If-Range` names; and says which of them it is.
 pub(crate) async fn open(
-    front: &GatewayContext,
+    context: &GatewayContext,
     client: &Client,
     path: &FilePath,
     options: GetOptions,
@@ -23,7 +23,7 @@ pub(crate) async fn open(
     let GetOptions { range, version, condition, sealed } = options;
     let open = |range, condition| {
         let options = GetOptions { range, version, condition, sealed };
-        sse::open(front, client, path, options, customer)
+        sse::open(context, client, path, options, customer)
     };
     if matches!(range, GetRange::All | GetRange::Part(_)) || !headers.contains_key(header::IF_RANGE) {
         return Ok((open(range, condition).await?, range));

@@ -51,13 +51,13 @@ impl BucketLogs {
 
 /// Whether the bucket that a log is to be in takes it: it belongs to the same tenant, and its policy lets the service of logs store there.
 pub(crate) async fn is_taken(
-    front: &GatewayContext,
+    context: &GatewayContext,
     source: &BucketName,
     logged: &LoggedBucket,
 ) -> Result<bool, cairn_client::Error> {
-    let now_ms = front.clock.wall_ms();
-    let key = key(logged, (source, front.options.region()), (now_ms, now_ms), "0000000000000000");
-    let (client, action) = (front.log_client(source, logged.owner), Action::PutObject);
+    let now_ms = context.clock.wall_ms();
+    let key = key(logged, (source, context.options.region()), (now_ms, now_ms), "0000000000000000");
+    let (client, action) = (context.log_client(source, logged.owner), Action::PutObject);
     match client.check_access(&logged.logging.target, Some(&key), action.right(), action).await {
         Ok(owner) => Ok(owner.is_some()),
         Err(problem) if problem.kind() == ErrorKind::Denied => Ok(false),
@@ -66,10 +66,10 @@ pub(crate) async fn is_taken(
 }
 
 /// Takes note of a request that is over, if a bucket that it is about may have a log.
-pub(crate) fn note(front: &Arc<GatewayContext>, notes: &RequestNotes, over: &FinishedRequest<'_>) {
-    for (bucket, line) in notes.lines(over, |bucket| front.may_have_log(bucket)) {
-        match front.logs.waiting.add(&bucket, notes.day(), &line) {
-            Noted::First(hurry) => store::begin(front, &bucket, hurry),
+pub(crate) fn note(context: &Arc<GatewayContext>, notes: &RequestNotes, over: &FinishedRequest<'_>) {
+    for (bucket, line) in notes.lines(over, |bucket| context.may_have_log(bucket)) {
+        match context.logs.waiting.add(&bucket, notes.day(), &line) {
+            Noted::First(hurry) => store::begin(context, &bucket, hurry),
             Noted::Waits => {}
             Noted::Lost(before) => lose(&bucket, 1, before),
         }

@@ -31,19 +31,19 @@ const HOPELESS: u32 = 16;
 type Problem = Box<dyn std::error::Error + Send + Sync>;
 
 /// Works until it is dropped, which is safe at any time.
-pub(crate) async fn run(front: Arc<GatewayContext>) -> Infallible {
-    let holder = front.random.number();
+pub(crate) async fn run(context: Arc<GatewayContext>) -> Infallible {
+    let holder = context.random.number();
     loop {
         let mut is_idle = true;
-        for job in front.own_client().running_import_jobs().await.unwrap_or_default() {
-            let worker = Worker { front: &front, holder, job, news: Arc::default(), sharers: Arc::default() };
+        for job in context.own_client().running_import_jobs().await.unwrap_or_default() {
+            let worker = Worker { context: &context, holder, job, news: Arc::default(), sharers: Arc::default() };
             match worker.step().await {
                 Ok(has_worked) => is_idle &= !has_worked,
                 Err(problem) => worker.complain(&problem.to_string()).await,
             }
         }
         if is_idle {
-            front.clock.sleep(PAUSE).await;
+            context.clock.sleep(PAUSE).await;
         }
     }
 }
@@ -62,7 +62,7 @@ fn lock(news: &Mutex<News>) -> MutexGuard<'_, News> {
 }
 
 struct Worker<'a> {
-    front: &'a Arc<GatewayContext>,
+    context: &'a Arc<GatewayContext>,
     holder: u64,
     job: ImportJob,
     news: Arc<Mutex<News>>,
@@ -74,7 +74,7 @@ impl Worker<'_> {
     /// Does a task. `false`: there is none now.
     async fn step(&self) -> Result<bool, Problem> {
         let Some(next) = self.current().await?.and_then(|job| job.next_task(self.now_ms())) else { return Ok(false) };
-        let (Some(store), _) = self.front.own_client().old_store(&self.job.bucket).await? else { return Ok(false) };
+        let (Some(store), _) = self.context.own_client().old_store(&self.job.bucket).await? else { return Ok(false) };
         let is_due = |pass: &ImportPass| pass.hours.is_none_or(|hours| hours.time_until(self.now_ms()).is_zero());
         let Some(pass) = store.pass.filter(is_due) else { return Ok(false) };
         let options = match next {
@@ -82,11 +82,11 @@ impl Worker<'_> {
             _ => ImportOptions { deletes: false, details: false, ..store.options },
         };
         let source = old_store::source_bucket(&store, None)?;
-        let target = old_store::own_bucket(self.front, &self.job.bucket, &store).await?;
+        let target = old_store::own_bucket(self.context, &self.job.bucket, &store).await?;
         let importer = Importer::new(source, target, &store.prefix, options).with_flow(self.flow(&pass));
         let Some(task) = self.take(next, &importer, &pass).await? else { return Ok(true) };
         self.count_sharers().await;
-        let writer = self.front.acting_as(Actor::Key(store.writer));
+        let writer = self.context.acting_as(Actor::Key(store.writer));
         let (end, ended) = oneshot::channel();
         let work = async {
             // Whoever listens lives as long as this.
@@ -156,7 +156,7 @@ impl Worker<'_> {
     async fn copy(&self, importer: &Importer, comparison: Comparison, pass: &ImportPass) -> Result<(), S3Failure> {
         let apply = |difference: Difference| async move {
             if let Some(hours) = pass.hours {
-                hours.wait(&*self.front.clock).await;
+                hours.wait(&*self.context.clock).await;
             }
             Ok((importer.apply(&difference).await, difference.key))
         };
@@ -196,7 +196,7 @@ impl Worker<'_> {
     }
 
     async fn count_sharers(&self) {
-        if let Ok(jobs) = self.front.own_client().running_import_jobs().await {
+        if let Ok(jobs) = self.context.own_client().running_import_jobs().await {
             let running = jobs.iter().flat_map(|job| job.running(self.now_ms()));
             self.sharers.store(running.filter(|task| **task != ImportTask::Survey).count(), Ordering::Relaxed);
         }
@@ -213,7 +213,7 @@ impl Worker<'_> {
             let end = tokio::select! {
                 biased;
                 end = &mut ended => Some(end?),
-                () = self.front.clock.sleep(PAUSE) => None,
+                () = self.context.clock.sleep(PAUSE) => None,
             };
             if !self.tell(task, matches!(end, Some(Ok(())))).await? || end.is_some() {
                 return end.unwrap_or(Ok(()));
@@ -260,7 +260,7 @@ impl Worker<'_> {
             if !change(&mut job) {
                 break;
             }
-            if self.front.own_client().update_import_job(job).await? {
+            if self.context.own_client().update_import_job(job).await? {
                 return Ok(true);
             }
         }
@@ -268,12 +268,12 @@ impl Worker<'_> {
     }
 
     async fn current(&self) -> Result<Option<ImportJob>, Problem> {
-        let found = self.front.own_client().import_job(&self.job.bucket).await?;
+        let found = self.context.own_client().import_job(&self.job.bucket).await?;
         Ok(found.filter(|job| job.started == self.job.started && job.report.is_none()))
     }
 
     fn now_ms(&self) -> u64 {
-        self.front.clock.wall_ms()
+        self.context.clock.wall_ms()
     }
 }
 

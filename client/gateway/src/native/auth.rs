@@ -23,7 +23,7 @@ use std::sync::Arc;
 /// Finds out who asks, and by which link, if it is one. Nobody in particular may only read files, if their bucket shows them to
 /// everybody: everything else is refused here, before anything else of the request is looked at.
 pub(crate) async fn authenticate(
-    front: &GatewayContext,
+    context: &GatewayContext,
     parts: &Parts,
     log: &RequestLog,
 ) -> Outcome<(Identity, Option<Link>)> {
@@ -34,7 +34,7 @@ pub(crate) async fn authenticate(
             return Err(unauthorized("A link needs no Authorization header; leave one of the two away."));
         }
         log.set_access(&link.access, "link");
-        let credential = link.check(front).await?;
+        let credential = link.check(context).await?;
         return Ok((identity(Some(credential), parts), Some(link)));
     }
     let Some(value) = first else {
@@ -47,7 +47,7 @@ pub(crate) async fn authenticate(
     if scheme == "basic" && !parts.method.is_safe() && is_from_other_site(&parts.headers) {
         return Err(from_other_site());
     }
-    Ok((identity(Some(front.credentials.check(&access, &secret).await?), parts), None))
+    Ok((identity(Some(context.credentials.check(&access, &secret).await?), parts), None))
 }
 
 /// Who asks, with what policies can ask about the request. Which action it is follows from what the masters are asked for.
@@ -103,7 +103,7 @@ pub fn parse(text: &str) -> Option<(String, String, &'static str)> {
 
 /// Whether the caller may ask for this. The masters judge again.
 pub(crate) async fn authorize(
-    front: &GatewayContext,
+    context: &GatewayContext,
     identity: &Identity,
     operation: Operation,
     (target, query): (&Resource, &Query),
@@ -138,13 +138,13 @@ pub(crate) async fn authorize(
             return Err(forbidden());
         }
     };
-    front.authorize(identity, action, resource).await?;
+    context.authorize(identity, action, resource).await?;
     Ok(())
 }
 
 /// Whether the caller may do something with a file that its request names in a document.
-pub(crate) async fn may(front: &GatewayContext, identity: &Identity, path: &FilePath, action: Action) -> Outcome<()> {
-    front.authorize(identity, action, (&path.bucket, Some(path.key.as_str()))).await?;
+pub(crate) async fn may(context: &GatewayContext, identity: &Identity, path: &FilePath, action: Action) -> Outcome<()> {
+    context.authorize(identity, action, (&path.bucket, Some(path.key.as_str()))).await?;
     Ok(())
 }
 

@@ -272,7 +272,7 @@ pub(crate) async fn patch(call: Call, body: IncomingBody, name: BucketName) -> O
         }
     };
     let changed = changed.await;
-    call.front.forget(&name);
+    call.context.forget(&name);
     changed?;
     answer(&call.client, StatusCode::OK, &name).await
 }
@@ -285,7 +285,7 @@ async fn checked(call: &Call, name: &BucketName, log: AccessLogDocument) -> Outc
     }
     let owner = call.client.bucket(name).await?.tenant;
     let logged = LoggedBucket { owner, logging };
-    if bucket_log::is_taken(&call.front, name, &logged).await? {
+    if bucket_log::is_taken(&call.context, name, &logged).await? {
         return Ok(logged.logging);
     }
     Err(bad_request(format!(

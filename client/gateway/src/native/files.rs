@@ -58,7 +58,7 @@ pub(crate) async fn put(call: Call, body: IncomingBody, path: FilePath) -> Outco
     let md5 = expected.md5.is_some();
     let inspector = (md5 || !expected.checksums.is_empty()).then(|| BodyInspector::new(expected, Arc::default()));
     let computed = inspector.as_ref().map(BodyInspector::computed);
-    let sealing = NewObjectKey::of(&call.front, &path.bucket, &EncryptionRequest::BucketDefault).await?;
+    let sealing = NewObjectKey::of(&call.context, &path.bucket, &EncryptionRequest::BucketDefault).await?;
     attributes.encryption = sealing.as_ref().map(|sealing| sealing.encryption.clone());
     let options = PutOptions {
         attributes,
@@ -72,7 +72,7 @@ pub(crate) async fn put(call: Call, body: IncomingBody, path: FilePath) -> Outco
     };
     let committed = call.client.put(&path, UploadBody::plain(body), options).await;
     let committed = committed.inspect_err(|problem| {
-        must_encrypt(&call.front, &path, problem);
+        must_encrypt(&call.context, &path, problem);
     })?;
     let digests = computed.as_ref().and_then(|computed| computed.get());
     Ok(made(&path, &committed, digests))
@@ -129,7 +129,7 @@ pub(crate) async fn get(call: Call, path: FilePath) -> Outcome<Response> {
     let condition = ConditionHeaders::HTTP.of_read(&call.headers)?;
     let (range, version) = (conditions::range(&call.headers), version(&call)?.into());
     let options = GetOptions { range, version, condition, sealed: true };
-    let (opened, range) = reading::open(&call.front, &call.client, &path, options, None, &call.headers).await?;
+    let (opened, range) = reading::open(&call.context, &call.client, &path, options, None, &call.headers).await?;
     let mut reader = match opened {
         OpenOutcome::File(reader) => reader,
         OpenOutcome::NotModified(info) => return Ok(not_modified(&info)),

@@ -76,15 +76,15 @@ impl Link {
     }
 
     /// The credential behind the link, if it made it and its time is not over. The MAC is compared in constant time.
-    pub(crate) async fn check(&self, front: &GatewayContext) -> Outcome<Arc<AccessKey>> {
+    pub(crate) async fn check(&self, context: &GatewayContext) -> Outcome<Arc<AccessKey>> {
         let wrong = || unauthorized("The link is not as it was made, its key is gone, or its time is over.");
-        let credential = match front.credentials.find(&self.access).await {
+        let credential = match context.credentials.find(&self.access).await {
             Ok(credential) => credential,
             Err(CredentialError::Unknown | CredentialError::WrongSecret) => return Err(wrong()),
             Err(problem) => return Err(problem.into()),
         };
         let right = hmac::verify(&key_of(&credential.secret), &self.text(), &self.mac).is_ok();
-        if right && self.expires > front.clock.wall_ms() / 1000 { Ok(credential) } else { Err(wrong()) }
+        if right && self.expires > context.clock.wall_ms() / 1000 { Ok(credential) } else { Err(wrong()) }
     }
 
     /// Takes what belongs to the link out of the query. Answers how long a body may be. Nobody stores `X-Meta-` by a
@@ -165,7 +165,7 @@ pub(crate) async fn presign(call: Call, body: IncomingBody) -> Outcome<Response>
     if order.max_bytes.is_some() && order.method == LinkMethod::Get {
         return Err(bad_request("max_bytes is for what is stored; leave it away with GET."));
     }
-    let expires = call.front.clock.wall_ms() / 1000 + order.expires_s;
+    let expires = call.context.clock.wall_ms() / 1000 + order.expires_s;
     let AccessKey { principal, secret, .. } = &*call.identity.key;
     let access = principal.access().unwrap_or_default().to_owned();
     let (allows, most) = (order.method, order.max_bytes);

@@ -49,7 +49,7 @@ use std::sync::Arc;
 
 /// A request that may be answered.
 struct Call {
-    front: Arc<GatewayContext>,
+    context: Arc<GatewayContext>,
     identity: Identity,
     /// Asks the cluster in the caller's name.
     client: Client,
@@ -69,28 +69,29 @@ impl Call {
 }
 
 /// The API on a port of its own, with the routes that ask whether the process is well.
-pub(crate) fn router(front: Arc<GatewayContext>) -> Router {
-    let health = cairn_common::listen::health_routes(front.options.health.clone());
-    Router::new().fallback(serve).with_state(front).merge(health)
+pub(crate) fn router(context: Arc<GatewayContext>) -> Router {
+    let health = cairn_common::listen::health_routes(context.options.health.clone());
+    Router::new().fallback(serve).with_state(context).merge(health)
 }
 
-async fn serve(State(front): State<Arc<GatewayContext>>, request: Request) -> Response {
+async fn serve(State(context): State<Arc<GatewayContext>>, request: Request) -> Response {
     let busy = |log: &RequestLog| problem::busy().into_response(log);
     let serve = |request: Request, log: Arc<RequestLog>| {
-        let front = Arc::clone(&front);
+        let context = Arc::clone(&context);
         let resumable = request.uri().path().starts_with(resource::UPLOADS);
         async move {
-            let mut response = answer(front, request, &log).await.unwrap_or_else(|problem| problem.into_response(&log));
+            let mut response =
+                answer(context, request, &log).await.unwrap_or_else(|problem| problem.into_response(&log));
             if resumable {
                 uploads::mark(response.headers_mut());
             }
             response
         }
     };
-    observe(&front, Api::Native, request, serve, busy).await
+    observe(&context, Api::Native, request, serve, busy).await
 }
 
-async fn answer(front: Arc<GatewayContext>, request: Request, log: &Arc<RequestLog>) -> Outcome<Response> {
+async fn answer(context: Arc<GatewayContext>, request: Request, log: &Arc<RequestLog>) -> Outcome<Response> {
     let (parts, body) = request.into_parts();
     // Also of what is refused before anybody looks at what it is about.
     if let Some(notes) = log.notes()
@@ -99,27 +100,27 @@ async fn answer(front: Arc<GatewayContext>, request: Request, log: &Arc<RequestL
     {
         notes.set_subject(bucket, key);
     }
-    let body = front.body(&parts.headers, body, log);
+    let body = context.body(&parts.headers, body, log);
     if parts.uri.path_and_query().is_some_and(|uri| uri.as_str().len() > URI_MAX_BYTES) {
         let detail = format!("Path and query together have at most {URI_MAX_BYTES} bytes.");
         return Err(Problem::new(StatusCode::URI_TOO_LONG, "uri-too-long", "The path and query are too long", detail));
     }
-    if let Some(source) = front.options.metrics.as_deref().filter(|_| parts.uri.path() == "/metrics") {
+    if let Some(source) = context.options.metrics.as_deref().filter(|_| parts.uri.path() == "/metrics") {
         return match metrics::answer(source, &parts, log).await {
             // It may be that there is no such key.
             Err(refusal) if refusal.status() == StatusCode::FORBIDDEN => {
-                auth::authenticate(&front, &parts, log).await.and(Err(refusal))
+                auth::authenticate(&context, &parts, log).await.and(Err(refusal))
             }
             answer => answer,
         };
     }
     // Who asks comes first: strangers learn nothing about what there is, not even what there could be.
-    let (identity, link) = auth::authenticate(&front, &parts, log).await?;
+    let (identity, link) = auth::authenticate(&context, &parts, log).await?;
     let identity = identity.noted_by(log.notes());
     if let Some(notes) = log.notes() {
         notes.set_requester(identity.key.principal.tenant);
     }
-    if identity.access().is_some_and(|access| !front.admit(log, access)) {
+    if identity.access().is_some_and(|access| !context.admit(log, access)) {
         return Err(problem::busy());
     }
     let (target, mut query) = resource::read(&parts.uri)?;
@@ -130,16 +131,16 @@ async fn answer(front: Arc<GatewayContext>, request: Request, log: &Arc<RequestL
     let body_max = link.map_or(Ok(None), |link| link.apply(&mut query, &parts.headers))?;
     let operation = routes::resolve(&method, &target, &query)?;
     log.set_operation(operation.name());
-    auth::authorize(&front, &identity, operation, (&target, &query)).await?;
+    auth::authorize(&context, &identity, operation, (&target, &query)).await?;
     if let Resource::File(path) = &target
         && operation.looks_at_file(&parts.headers, &query)
     {
-        old_store::settle(&front, path).await?;
+        old_store::settle(&context, path).await?;
     }
-    let client = front.client_of(&identity);
+    let client = context.client_of(&identity);
     let nobody = identity.is_nobody();
     let log = Some(Arc::clone(log));
-    let call = Call { front, identity, client, headers: parts.headers, query, body_max, log };
+    let call = Call { context, identity, client, headers: parts.headers, query, body_max, log };
     match dispatch(call, body, operation, target).await {
         // Who said nothing about themselves may still do so.
         Err(problem) if nobody && problem.is_denial() => Err(auth::nobody()),
@@ -193,15 +194,15 @@ async fn dispatch(call: Call, body: IncomingBody, operation: Operation, target: 
 
 /// Reads a file as this API does, or looks at it, for who asks elsewhere.
 pub(crate) async fn read(
-    front: Arc<GatewayContext>,
+    context: Arc<GatewayContext>,
     identity: Identity,
     method: &Method,
     headers: HeaderMap,
     path: FilePath,
 ) -> Outcome<Response> {
-    old_store::settle(&front, &path).await?;
-    let client = front.client_of(&identity);
-    let call = Call { front, identity, client, headers, query: Query::default(), body_max: None, log: None };
+    old_store::settle(&context, &path).await?;
+    let client = context.client_of(&identity);
+    let call = Call { context, identity, client, headers, query: Query::default(), body_max: None, log: None };
     if *method == Method::HEAD { files::head(call, path).await } else { files::get(call, path).await }
 }
 

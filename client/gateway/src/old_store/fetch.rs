@@ -26,22 +26,22 @@ type Outcome = Option<Result<(), OldStoreError>>;
 pub(super) type Running = Mutex<BTreeMap<FilePath, watch::Receiver<Outcome>>>;
 
 /// Has an object fetched and stored, and waits for it for as long as a request can.
-pub(crate) async fn fetch(front: &Arc<GatewayContext>, object: OldObject) -> Result<(), OldStoreError> {
+pub(crate) async fn fetch(context: &Arc<GatewayContext>, object: OldObject) -> Result<(), OldStoreError> {
     let path = object.path.clone();
-    let Some(mut fetched) = begin(front, object) else { return Err(OldStoreError::Fetching(path)) };
+    let Some(mut fetched) = begin(context, object) else { return Err(OldStoreError::Fetching(path)) };
     tokio::select! {
         biased;
         fetched = fetched.wait_for(Option::is_some) => match fetched.as_deref() {
             Ok(Some(outcome)) => outcome.clone(),
             _ => Err(OldStoreError::Fetching(path)),
         },
-        () = front.clock.sleep(Duration::from_millis(OLD_STORE_WAIT_MS)) => Err(OldStoreError::Fetching(path)),
+        () = context.clock.sleep(Duration::from_millis(OLD_STORE_WAIT_MS)) => Err(OldStoreError::Fetching(path)),
     }
 }
 
 /// Has an object fetched and stored, whether or not somebody waits for it. `None`: too many are.
-pub(crate) fn begin(front: &Arc<GatewayContext>, object: OldObject) -> Option<watch::Receiver<Outcome>> {
-    let OldStores { running, places, .. } = &front.old_stores;
+pub(crate) fn begin(context: &Arc<GatewayContext>, object: OldObject) -> Option<watch::Receiver<Outcome>> {
+    let OldStores { running, places, .. } = &context.old_stores;
     let mut all = lock(running);
     if let Some(fetched) = all.get(&object.path) {
         return Some(fetched.clone());
@@ -51,23 +51,23 @@ pub(crate) fn begin(front: &Arc<GatewayContext>, object: OldObject) -> Option<wa
     }
     let (tell, fetched) = watch::channel(None);
     all.insert(object.path.clone(), fetched.clone());
-    let (front, places) = (Arc::clone(front), Arc::clone(places));
+    let (context, places) = (Arc::clone(context), Arc::clone(places));
     tokio::spawn(async move {
         // Nobody closes it.
         let _place = places.acquire_owned().await;
-        let outcome = store(&front, &object).await;
+        let outcome = store(&context, &object).await;
         if let Err(problem) = &outcome {
             tracing::warn!(path = %object.path, %problem, "an object was not taken over from its old store");
         }
-        lock(&front.old_stores.running).remove(&object.path);
+        lock(&context.old_stores.running).remove(&object.path);
         let _ = tell.send(Some(outcome));
     });
     Some(fetched)
 }
 
-async fn store(front: &Arc<GatewayContext>, object: &OldObject) -> Result<(), OldStoreError> {
+async fn store(context: &Arc<GatewayContext>, object: &OldObject) -> Result<(), OldStoreError> {
     let OldObject { old, path, info, etag } = object;
-    let target = own_bucket(front, &path.bucket, &old.store).await?;
+    let target = own_bucket(context, &path.bucket, &old.store).await?;
     // To remove a version by its id would count as a change of an application.
     let options = ImportOptions { deletes: false, details: false, ..old.store.options };
     let importer = Importer::new(Arc::clone(&old.bucket), target, "", options).sharing(&old.learnt);
@@ -80,16 +80,16 @@ async fn store(front: &Arc<GatewayContext>, object: &OldObject) -> Result<(), Ol
 
 /// A bucket behind the S3 API of this gateway, asked in the name of the key that named its old store.
 pub(crate) async fn own_bucket(
-    front: &Arc<GatewayContext>,
+    context: &Arc<GatewayContext>,
     name: &BucketName,
     store: &OldStore,
 ) -> Result<Arc<S3Bucket>, OldStoreError> {
     let writer = &store.writer;
-    let key = front.credentials.find(writer).await;
+    let key = context.credentials.find(writer).await;
     let key = key.map_err(|problem| OldStoreError::Storing(format!("the access key {writer}: {problem}")))?;
-    let region = front.options.region().to_owned();
+    let region = context.options.region().to_owned();
     let signer = Signer { access: writer.clone(), secret: key.secret.clone(), region, token: None };
-    let router = s3::router(Arc::clone(front));
+    let router = s3::router(Arc::clone(context));
     let router = if store.is_switched() { router.layer(Extension(Fetched)) } else { router };
     let client = Arc::new(S3Client::own(router, signer));
     Ok(Arc::new(S3Bucket { client, name: name.to_string(), address: format!("cairn://{name}") }))

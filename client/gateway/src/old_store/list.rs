@@ -129,14 +129,14 @@ fn choose(pair: Pair, changed: bool, deletes: bool, now_ms: u64) -> Chosen {
 /// A page of what a bucket and its old store have, if it has one, for whoever asks. `pending`: only what has to be taken over. `classes` gets
 /// the storage classes of the old store's objects.
 pub(crate) async fn list(
-    front: &GatewayContext,
+    context: &GatewayContext,
     (client, identity): (&Client, &Identity),
     pending: bool,
     mut request: ListRequest,
     classes: &mut Vec<EntryDetails>,
 ) -> Result<FilesPage, OldStoreError> {
     let is_now = request.at.is_none() && client.as_of_stamp().is_none();
-    let old = if is_now { front.old_store(&request.bucket).await? } else { None };
+    let old = if is_now { context.old_store(&request.bucket).await? } else { None };
     let mut page = FilesPage { files: Vec::new(), prefixes: Vec::new(), next: None };
     let Some(old) = old else {
         return if pending { Ok(page) } else { Ok(client.list(request).await?) };
@@ -152,7 +152,7 @@ pub(crate) async fn list(
         let (pairs, end) = merge(here.into(), there);
         let names = pairs.iter().filter_map(|(here, there)| there.as_ref().or(here.as_ref()));
         let names = names.map(|entry| (entry.name().to_owned(), matches!(entry, Entry::Prefix(_)))).collect();
-        let changed = front.changed_names(&request.bucket, names).await?;
+        let changed = context.changed_names(&request.bucket, names).await?;
         // Without an answer the import was finished a moment ago, and all is here.
         let mut changed = changed.unwrap_or_else(|| vec![true; pairs.len()]).into_iter();
         let mut left = pairs.into_iter();
@@ -163,9 +163,9 @@ pub(crate) async fn list(
             }
             let is_there_alone = matches!(&pair, (None, Some(Entry::Prefix(_))));
             let changed =
-                if is_there_alone && changed { !old.has_more(front, &request, &name).await? } else { changed };
+                if is_there_alone && changed { !old.has_more(context, &request, &name).await? } else { changed };
             let deletes = old.store.options.deletes && name.starts_with(&old.store.prefix);
-            let entry = match choose(pair, changed, deletes, front.clock.wall_ms()) {
+            let entry = match choose(pair, changed, deletes, context.clock.wall_ms()) {
                 Chosen::Here(entry) if !pending => entry,
                 Chosen::There(entry) => entry,
                 Chosen::Gone(entry) if pending => entry,
@@ -268,7 +268,7 @@ impl OldBucket {
     /// Whether there is anything below a prefix that no application has removed here. Where very much was removed, it is taken to be.
     async fn has_more(
         &self,
-        front: &GatewayContext,
+        context: &GatewayContext,
         request: &ListRequest,
         prefix: &str,
     ) -> Result<bool, OldStoreError> {
@@ -277,7 +277,7 @@ impl OldBucket {
         for _ in 0..OLD_STORE_PAGES_MAX {
             let Side { entries, end, .. } = self.list(&all).await?;
             let names = entries.iter().map(|entry| (entry.name().to_owned(), false)).collect();
-            let changed = front.changed_names(&all.bucket, names).await?;
+            let changed = context.changed_names(&all.bucket, names).await?;
             if changed.is_some_and(|changed| changed.contains(&false)) {
                 return Ok(true);
             }

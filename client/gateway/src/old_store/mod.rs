@@ -114,27 +114,27 @@ impl OldStores {
 }
 
 /// What the old store has under a name, if that counts: no application has changed the name here, and what is here is missing or older.
-pub(crate) async fn find(front: &GatewayContext, path: &FilePath) -> Result<Option<OldObject>, OldStoreError> {
-    let Some(old) = front.old_store(&path.bucket).await? else { return Ok(None) };
+pub(crate) async fn find(context: &GatewayContext, path: &FilePath) -> Result<Option<OldObject>, OldStoreError> {
+    let Some(old) = context.old_store(&path.bucket).await? else { return Ok(None) };
     if !path.key.as_str().starts_with(&old.store.prefix) {
         return Ok(None);
     }
     // In a box, so that requests to all other buckets do not carry its kilobytes around.
-    Box::pin(find_in(front, old, path)).await
+    Box::pin(find_in(context, old, path)).await
 }
 
 async fn find_in(
-    front: &GatewayContext,
+    context: &GatewayContext,
     old: Arc<OldBucket>,
     path: &FilePath,
 ) -> Result<Option<OldObject>, OldStoreError> {
     let name = (path.key.as_str().to_owned(), false);
-    let changed = front.changed_names(&path.bucket, vec![name]).await?;
+    let changed = context.changed_names(&path.bucket, vec![name]).await?;
     if changed.is_none_or(|changed| changed.contains(&true)) {
         return Ok(None);
     }
-    let writer = front.acting_as(Actor::Key(old.store.writer.clone()));
-    let (here, there) = tokio::join!(writer.stat(path, Condition::default()), old.head(path, front.clock.wall_ms()));
+    let writer = context.acting_as(Actor::Key(old.store.writer.clone()));
+    let (here, there) = tokio::join!(writer.stat(path, Condition::default()), old.head(path, context.clock.wall_ms()));
     let here = match here {
         Ok(found) => Some(found.into_info()),
         Err(problem) if problem.kind() == ErrorKind::NotFound => None,
@@ -152,7 +152,7 @@ async fn find_in(
             }
         }
         (_, None) => Ok(None),
-        (Some(here), Some(there)) if !is_newer(version(&there.info), &version(&here), front.clock.wall_ms()) => {
+        (Some(here), Some(there)) if !is_newer(version(&there.info), &version(&here), context.clock.wall_ms()) => {
             Ok(None)
         }
         (_, there) => Ok(there),
@@ -160,9 +160,9 @@ async fn find_in(
 }
 
 /// Makes a name here what the old store has, if that counts. Waits for it for as long as a request can; then what is fetched is fetched all the same.
-pub(crate) async fn settle(front: &Arc<GatewayContext>, path: &FilePath) -> Result<(), OldStoreError> {
-    match find(front, path).await? {
-        Some(object) => fetch(front, object).await,
+pub(crate) async fn settle(context: &Arc<GatewayContext>, path: &FilePath) -> Result<(), OldStoreError> {
+    match find(context, path).await? {
+        Some(object) => fetch(context, object).await,
         None => Ok(()),
     }
 }

@@ -93,15 +93,15 @@ impl S3Access for Access {
 
 /// Refuses what who asks may not do, as far as that can be said now, and a bucket that is not whose it should be.
 pub(super) async fn must(
-    front: &GatewayContext,
+    context: &GatewayContext,
     identity: &Identity,
     action: Action,
     (bucket, name): (&BucketName, Option<&str>),
     owner: Option<TenantId>,
 ) -> S3Result<()> {
     let found = match owner {
-        None => front.authorize(identity, action, (bucket, name)).await,
-        Some(_) => front.client_of(identity).check_access(bucket, name, action.right(), action).await,
+        None => context.authorize(identity, action, (bucket, name)).await,
+        Some(_) => context.client_of(identity).check_access(bucket, name, action.right(), action).await,
     };
     dto::must_own(owner, found.map_err(error::operation)?)
 }

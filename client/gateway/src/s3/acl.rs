@@ -152,14 +152,16 @@ impl RequestedAcl {
 /// The access control list that an object gets which is about to be stored, refused where its bucket has none. `writer`: whose key the request was
 /// signed with; `None`: nobody's.
 pub(crate) async fn of_new(
-    front: &GatewayContext,
+    context: &GatewayContext,
     headers: &HeaderMap,
     writer: Option<TenantId>,
     bucket: &BucketName,
 ) -> S3Result<Acl> {
     let requested = RequestedAcl::of(headers)?;
     // That the bucket is not there is for the masters to say.
-    let Some(access) = front.bucket_access(bucket).await.map_err(error::operation)? else { return Ok(Acl::private()) };
+    let Some(access) = context.bucket_access(bucket).await.map_err(error::operation)? else {
+        return Ok(Acl::private());
+    };
     if !access.has_acls() {
         let is_the_case = requested.is_the_case(access.ownership.is_some());
         return if is_the_case { Ok(Acl::private()) } else { Err(not_supported(bucket)) };
@@ -205,7 +207,7 @@ pub(crate) async fn put_bucket(caller: &Caller, input: PutBucketAclInput) -> Ans
     if let Some(grants) = wanted {
         let acl = allowed(Acl { owner: None, grants }, &access)?;
         let changed = caller.client.set_acl(&bucket, AclChange::Bucket(acl)).await;
-        caller.front.forget(&bucket);
+        caller.context.forget(&bucket);
         changed.map_err(error::operation)?;
     }
     Ok(S3Response::new(PutBucketAclOutput::default()))
@@ -304,7 +306,7 @@ fn invalid_grant(name: &str) -> S3Error {
 
 /// Whose a bucket and its objects are now.
 pub(crate) async fn access_now(caller: &Caller, bucket: &BucketName) -> S3Result<BucketAccess> {
-    let access = caller.front.bucket_access_now(bucket).await.map_err(error::operation)?;
+    let access = caller.context.bucket_access_now(bucket).await.map_err(error::operation)?;
     access.ok_or_else(|| error(S3ErrorCode::NoSuchBucket, format!("There is no bucket {bucket}")))
 }
 
@@ -317,7 +319,7 @@ fn not_supported(bucket: &BucketName) -> S3Error {
 pub(crate) fn of_new_bucket(caller: &Caller, ownership: Option<&str>) -> S3Result<(Option<ObjectOwnership>, Acl)> {
     let stated = ownership.map(super::public_access::ownership).transpose()?;
     let ownership =
-        stated.or(Some(caller.front.options.new_bucket_ownership).filter(|it| *it != ObjectOwnership::default()));
+        stated.or(Some(caller.context.options.new_bucket_ownership).filter(|it| *it != ObjectOwnership::default()));
     let requested = RequestedAcl::of(&caller.headers)?;
     if ownership.unwrap_or_default() != ObjectOwnership::BucketOwnerEnforced {
         return Ok((ownership, Acl { owner: None, grants: requested.grants(caller.tenant()) }));

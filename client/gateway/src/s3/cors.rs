@@ -118,9 +118,9 @@ impl CrossOrigin {
     }
 
     /// The headers that let the script see the answer; `None`: no rule is for it.
-    pub(crate) async fn headers(&self, front: &GatewayContext) -> S3Result<Option<HeaderMap>> {
+    pub(crate) async fn headers(&self, context: &GatewayContext) -> S3Result<Option<HeaderMap>> {
         let Some(bucket) = &self.bucket else { return Ok(None) };
-        let rules = front.cors(bucket).await.map_err(error::operation)?;
+        let rules = context.cors(bucket).await.map_err(error::operation)?;
         Ok(self.judge(&rules))
     }
 
@@ -154,12 +154,12 @@ impl CrossOrigin {
 }
 
 /// Answers what a browser asks first.
-pub(crate) async fn answer(question: Option<CrossOrigin>, front: &GatewayContext) -> S3Result<Response> {
+pub(crate) async fn answer(question: Option<CrossOrigin>, context: &GatewayContext) -> S3Result<Response> {
     let question = question.ok_or_else(|| {
         let message = "Insufficient information. Origin and Access-Control-Request-Method headers are needed.";
         custom("BadRequest", StatusCode::BAD_REQUEST, message)
     })?;
-    let mut headers = question.headers(front).await?.ok_or_else(|| {
+    let mut headers = question.headers(context).await?.ok_or_else(|| {
         custom("AccessForbidden", StatusCode::FORBIDDEN, "CORSResponse: This CORS request is not allowed")
     })?;
     headers.insert(header::CONTENT_LENGTH, HeaderValue::from(0));

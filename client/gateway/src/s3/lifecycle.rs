@@ -99,12 +99,12 @@ fn take_size(mut rules: Vec<LifecycleRule>) -> (Vec<LifecycleRule>, MinimumSize)
 
 /// `x-amz-expiration`: when an object ends by itself, and by which rule. Only said of current versions, and where the rules can be had.
 pub(crate) async fn expiration(
-    front: &GatewayContext,
+    context: &GatewayContext,
     path: &FilePath,
     (tags, length): (&Tags, u64),
     made: Stamp,
 ) -> Option<String> {
-    let rules = front.lifecycle(&path.bucket).await.ok()?;
+    let rules = context.lifecycle(&path.bucket).await.ok()?;
     let subject = LifecycleObject { key: path.key.as_str(), tags, length };
     let (end_ms, rule) = ends_at(&rules, subject, made)?;
     let (date, rule) = (http_date(end_ms), utf8_percent_encode(rule, ID));
@@ -112,8 +112,8 @@ pub(crate) async fn expiration(
 }
 
 /// `x-amz-abort-date` and `x-amz-abort-rule-id`: when an open upload is given up, and by which rule.
-pub(crate) async fn abortion(front: &GatewayContext, upload: &MultipartRef) -> (Option<Timestamp>, Option<String>) {
-    let Ok(rules) = front.lifecycle(&upload.path.bucket).await else { return (None, None) };
+pub(crate) async fn abortion(context: &GatewayContext, upload: &MultipartRef) -> (Option<Timestamp>, Option<String>) {
+    let Ok(rules) = context.lifecycle(&upload.path.bucket).await else { return (None, None) };
     // The id of an upload is when it began.
     let end = upload_ends_at(&rules, upload.path.key.as_str(), Stamp(upload.upload.0));
     end.map(|(end_ms, rule)| (dto::time_ms(end_ms), rule.to_owned())).unzip()
@@ -121,11 +121,11 @@ pub(crate) async fn abortion(front: &GatewayContext, upload: &MultipartRef) -> (
 
 /// The same of an object that was made, and whose labels only the masters know.
 pub(crate) async fn expiration_of(caller: &Caller, path: &FilePath, committed: &Committed) -> Option<String> {
-    if caller.front.lifecycle(&path.bucket).await.ok()?.is_empty() {
+    if caller.context.lifecycle(&path.bucket).await.ok()?.is_empty() {
         return None;
     }
     let info = caller.stat_version(path, None).await.ok().filter(|info| info.stamp == committed.stamp)?;
-    expiration(&caller.front, path, (&info.attributes.tags, info.length), info.stamp).await
+    expiration(&caller.context, path, (&info.attributes.tags, info.length), info.stamp).await
 }
 
 fn malformed() -> S3Error {

@@ -20,8 +20,8 @@ use s3s::{S3Error, S3ErrorCode, S3Response, S3Result};
 pub(crate) async fn get(caller: &Caller, input: GetBucketLoggingInput) -> Answer<GetBucketLoggingOutput> {
     let info = look(caller, &input.bucket, input.expected_bucket_owner.as_deref()).await?;
     // As it is now: whoever has just set it wants to see it.
-    caller.front.forget_log(&info.name);
-    let logged = caller.front.logged(&info.name).await.map_err(error::operation)?;
+    caller.context.forget_log(&info.name);
+    let logged = caller.context.logged(&info.name).await.map_err(error::operation)?;
     let logging_enabled = logged.map(|logged| shown(&logged.logging));
     Ok(S3Response::new(GetBucketLoggingOutput { logging_enabled }))
 }
@@ -32,12 +32,12 @@ pub(crate) async fn put(caller: &Caller, input: PutBucketLoggingInput) -> Answer
     let logging = input.bucket_logging_status.logging_enabled.map(read).transpose()?;
     if let Some(logging) = &logging {
         let logged = LoggedBucket { owner: info.tenant, logging: logging.clone() };
-        if !bucket_log::is_taken(&caller.front, &info.name, &logged).await.map_err(error::operation)? {
+        if !bucket_log::is_taken(&caller.context, &info.name, &logged).await.map_err(error::operation)? {
             return Err(not_taken(&info.name));
         }
     }
     let set = caller.client.set_logging(&info.name, logging).await;
-    caller.front.forget_log(&info.name);
+    caller.context.forget_log(&info.name);
     match set {
         Ok(()) => Ok(S3Response::new(PutBucketLoggingOutput::default())),
         Err(Error::Master(MasterError::Refused(Refusal::Invalid(_)))) => Err(not_taken(&info.name)),

@@ -88,7 +88,7 @@ use std::sync::Arc;
 
 /// What every S3 request needs.
 struct S3State {
-    front: Arc<GatewayContext>,
+    context: Arc<GatewayContext>,
     service: S3Service,
     domains: BaseDomains,
     /// Places for large documents.
@@ -96,15 +96,15 @@ struct S3State {
 }
 
 /// All of S3, on a port of its own.
-pub(crate) fn router(front: Arc<GatewayContext>) -> Router {
-    let mut builder = S3ServiceBuilder::new(service::Service::new(Arc::clone(&front)));
+pub(crate) fn router(context: Arc<GatewayContext>) -> Router {
+    let mut builder = S3ServiceBuilder::new(service::Service::new(Arc::clone(&context)));
     builder.set_auth(access::NoSecrets);
-    builder.set_access(access::Access(Arc::clone(&front)));
-    builder.set_host(BaseDomains::new(&front.options.base_domains));
+    builder.set_access(access::Access(Arc::clone(&context)));
+    builder.set_host(BaseDomains::new(&context.options.base_domains));
     builder.set_validation(OurNames);
     builder.set_config(Arc::new(StaticConfigProvider::new(Arc::new(config()))));
-    let domains = BaseDomains::new(&front.options.base_domains);
-    let door = S3State { front, service: builder.build(), domains, large: Shares::new(LARGE_XML_MAX) };
+    let domains = BaseDomains::new(&context.options.base_domains);
+    let door = S3State { context, service: builder.build(), domains, large: Shares::new(LARGE_XML_MAX) };
     probe::routes().fallback(serve).with_state(Arc::new(door))
 }
 
@@ -127,10 +127,10 @@ impl NameValidation for OurNames {
 }
 
 async fn serve(State(door): State<Arc<S3State>>, request: Request) -> Response {
-    let region = door.front.options.region();
+    let region = door.context.options.region();
     let busy = |log: &RequestLog| render::refusal(error::busy(), region, log);
     // In a box: the future has kilobytes, and every layer around it would move them.
-    observe(&door.front, Api::S3, request, |request, log| Box::pin(receive(&door, request, log)), busy).await
+    observe(&door.context, Api::S3, request, |request, log| Box::pin(receive(&door, request, log)), busy).await
 }
 
 /// Answers what browsers ask first; tells their scripts whether they may see the answer to anything else.
@@ -144,16 +144,16 @@ async fn receive(door: &S3State, request: Request, log: Arc<RequestLog>) -> Resp
     }
     if CrossOrigin::is_question(&parts) {
         log.set_operation("Preflight");
-        let region = door.front.options.region();
-        return Box::pin(cors::answer(script, &door.front))
+        let region = door.context.options.region();
+        return Box::pin(cors::answer(script, &door.context))
             .await
             .unwrap_or_else(|refusal| render::refusal(refusal, region, &log));
     }
     let shown = match &script {
-        Some(script) => Box::pin(script.headers(&door.front)).await,
+        Some(script) => Box::pin(script.headers(&door.context)).await,
         None => Ok(None),
     };
-    let region = door.front.options.region();
+    let region = door.context.options.region();
     let response =
         admit(door, parts, body, &log).await.unwrap_or_else(|refusal| render::refusal(refusal, region, &log));
     let mut response = asked.complete(response, region);
@@ -168,14 +168,14 @@ async fn receive(door: &S3State, request: Request, log: Arc<RequestLog>) -> Resp
 
 /// Reads the head, sets the body aside or puts bounds around it, and lets `s3s` do the rest.
 async fn admit(door: &S3State, mut parts: Parts, body: axum::body::Body, log: &Arc<RequestLog>) -> S3Result<Response> {
-    let body = door.front.body(&parts.headers, body, log);
+    let body = door.context.body(&parts.headers, body, log);
     let query = head::pairs(parts.uri.query().unwrap_or_default());
     let (head, operation) = examine(door, &mut parts, &query, log)?;
     if operation.body == BodyKind::Form {
         return Box::pin(form::post(door, &parts, &head.signer, body, log)).await;
     }
     // No signature needs the body to be checked, only what the head says of it.
-    let signed = SignedRequest::verify(&door.front, &mut parts, &query, &head.signer).await?;
+    let signed = SignedRequest::verify(&door.context, &mut parts, &query, &head.signer).await?;
     parts.extensions.insert(operation);
     parts.extensions.insert(Arc::clone(log));
     let mut failure = None;
@@ -191,7 +191,7 @@ async fn admit(door: &S3State, mut parts: Parts, body: axum::body::Body, log: &A
     let answer = signed.answer(&door.service, parts).await;
     failure
         .and_then(|failure| failure.take())
-        .map_or_else(|| Ok(render::answer(answer, door.front.options.region(), log)), Err)
+        .map_or_else(|| Ok(render::answer(answer, door.context.options.region(), log)), Err)
 }
 
 fn examine(
@@ -204,7 +204,7 @@ fn examine(
         return Err(error::error(S3ErrorCode::InvalidURI, "The path and query are too long"));
     }
     query_headers::add_signed(parts, query)?;
-    let head = head::read(parts, query, &door.front.options, &door.domains)?;
+    let head = head::read(parts, query, &door.context.options, &door.domains)?;
     query_headers::add_others(parts, query)?;
     if let Some((access, how)) = head.signer.access() {
         log.set_access(access, how);
@@ -215,7 +215,7 @@ fn examine(
     // The policy of a form is signed, its file never.
     let unsigned =
         operation.body == BodyKind::Form || (operation.body == BodyKind::Content && !head.payload.is_signed());
-    if unsigned && door.front.options.require_signed_payload {
+    if unsigned && door.context.options.require_signed_payload {
         return Err(error::error(S3ErrorCode::AccessDenied, "The body must be signed"));
     }
     Ok((head, operation))

@@ -44,13 +44,13 @@ pub(crate) async fn put_object(caller: &Caller, input: PutObjectInput) -> Answer
     let (tags, length) = (attributes.tags.clone(), upload.length);
     let options = PutOptions { attributes, condition, length: Some(length), ..PutOptions::default() };
     let content = (upload.body, upload.inspector);
-    let (committed, headers) = store((&caller.front, &caller.client), &path, &wish, content, options).await?;
+    let (committed, headers) = store((&caller.context, &caller.client), &path, &wish, content, options).await?;
     let sums = Sums::of(&computed.get().cloned().unwrap_or_default());
     let output = with_sums!(PutObjectOutput {
         sums,
         checksum_type: sums.kind,
         e_tag: Some(dto::tag(&committed.tags)),
-        expiration: lifecycle::expiration(&caller.front, &path, (&tags, length), committed.stamp).await,
+        expiration: lifecycle::expiration(&caller.context, &path, (&tags, length), committed.stamp).await,
         version_id: dto::made(committed.version),
         ..PutObjectOutput::default()
     });
@@ -59,13 +59,13 @@ pub(crate) async fn put_object(caller: &Caller, input: PutObjectInput) -> Answer
 
 /// Stores an object as `options` say, encrypted as its client wishes; answers how it is encrypted, too.
 pub(super) async fn store(
-    (front, client): (&GatewayContext, &Client),
+    (context, client): (&GatewayContext, &Client),
     path: &FilePath,
     wish: &EncryptionRequest,
     (body, inspector): (UploadBody, BodyInspector),
     options: PutOptions,
 ) -> S3Result<(Committed, HeaderMap)> {
-    let sealing = NewObjectKey::of(front, &path.bucket, wish).await.map_err(error::key)?;
+    let sealing = NewObjectKey::of(context, &path.bucket, wish).await.map_err(error::key)?;
     let encryption = sealing.as_ref().map(|sealing| sealing.encryption.clone());
     let (headers, must_exist) = (encryption::shown_of(encryption.as_ref(), wish), options.condition.if_match.is_some());
     let attributes = Attributes { encryption, ..options.attributes };
@@ -81,7 +81,7 @@ pub(super) async fn store(
     match client.put(path, body, options).await {
         Ok(committed) => Ok((committed, headers)),
         Err(problem) => {
-            must_encrypt(front, path, &problem);
+            must_encrypt(context, path, &problem);
             Err(write_refused(client, path, must_exist, problem).await)
         }
     }

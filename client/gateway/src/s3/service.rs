@@ -38,7 +38,7 @@ pub(crate) type Answer<T> = S3Result<S3Response<T>>;
 
 /// The operations of S3.
 pub(crate) struct Service {
-    front: Arc<GatewayContext>,
+    context: Arc<GatewayContext>,
 }
 
 /// Who calls an operation, and with what beside its parameters.
@@ -47,7 +47,7 @@ pub(crate) struct Caller {
     pub(crate) client: Client,
     /// The headers of the request.
     pub(crate) headers: HeaderMap,
-    pub(crate) front: Arc<GatewayContext>,
+    pub(crate) context: Arc<GatewayContext>,
     /// Whether it came over TLS.
     pub(crate) is_secure: bool,
     identity: Identity,
@@ -106,7 +106,7 @@ impl Caller {
         }
         let owner = super::dto::stated_owner(&self.headers, "x-amz-source-expected-bucket-owner");
         let action = if version.is_some() { Action::GetObjectVersion } else { Action::GetObject };
-        must(&self.front, &self.identity, action, (&path.bucket, Some(path.key.as_str())), owner).await?;
+        must(&self.context, &self.identity, action, (&path.bucket, Some(path.key.as_str())), owner).await?;
         if version.is_none() { self.settle(path).await } else { Ok(()) }
     }
 
@@ -115,7 +115,7 @@ impl Caller {
         let pending = self.headers.get(PENDING).is_some();
         let (client, noted) = self.client.noting_details();
         let mut classes = Vec::new();
-        let listed = old_store::list(&self.front, (&client, &self.identity), pending, request, &mut classes).await;
+        let listed = old_store::list(&self.context, (&client, &self.identity), pending, request, &mut classes).await;
         let mut details = self.details(noted.take());
         details.add(classes);
         Ok((listed.map_err(error::old_store)?, details))
@@ -128,7 +128,7 @@ impl Caller {
 
     /// Takes a file over from the old store of its bucket, if it counts: before anything is done with it that is more than reading.
     pub(crate) async fn settle(&self, path: &FilePath) -> S3Result<()> {
-        old_store::settle(&self.front, path).await.map_err(error::old_store)
+        old_store::settle(&self.context, path).await.map_err(error::old_store)
     }
 
     /// Whose the bucket of a file is, if the caller may do this with the file.
@@ -161,15 +161,15 @@ impl Caller {
 }
 
 impl Service {
-    pub(crate) fn new(front: Arc<GatewayContext>) -> Service {
-        Service { front }
+    pub(crate) fn new(context: Arc<GatewayContext>) -> Service {
+        Service { context }
     }
 
     fn caller<T>(&self, mut request: S3Request<T>) -> S3Result<(Caller, T)> {
         // Put there by the check of the rights, without which no operation is called.
         let identity = request.extensions.remove::<Identity>().ok_or_else(denied)?;
         let signed = request.extensions.remove::<Arc<SignedRequest>>().and_then(Arc::into_inner).ok_or_else(denied)?;
-        let mut client = self.front.client_of(&identity);
+        let mut client = self.context.client_of(&identity);
         if let Some(header) = signed.headers.get(origin::HEADER) {
             let invalid = || {
                 error(S3ErrorCode::InvalidArgument, format!("{} begins with milliseconds since 1970", origin::HEADER))
@@ -181,7 +181,7 @@ impl Service {
             client,
             headers: signed.headers,
             is_secure: request.extensions.get::<Peer>().is_some_and(|peer| peer.tls),
-            front: Arc::clone(&self.front),
+            context: Arc::clone(&self.context),
             identity,
             arrival: request.extensions.remove(),
             document: request.extensions.remove(),

@@ -108,9 +108,9 @@ impl SignedText {
     }
 
     /// Whether the access key signed it, for now.
-    pub(super) async fn verify(&self, front: &GatewayContext) -> S3Result<()> {
-        self.valid.check(front.clock.wall_ms())?;
-        let credential = front.credentials.find(&self.access).await.map_err(error::credential)?;
+    pub(super) async fn verify(&self, context: &GatewayContext) -> S3Result<()> {
+        self.valid.check(context.clock.wall_ms())?;
+        let credential = context.credentials.find(&self.access).await.map_err(error::credential)?;
         if self.is_made_with(&credential.secret) {
             Ok(())
         } else {

@@ -61,9 +61,14 @@ impl Dialect {
 
 impl Signature {
     /// Whether the access key signed this request, for now.
-    pub(super) async fn verify(&self, front: &GatewayContext, parts: &Parts, query: Query<'_>) -> S3Result<SignedPlus> {
-        self.check_time(front.clock.wall_ms())?;
-        let key = front.credentials.find(&self.access).await.map_err(error::credential)?;
+    pub(super) async fn verify(
+        &self,
+        context: &GatewayContext,
+        parts: &Parts,
+        query: Query<'_>,
+    ) -> S3Result<SignedPlus> {
+        self.check_time(context.clock.wall_ms())?;
+        let key = context.credentials.find(&self.access).await.map_err(error::credential)?;
         self.made_by(&key, parts, query).ok_or_else(|| error(S3ErrorCode::SignatureDoesNotMatch, MISMATCH))
     }
 

@@ -56,7 +56,7 @@ pub(crate) struct SignedRequest {
 impl SignedRequest {
     /// Verifies the signature of a request, and takes it and the headers out of `parts`.
     pub(super) async fn verify(
-        front: &GatewayContext,
+        context: &GatewayContext,
         parts: &mut Parts,
         query: Query<'_>,
         signer: &Signer,
@@ -66,7 +66,7 @@ impl SignedRequest {
             Signer::Nobody => {}
             Signer::Version4(signature) => {
                 // The key that is served is the key that was signed.
-                let spelt = match signature.verify(front, parts, query).await? {
+                let spelt = match signature.verify(context, parts, query).await? {
                     SignedPlus::Plus => with_plus_as(&parts.uri, "%2B"),
                     SignedPlus::Space => with_plus_as(&parts.uri, "%20"),
                     SignedPlus::Either => None,
@@ -74,7 +74,7 @@ impl SignedRequest {
                 parts.uri = without_signature(spelt.as_ref().unwrap_or(&parts.uri));
             }
             Signer::Version2(text) => {
-                text.verify(front).await?;
+                text.verify(context).await?;
                 signature_v2::remove(parts);
                 version_2 = Some(text.auth_type);
             }

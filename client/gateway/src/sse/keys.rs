@@ -82,7 +82,7 @@ impl ObjectKey {
 
     /// Opens the key of an object or an upload, if it is encrypted: with that of the gateways, or with the customer's that came with the request.
     pub(crate) async fn of(
-        front: &GatewayContext,
+        context: &GatewayContext,
         encryption: Option<&Encryption>,
         customer: Option<&CustomerKey>,
     ) -> Result<Option<ObjectKey>, KeyError> {
@@ -91,7 +91,7 @@ impl ObjectKey {
         };
         let key = match (&encryption.holder, customer) {
             (KeyHolder::Gateways(key), None) => {
-                ObjectKey::open(encryption, &front.gateway_key(key).await?).ok_or(KeyError::Damaged)
+                ObjectKey::open(encryption, &context.gateway_key(key).await?).ok_or(KeyError::Damaged)
             }
             (KeyHolder::Gateways(_), Some(_)) => Err(KeyError::Unneeded),
             (KeyHolder::Customer, None) => Err(KeyError::Missing),

@@ -44,20 +44,20 @@ pub(crate) struct NewObjectKey {
 impl NewObjectKey {
     /// A new key for an object, sealed as the client wishes; `None`: it is not to be encrypted.
     pub(crate) async fn of(
-        front: &GatewayContext,
+        context: &GatewayContext,
         bucket: &BucketName,
         wish: &EncryptionRequest,
     ) -> Result<Option<NewObjectKey>, KeyError> {
         let (holder, under) = match wish {
             EncryptionRequest::Customer(customer) => (KeyHolder::Customer, customer.key().clone()),
-            EncryptionRequest::Gateways(key) => (KeyHolder::Gateways(key.clone()), front.gateway_key(key).await?),
-            EncryptionRequest::BucketDefault => match front.encrypts_under(bucket).await? {
-                Some(key) => (KeyHolder::Gateways(key.clone()), front.gateway_key(&key).await?),
+            EncryptionRequest::Gateways(key) => (KeyHolder::Gateways(key.clone()), context.gateway_key(key).await?),
+            EncryptionRequest::BucketDefault => match context.encrypts_under(bucket).await? {
+                Some(key) => (KeyHolder::Gateways(key.clone()), context.gateway_key(&key).await?),
                 None => return Ok(None),
             },
         };
-        let key = ObjectKey::random(&*front.random);
-        let encryption = key.seal(&*front.random, holder, &under);
+        let key = ObjectKey::random(&*context.random);
+        let encryption = key.seal(&*context.random, holder, &under);
         Ok(Some(NewObjectKey { key, encryption }))
     }
 
@@ -68,8 +68,8 @@ impl NewObjectKey {
 }
 
 /// Encrypts one part of an upload that has a key: a stream of its own, whatever was sent under its number before.
-pub(crate) fn part_sealer(front: &GatewayContext, key: Option<&ObjectKey>) -> Option<Box<dyn Encryptor>> {
-    key.map(|key| Box::new(StreamSealer::new(key, keys::salt(&*front.random))) as _)
+pub(crate) fn part_sealer(context: &GatewayContext, key: Option<&ObjectKey>) -> Option<Box<dyn Encryptor>> {
+    key.map(|key| Box::new(StreamSealer::new(key, keys::salt(&*context.random))) as _)
 }
 
 /// What an upload is answered that was begun plain, and whose bucket encrypts by now.
@@ -77,10 +77,10 @@ pub(crate) const BEGUN_PLAIN: &str =
     "The bucket has begun to encrypt what is stored in it since the upload was begun; begin another one";
 
 /// Whether the masters refused to store something because it is plain. Then the bucket encrypts by now, whatever was remembered of it.
-pub(crate) fn must_encrypt(front: &GatewayContext, path: &FilePath, problem: &PutError) -> bool {
+pub(crate) fn must_encrypt(context: &GatewayContext, path: &FilePath, problem: &PutError) -> bool {
     let refused = matches!(problem, PutError::Master(MasterError::Refused(Refusal::MustEncrypt(_))));
     if refused {
-        front.forget(&path.bucket);
+        context.forget(&path.bucket);
     }
     refused
 }

@@ -34,7 +34,7 @@ pub(crate) enum OpenOutcome {
 
 /// Opens an object, encrypted or not, to be read as it was stored. `customer`: the key that came with the request.
 pub(crate) async fn open(
-    front: &GatewayContext,
+    context: &GatewayContext,
     client: &Client,
     path: &FilePath,
     options: GetOptions,
@@ -45,7 +45,7 @@ pub(crate) async fn open(
         GetOutcome::NotModified(info) => return Ok(OpenOutcome::NotModified(info)),
     };
     let encryption = reader.info().attributes.encryption.as_ref();
-    let opener = match (ObjectKey::of(front, encryption, customer).await?, encryption) {
+    let opener = match (ObjectKey::of(context, encryption, customer).await?, encryption) {
         (Some(key), Some(encryption)) => {
             Some(Box::new(Decryptor { key, streams: streams(&reader, encryption)?, current: None }))
         }
@@ -57,11 +57,11 @@ pub(crate) async fn open(
 
 /// Whether whoever has `customer` (or no key) may know what is in an object, without reading it.
 pub(crate) async fn check(
-    front: &GatewayContext,
+    context: &GatewayContext,
     info: &FileInfo,
     customer: Option<&CustomerKey>,
 ) -> Result<(), KeyError> {
-    ObjectKey::of(front, info.attributes.encryption.as_ref(), customer).await.map(drop)
+    ObjectKey::of(context, info.attributes.encryption.as_ref(), customer).await.map(drop)
 }
 
 /// Where the streams that lie in what is read begin, and their salts.

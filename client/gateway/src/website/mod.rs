@@ -30,26 +30,26 @@ use std::sync::Arc;
 const REDIRECT: &str = "x-meta-x-amz-website-redirect-location";
 
 /// All websites, on a port of their own.
-pub(crate) fn router(front: Arc<GatewayContext>) -> Router {
-    Router::new().fallback(serve).with_state(front)
+pub(crate) fn router(context: Arc<GatewayContext>) -> Router {
+    Router::new().fallback(serve).with_state(context)
 }
 
-async fn serve(State(front): State<Arc<GatewayContext>>, request: Request) -> Response {
+async fn serve(State(context): State<Arc<GatewayContext>>, request: Request) -> Response {
     let busy = |log: &RequestLog| ErrorPage::from(StatusCode::SERVICE_UNAVAILABLE).page(log);
     let serve = |request: Request, log: Arc<RequestLog>| {
-        let front = Arc::clone(&front);
+        let context = Arc::clone(&context);
         async move {
             log.set_operation("Visit");
             let (parts, body) = request.into_parts();
             // Nobody asks for it; what comes of it is taken in and thrown away.
-            drop(front.body(&parts.headers, body, &log));
-            answer(front, parts, &log).await.unwrap_or_else(|failure| failure.page(&log))
+            drop(context.body(&parts.headers, body, &log));
+            answer(context, parts, &log).await.unwrap_or_else(|failure| failure.page(&log))
         }
     };
-    observe(&front, Api::Website, request, serve, busy).await
+    observe(&context, Api::Website, request, serve, busy).await
 }
 
-async fn answer(front: Arc<GatewayContext>, parts: Parts, log: &RequestLog) -> Result<Response, ErrorPage> {
+async fn answer(context: Arc<GatewayContext>, parts: Parts, log: &RequestLog) -> Result<Response, ErrorPage> {
     if !matches!(parts.method, Method::GET | Method::HEAD) {
         return Err(ErrorPage::from(StatusCode::METHOD_NOT_ALLOWED).with(header::ALLOW, "GET, HEAD"));
     }
@@ -57,14 +57,14 @@ async fn answer(front: Arc<GatewayContext>, parts: Parts, log: &RequestLog) -> R
         return Err(StatusCode::URI_TOO_LONG.into());
     }
     let host = host::of(&parts).ok_or(StatusCode::BAD_REQUEST)?;
-    let Some((bucket, website)) = find(&front, &host).await? else { return Err(StatusCode::NOT_FOUND.into()) };
+    let Some((bucket, website)) = find(&context, &host).await? else { return Err(StatusCode::NOT_FOUND.into()) };
     if let Some(notes) = log.notes() {
         let key = native::decode(parts.uri.path().get(1..).unwrap_or_default()).unwrap_or_default();
         notes.set_subject(&bucket, Some(key.as_str()).filter(|key| !key.is_empty()));
     }
     let script = CrossOrigin::to(&parts, || Some(bucket.clone()));
     let visitor = Identity::new(None, anonymous_context(&parts)).noted_by(log.notes());
-    let visit = WebsiteRequest { front, parts, visitor, host, bucket };
+    let visit = WebsiteRequest { context, parts, visitor, host, bucket };
     let (index, error, rules) = match &*website {
         Website::Elsewhere { host, scheme } => return visit.elsewhere(host, *scheme),
         Website::Files { index, error, rules } => (index, error.as_deref(), rules),
@@ -72,7 +72,7 @@ async fn answer(front: Arc<GatewayContext>, parts: Parts, log: &RequestLog) -> R
     let mut response = visit.files(index, error, rules).await?;
     response.headers_mut().insert(header::VARY, HeaderValue::from_static("Origin"));
     if let Some(script) = script
-        && let Ok(Some(headers)) = script.headers(&visit.front).await
+        && let Ok(Some(headers)) = script.headers(&visit.context).await
     {
         response.headers_mut().extend(headers);
     }
@@ -80,9 +80,9 @@ async fn answer(front: Arc<GatewayContext>, parts: Parts, log: &RequestLog) -> R
 }
 
 /// The bucket that a host names, if it is a website.
-async fn find(front: &GatewayContext, host: &str) -> Outcome<Option<(BucketName, Arc<Website>)>> {
-    for bucket in host::buckets(host, front.options.website_domain.as_deref()) {
-        if let Some(website) = front.website(&bucket).await? {
+async fn find(context: &GatewayContext, host: &str) -> Outcome<Option<(BucketName, Arc<Website>)>> {
+    for bucket in host::buckets(host, context.options.website_domain.as_deref()) {
+        if let Some(website) = context.website(&bucket).await? {
             return Ok(Some((bucket, website)));
         }
     }
@@ -91,7 +91,7 @@ async fn find(front: &GatewayContext, host: &str) -> Outcome<Option<(BucketName,
 
 /// A request to a website.
 struct WebsiteRequest {
-    front: Arc<GatewayContext>,
+    context: Arc<GatewayContext>,
     parts: Parts,
     visitor: Identity,
     /// Without its port.
@@ -158,8 +158,8 @@ impl WebsiteRequest {
     /// A file, as anybody may read it.
     async fn read(&self, key: &str, headers: HeaderMap) -> Outcome<Response> {
         let path = FilePath { bucket: self.bucket.clone(), key: Key::new(key)? };
-        let (front, visitor) = (Arc::clone(&self.front), self.visitor.clone());
-        let mut response = native::read(front, visitor, &self.parts.method, headers, path).await?;
+        let (context, visitor) = (Arc::clone(&self.context), self.visitor.clone());
+        let mut response = native::read(context, visitor, &self.parts.method, headers, path).await?;
         for guard in [header::CONTENT_SECURITY_POLICY, header::X_CONTENT_TYPE_OPTIONS] {
             response.headers_mut().remove(guard);
         }
@@ -170,10 +170,10 @@ impl WebsiteRequest {
     async fn shows(&self, key: &str) -> bool {
         let Ok(key) = Key::new(key) else { return false };
         let path = FilePath { bucket: self.bucket.clone(), key };
-        if old_store::settle(&self.front, &path).await.is_err() {
+        if old_store::settle(&self.context, &path).await.is_err() {
             return false;
         }
-        self.front.client_of(&self.visitor).stat(&path, Default::default()).await.is_ok()
+        self.context.client_of(&self.visitor).stat(&path, Default::default()).await.is_ok()
     }
 
     /// How the visitor came.

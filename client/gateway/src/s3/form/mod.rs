@@ -73,7 +73,7 @@ pub(super) async fn post(
             "Only one way of signing is allowed: a form is signed by its policy",
         ));
     }
-    let front = &door.front;
+    let context = &door.context;
     let bucket = cors::bucket(parts, &door.domains);
     let bucket = bucket.ok_or_else(|| error(S3ErrorCode::MethodNotAllowed, "A form is posted to a bucket"))?;
     let content_type =
@@ -85,11 +85,11 @@ pub(super) async fn post(
     let key =
         key.ok_or_else(|| error(S3ErrorCode::InvalidArgument, "A form needs a field named 'key', before the file"))?;
     let path = dto::path(bucket.as_str(), key)?;
-    let permission = permit(front, &fields, &bucket, log).await?;
+    let permission = permit(context, &fields, &bucket, log).await?;
     let headers = headers_of(&fields)?;
     PUT_OBJECT.check_headers(&headers)?;
     let writer = permission.credential.as_ref().and_then(|key| key.principal.tenant);
-    let acl = acl::of_new(front, &headers, writer, &path.bucket).await?;
+    let acl = acl::of_new(context, &headers, writer, &path.bucket).await?;
     let metadata =
         fields.iter().filter_map(|(name, value)| Some((name.strip_prefix("x-amz-meta-")?.to_owned(), value.clone())));
     let mut attributes = dto::attributes(&headers, Some(metadata.collect()))?;
@@ -104,18 +104,18 @@ pub(super) async fn post(
         expected.checksums.insert(Algorithm::Crc64Nvme, ExpectedChecksum::Unstated);
     }
     let length = permission.length;
-    let asking = asking(parts, &permission, &fields, &attributes.tags);
-    let identity = Identity::new(permission.credential, asking).noted_by(log.notes());
+    let request_context = request_context(parts, &permission, &fields, &attributes.tags);
+    let identity = Identity::new(permission.credential, request_context).noted_by(log.notes());
     if let Some(notes) = log.notes() {
         notes.set_subject(&path.bucket, Some(path.key.as_str()));
         notes.set_requester(identity.key.principal.tenant);
     }
-    let client = front.client_of(&identity);
-    must(front, &identity, Action::PutObject, (&path.bucket, Some(path.key.as_str())), None).await?;
+    let client = context.client_of(&identity);
+    must(context, &identity, Action::PutObject, (&path.bucket, Some(path.key.as_str())), None).await?;
     let file = file.of_length(length.0, length.1.min(PART_MAX_BYTES));
     let content = (UploadBody::form(file), BodyInspector::new(expected, Trailers::default()));
     let options = PutOptions { attributes, posted: true, ..PutOptions::default() };
-    let (committed, shown) = put::store((front, &client), &path, &wish, content, options).await?;
+    let (committed, shown) = put::store((context, &client), &path, &wish, content, options).await?;
     let mut answer = answer(parts, &fields, &path, &committed)?;
     answer.headers_mut().extend(shown);
     Ok(answer)
@@ -165,7 +165,7 @@ struct Permission {
 
 /// Checks who signed the policy of a form, and the form against it. A form without policy is anybody's.
 async fn permit(
-    front: &GatewayContext,
+    context: &GatewayContext,
     fields: &Fields,
     bucket: &BucketName,
     log: &RequestLog,
@@ -185,10 +185,10 @@ async fn permit(
                        that begin with x-amz- of Version 4";
         return Err(invalid(message.to_owned()));
     }
-    let now_ms = front.clock.wall_ms();
+    let now_ms = context.clock.wall_ms();
     let (credential, version) = match has(SIGNING_V2) {
-        true => (signer_v2(front, fields, policy, log).await?, "AWS"),
-        false => (signer(front, fields, policy, log, now_ms).await?, "AWS4-HMAC-SHA256"),
+        true => (signer_v2(context, fields, policy, log).await?, "AWS"),
+        false => (signer(context, fields, policy, log, now_ms).await?, "AWS4-HMAC-SHA256"),
     };
     let bad = |what: String| custom("InvalidPolicyDocument", StatusCode::BAD_REQUEST, what);
     let document = STANDARD.decode(policy).map_err(|_| bad("Invalid Policy: it is not base64".to_owned()))?;
@@ -204,7 +204,7 @@ async fn permit(
 
 /// Who signed a policy by Signature Version 4.
 async fn signer(
-    front: &GatewayContext,
+    context: &GatewayContext,
     fields: &Fields,
     policy: &str,
     log: &RequestLog,
@@ -214,11 +214,11 @@ async fn signer(
     if field("x-amz-algorithm")? != "AWS4-HMAC-SHA256" {
         return Err(invalid("x-amz-algorithm only supports AWS4-HMAC-SHA256".to_owned()));
     }
-    let scope = CredentialScope::parse(field("x-amz-credential")?, &front.options).map_err(invalid)?;
+    let scope = CredentialScope::parse(field("x-amz-credential")?, &context.options).map_err(invalid)?;
     let (time, given) = (field("x-amz-date")?, field("x-amz-signature")?);
     log.set_access(&scope.access, "form");
     check_date(time, &scope.date, now_ms)?;
-    let credential = front.credentials.find(&scope.access).await.map_err(error::credential)?;
+    let credential = context.credentials.find(&scope.access).await.map_err(error::credential)?;
     let right = signature_of(policy.as_bytes(), &credential.secret, &scope.date, &scope.region);
     let is_right = constant_time_eq::constant_time_eq(right.as_bytes(), given.as_bytes());
     if is_right { Ok(credential) } else { Err(error(S3ErrorCode::SignatureDoesNotMatch, MISMATCH)) }
@@ -226,16 +226,16 @@ async fn signer(
 
 /// Who signed a policy by Signature Version 2.
 async fn signer_v2(
-    front: &GatewayContext,
+    context: &GatewayContext,
     fields: &Fields,
     policy: &str,
     log: &RequestLog,
 ) -> S3Result<Arc<AccessKey>> {
-    must_take(&front.options, SignatureVersion2::Presigned)?;
+    must_take(&context.options, SignatureVersion2::Presigned)?;
     let field = |name: &str| fields.get(&name.to_ascii_lowercase()).ok_or_else(|| missing(name));
     let (access, given) = (field("AWSAccessKeyId")?, field("signature")?);
     log.set_access(access, "form-v2");
-    let credential = front.credentials.find(access).await.map_err(error::credential)?;
+    let credential = context.credentials.find(access).await.map_err(error::credential)?;
     let is_right = signature_v2::is_signed(policy.as_bytes(), &credential.secret, given);
     if is_right { Ok(credential) } else { Err(error(S3ErrorCode::SignatureDoesNotMatch, MISMATCH)) }
 }
@@ -275,7 +275,12 @@ fn headers_of(fields: &Fields) -> S3Result<HeaderMap> {
 }
 
 /// The request in the words of bucket policies.
-fn asking(parts: &Parts, permission: &Permission, fields: &Fields, tags: &BTreeMap<String, String>) -> RequestContext {
+fn request_context(
+    parts: &Parts,
+    permission: &Permission,
+    fields: &Fields,
+    tags: &BTreeMap<String, String>,
+) -> RequestContext {
     let mut facts = of_connection(parts.extensions.get::<Peer>().copied());
     let header = |name: HeaderName| Some(String::from_utf8_lossy(parts.headers.get(name)?.as_bytes()).into_owned());
     facts.extend(header(header::REFERER).map(|value| (Fact::Referer, value)));

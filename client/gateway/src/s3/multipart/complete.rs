@@ -57,7 +57,7 @@ pub(crate) async fn complete(
         Ok(committed) => committed,
         Err(cairn_client::Error::Master(problem)) => {
             let problem = PutError::Master(problem);
-            if must_encrypt(&caller.front, &upload.path, &problem) {
+            if must_encrypt(&caller.context, &upload.path, &problem) {
                 return Err(error(S3ErrorCode::InvalidRequest, BEGUN_PLAIN));
             }
             return Err(write_refused(&caller.client, &upload.path, must_exist, problem).await);
@@ -65,7 +65,7 @@ pub(crate) async fn complete(
     };
     let checksums = if repeated { made_before(caller, &upload.path, &committed).await } else { checksums };
     let sums = Sums::of(&checksums);
-    let domains = BaseDomains::new(&caller.front.options.base_domains);
+    let domains = BaseDomains::new(&caller.context.options.base_domains);
     let output = with_sums!(CompleteMultipartUploadOutput {
         sums,
         location: Some(domains.address(&caller.headers, caller.is_secure, &upload.path)),
