@@ -43,7 +43,7 @@ pub(super) enum Instead<'a> {
 
 /// What a request needs.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Need<'a> {
+pub(super) enum Requirement<'a> {
     /// Nothing beyond being someone: an access key or a node.
     Someone,
     /// To own the session, which is checked with it.
@@ -192,11 +192,11 @@ const TAKE_OVER: &[Action] =
 const LIST_PAST: &[Action] = &[Action::ListBucket, Action::ListBucketVersions];
 
 /// What a request needs. `stated`: what a gateway was asked for, which may say more exactly what a look at a file or a bucket is for.
-pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Need<'_> {
-    Need::Rights(vec![match request {
+pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Requirement<'_> {
+    Requirement::Rights(vec![match request {
         MasterRequest::Write { command, .. } => {
             let mut need = need_of_command(command, stated);
-            if let Need::Rights(demands) = &mut need {
+            if let Requirement::Rights(demands) = &mut need {
                 demands.extend(tests_of(command));
             }
             return need;
@@ -246,25 +246,25 @@ pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Need<'_> 
         MasterRequest::CheckAccess { bucket, key, action, .. } => {
             Demand::new(bucket, Scope::of(*action, key.as_deref()), &[*action])
         }
-        MasterRequest::Membership { .. } | MasterRequest::Buckets { .. } => return Need::Someone,
-        MasterRequest::Page { .. } | MasterRequest::ReadTokens { .. } => return Need::Ticket,
+        MasterRequest::Membership { .. } | MasterRequest::Buckets { .. } => return Requirement::Someone,
+        MasterRequest::Page { .. } | MasterRequest::ReadTokens { .. } => return Requirement::Ticket,
         MasterRequest::Credential { .. }
         | MasterRequest::Cors { .. }
         | MasterRequest::Lifecycle { .. }
         | MasterRequest::Website { .. }
         | MasterRequest::ChangedNames { .. }
         | MasterRequest::RunningImportJobs
-        | MasterRequest::Encryption { .. } => return Need::Gateway,
+        | MasterRequest::Encryption { .. } => return Requirement::Gateway,
         MasterRequest::OldStore { bucket } | MasterRequest::ImportJob { bucket } => {
-            return Need::GatewayOr(Demand::configure(bucket, ADMIN));
+            return Requirement::GatewayOr(Demand::configure(bucket, ADMIN));
         }
         // Cluster admin rights are checked with the request itself: gateways call what is named here.
         MasterRequest::SetOldStore { bucket, .. } => Demand::configure(bucket, TAKE_OVER),
         MasterRequest::BucketAccess { bucket } => {
-            return Need::GatewayOr(Demand::new(bucket, Scope::Any, &[Action::GetBucketOwnershipControls]));
+            return Requirement::GatewayOr(Demand::new(bucket, Scope::Any, &[Action::GetBucketOwnershipControls]));
         }
         MasterRequest::Logging { bucket } => {
-            return Need::GatewayOr(Demand::new(bucket, Scope::Any, &[Action::GetBucketLogging]));
+            return Requirement::GatewayOr(Demand::new(bucket, Scope::Any, &[Action::GetBucketLogging]));
         }
         MasterRequest::CreateKey { .. }
         | MasterRequest::DeleteKey { .. }
@@ -285,13 +285,13 @@ pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Need<'_> 
         | MasterRequest::MoveWebhook { .. }
         | MasterRequest::RemoveWebhook { .. }
         | MasterRequest::Webhooks
-        | MasterRequest::TransferLeader { .. } => return Need::ClusterAdmin,
+        | MasterRequest::TransferLeader { .. } => return Requirement::ClusterAdmin,
         MasterRequest::Status
         | MasterRequest::Masters
         | MasterRequest::Metrics
-        | MasterRequest::Upgrade(UpgradeOrder::Show) => return Need::Monitor,
-        MasterRequest::BeginBackup | MasterRequest::BackupPage { .. } => return Need::AdminOrMaster,
-        MasterRequest::Join { .. } => return Need::Joiner,
+        | MasterRequest::Upgrade(UpgradeOrder::Show) => return Requirement::Monitor,
+        MasterRequest::BeginBackup | MasterRequest::BackupPage { .. } => return Requirement::AdminOrMaster,
+        MasterRequest::Join { .. } => return Requirement::Joiner,
         MasterRequest::Heartbeat(_)
         | MasterRequest::Certificate { .. }
         | MasterRequest::NodeKeys { .. }
@@ -299,9 +299,9 @@ pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Need<'_> 
         | MasterRequest::References { .. }
         | MasterRequest::Released { .. }
         | MasterRequest::Running { .. }
-        | MasterRequest::Placement { .. } => return Need::Node(None),
+        | MasterRequest::Placement { .. } => return Requirement::Node(None),
         // The inner request is authorized instead.
-        MasterRequest::DryRun(_) => return Need::Internal,
+        MasterRequest::DryRun(_) => return Requirement::Internal,
     }])
 }
 
@@ -336,14 +336,14 @@ fn tests_of(command: &Command) -> Vec<Demand<'_>> {
     test.into_iter().collect()
 }
 
-fn need_of_command(command: &Command, stated: Option<Action>) -> Need<'_> {
-    Need::Rights(match command {
+fn need_of_command(command: &Command, stated: Option<Action>) -> Requirement<'_> {
+    Requirement::Rights(match command {
         // That the session is the caller's own is checked with the session itself.
         Command::OpenSession { .. }
         | Command::RenewSession { .. }
         | Command::EndSession { .. }
         | Command::OpenWindow
-        | Command::CloseWindow { .. } => return Need::Someone,
+        | Command::CloseWindow { .. } => return Requirement::Someone,
         Command::CreateBucket { name, .. } => vec![Demand::configure(name, ADMIN)],
         Command::DeleteBucket { name } => vec![Demand::configure(name, &[Action::DeleteBucket])],
         Command::SetBucket { name, change } => vec![Demand::configure(name, &of_change(change))],
@@ -425,20 +425,22 @@ fn need_of_command(command: &Command, stated: Option<Action>) -> Need<'_> {
         }
         // More of them are refused whatever they are.
         Command::AtomicBatch { bucket, changes } => {
-            return Need::Each(changes.iter().take(CHANGES_MAX).map(|change| change.to_command(bucket)).collect());
+            return Requirement::Each(
+                changes.iter().take(CHANGES_MAX).map(|change| change.to_command(bucket)).collect(),
+            );
         }
-        Command::TakeBack(back) => return Need::Each(vec![back.to_command()]),
+        Command::TakeBack(back) => return Requirement::Each(vec![back.to_command()]),
         // To give a version another time and no default lock is to rewrite the past, as purging is.
         Command::ImportFile(import) => {
             let rewrite = Command::Purge { bucket: import.path().bucket, keys: Vec::new() };
-            return Need::Each(vec![import.to_command(), rewrite]);
+            return Requirement::Each(vec![import.to_command(), rewrite]);
         }
-        Command::UpdateImportJob(_) => return Need::Gateway,
+        Command::UpdateImportJob(_) => return Requirement::Gateway,
         Command::BeginStaging { bucket, .. } => {
             vec![Demand::new(bucket, Scope::Any, &[Action::PutObject])]
         }
         // A staged upload belongs to its creator; that is checked with the upload itself.
-        Command::AppendSegment { .. } | Command::AbortStaging { .. } => return Need::Session,
+        Command::AppendSegment { .. } | Command::AbortStaging { .. } => return Requirement::Session,
         Command::BeginMultipart { path, attributes, .. } => {
             let write = Demand::write(path, Some(attributes));
             [write].into_iter().chain(Demand::list_acl(path, Some(attributes))).collect()
@@ -452,7 +454,7 @@ fn need_of_command(command: &Command, stated: Option<Action>) -> Need<'_> {
             vec![Demand::file(&upload.path, &[Action::AbortMultipartUpload])]
         }
         Command::Boot { node, .. } | Command::ConfirmBoot { node, .. } | Command::RetireVolume { node, .. } => {
-            return Need::Node(Some(*node));
+            return Requirement::Node(Some(*node));
         }
         Command::SetNode { .. }
         | Command::SetReplicas { .. }
@@ -460,8 +462,8 @@ fn need_of_command(command: &Command, stated: Option<Action>) -> Need<'_> {
         | Command::SetVoters { .. }
         | Command::SetCollection { .. }
         | Command::DrainVolume { .. }
-        | Command::SetRebalance { .. } => return Need::ClusterAdmin,
-        Command::SetHold { .. } => return Need::AdminOrMaster,
+        | Command::SetRebalance { .. } => return Requirement::ClusterAdmin,
+        Command::SetHold { .. } => return Requirement::AdminOrMaster,
         Command::ExpireSessions { .. }
         | Command::RunReleaseQueue
         | Command::Expire { .. }
@@ -484,25 +486,25 @@ fn need_of_command(command: &Command, stated: Option<Action>) -> Need<'_> {
         | Command::SetLost { .. }
         | Command::SetOldStore { .. }
         | Command::EndOldStore { .. }
-        | Command::Init { .. } => return Need::Internal,
+        | Command::Init { .. } => return Requirement::Internal,
     })
 }
 
-impl Need<'_> {
+impl Requirement<'_> {
     /// Whether `who` meets the requirement, apart from rights in buckets, which are evaluated with the buckets' rules.
     pub(super) fn is_met_by(&self, who: &Principal) -> bool {
         match (self, &who.user) {
-            (Need::Ticket, _) => true,
-            (Need::Someone | Need::Session, Caller::Key(_) | Caller::Node(_)) => true,
+            (Requirement::Ticket, _) => true,
+            (Requirement::Someone | Requirement::Session, Caller::Key(_) | Caller::Node(_)) => true,
             // Any master could read it in its state; one that waits outside of the group has none.
-            (Need::Gateway, Caller::Node(_)) => who.roles.gateway || who.roles.master,
-            (Need::Node(None), Caller::Node(_)) => true,
-            (Need::Node(Some(wanted)), Caller::Node(node)) => node == wanted,
-            (Need::Joiner, Caller::Joiner(_)) => true,
-            (Need::ClusterAdmin | Need::AdminOrMaster, Caller::Key(_)) => who.cluster_admin,
-            (Need::Monitor, Caller::Key(_)) => who.monitors,
+            (Requirement::Gateway, Caller::Node(_)) => who.roles.gateway || who.roles.master,
+            (Requirement::Node(None), Caller::Node(_)) => true,
+            (Requirement::Node(Some(wanted)), Caller::Node(node)) => node == wanted,
+            (Requirement::Joiner, Caller::Joiner(_)) => true,
+            (Requirement::ClusterAdmin | Requirement::AdminOrMaster, Caller::Key(_)) => who.cluster_admin,
+            (Requirement::Monitor, Caller::Key(_)) => who.monitors,
             // It has the state, and the cluster's key.
-            (Need::AdminOrMaster | Need::Monitor, Caller::Node(_)) => who.roles.master,
+            (Requirement::AdminOrMaster | Requirement::Monitor, Caller::Node(_)) => who.roles.master,
             _ => false,
         }
     }
@@ -537,13 +539,13 @@ mod tests {
     }
 
     /// Whether `who` has what a request needs, in buckets without rules of their own.
-    fn may(who: &Principal, request: &MasterRequest) -> bool {
+    fn satisfies(who: &Principal, request: &MasterRequest) -> bool {
         let has = |Demand { bucket, scope, actions, .. }: &Demand<'_>| {
             let resource = Resource { bucket, scope: *scope, rules: None, acl: None };
             actions.iter().all(|action| authorize(who, *action, &resource, &Context::new([])).is_allowed())
         };
         match need(request, None) {
-            Need::Rights(demands) => demands.iter().all(has),
+            Requirement::Rights(demands) => demands.iter().all(has),
             need => need.is_met_by(who),
         }
     }
@@ -579,7 +581,7 @@ mod tests {
             Command::DeleteKey { access: "AK".into() },
         ] {
             for who in [&node, &admin, &nobody(), &joiner()] {
-                assert!(!may(who, &write(command.clone())), "{who:?} {command:?}");
+                assert!(!satisfies(who, &write(command.clone())), "{who:?} {command:?}");
             }
         }
     }
@@ -602,16 +604,16 @@ mod tests {
     #[test]
     fn rights_count_in_their_bucket_and_prefix_only() {
         let reader = key(false, vec![grant("one", "docs/", Rights { read: true, ..Rights::default() })]);
-        assert!(may(&reader, &open("one", "docs/a")));
-        assert!(!may(&reader, &open("one", "doc")));
-        assert!(!may(&reader, &open("two", "docs/a")));
+        assert!(satisfies(&reader, &open("one", "docs/a")));
+        assert!(!satisfies(&reader, &open("one", "doc")));
+        assert!(!satisfies(&reader, &open("two", "docs/a")));
         let delete = Command::DeleteFiles {
             bucket: BucketName::new("one").unwrap(),
             files: vec![(Key::new("docs/a").unwrap(), Condition::default())],
         };
-        assert!(!may(&reader, &write(delete)));
-        assert!(!may(&reader, &MasterRequest::Status));
-        assert!(!may(&nobody(), &open("one", "docs/a")));
+        assert!(!satisfies(&reader, &write(delete)));
+        assert!(!satisfies(&reader, &MasterRequest::Status));
+        assert!(!satisfies(&nobody(), &open("one", "docs/a")));
     }
 
     #[test]
@@ -621,8 +623,8 @@ mod tests {
             let files = keys.iter().map(|name| (Key::new(*name).unwrap(), Condition::default())).collect();
             write(Command::DeleteFiles { bucket: BucketName::new("one").unwrap(), files })
         };
-        assert!(may(&deleter, &delete(&["mine/a", "mine/b"])));
-        assert!(!may(&deleter, &delete(&["mine/a", "yours/b"])));
+        assert!(satisfies(&deleter, &delete(&["mine/a", "mine/b"])));
+        assert!(!satisfies(&deleter, &delete(&["mine/a", "yours/b"])));
     }
 
     #[test]
@@ -634,21 +636,21 @@ mod tests {
             from_condition: Condition::default(),
             condition: Condition::default(),
         });
-        assert!(!may(&key(false, vec![grant("one", "", rights(true, true))]), &copy), "a rename also deletes");
-        assert!(may(&key(false, vec![grant("one", "", Rights { delete: true, ..rights(true, true) })]), &copy));
+        assert!(!satisfies(&key(false, vec![grant("one", "", rights(true, true))]), &copy), "a rename also deletes");
+        assert!(satisfies(&key(false, vec![grant("one", "", Rights { delete: true, ..rights(true, true) })]), &copy));
     }
 
     #[test]
     fn a_key_that_monitors_sees_how_the_cluster_is_and_nothing_else() {
         let status = [MasterRequest::Status, MasterRequest::Masters, MasterRequest::Metrics];
         let monitor = key(false, vec![Grant::monitoring()]);
-        assert!(status.iter().all(|request| may(&monitor, request)));
-        assert!(!may(&monitor, &MasterRequest::Keys) && !may(&monitor, &open("one", "a")));
+        assert!(status.iter().all(|request| satisfies(&monitor, request)));
+        assert!(!satisfies(&monitor, &MasterRequest::Keys) && !satisfies(&monitor, &open("one", "a")));
         let reader = key(false, vec![grant("one", "", Rights::ALL)]);
-        assert!(!status.iter().any(|request| may(&reader, request)));
+        assert!(!status.iter().any(|request| satisfies(&reader, request)));
         let both = key(false, vec![grant("one", "", Rights::ALL), Grant::monitoring()]);
-        assert!(may(&both, &MasterRequest::Status) && may(&both, &open("one", "a")));
-        assert!(status.iter().all(|request| may(&key(true, Vec::new()), request)));
+        assert!(satisfies(&both, &MasterRequest::Status) && satisfies(&both, &open("one", "a")));
+        assert!(status.iter().all(|request| satisfies(&key(true, Vec::new()), request)));
         // What a bucket lets all keys of its tenant do is not for one that only monitors.
         assert_eq!((monitor.tenant, both.tenant), (None, Some(TenantId(1))));
     }
@@ -657,21 +659,21 @@ mod tests {
     fn a_node_speaks_for_itself_only() {
         let (node, master) = (node(3, false, false), node(3, false, true));
         let serve = |node| write(Command::ConfirmBoot { node: NodeId(node), boot: BootCount(1), volumes: Vec::new() });
-        assert!(may(&node, &serve(3)));
-        assert!(!may(&node, &serve(4)));
-        assert!(!may(&node, &MasterRequest::Credential { access: "AK".into() }));
-        assert!(!may(&node, &open("one", "a")), "a gateway reads files in the name of a user only");
+        assert!(satisfies(&node, &serve(3)));
+        assert!(!satisfies(&node, &serve(4)));
+        assert!(!satisfies(&node, &MasterRequest::Credential { access: "AK".into() }));
+        assert!(!satisfies(&node, &open("one", "a")), "a gateway reads files in the name of a user only");
         let heartbeat = MasterRequest::Heartbeat(Heartbeat {
             boot: BootCount(1),
             volumes: Vec::new(),
             upkeep: Default::default(),
             state: Default::default(),
         });
-        assert!(may(&node, &heartbeat));
-        assert!(!may(&node, &MasterRequest::BeginBackup), "it is no master");
-        assert!(!may(&node, &open(pieces::BUCKET, "a")), "it is no master");
-        assert!(may(&master, &MasterRequest::BeginBackup) && may(&master, &open(pieces::BUCKET, "a")));
-        assert!(!may(&master, &open("one", "a")) && !may(&master, &MasterRequest::Keys));
-        assert!(!may(&key(true, Vec::new()), &heartbeat));
+        assert!(satisfies(&node, &heartbeat));
+        assert!(!satisfies(&node, &MasterRequest::BeginBackup), "it is no master");
+        assert!(!satisfies(&node, &open(pieces::BUCKET, "a")), "it is no master");
+        assert!(satisfies(&master, &MasterRequest::BeginBackup) && satisfies(&master, &open(pieces::BUCKET, "a")));
+        assert!(!satisfies(&master, &open("one", "a")) && !satisfies(&master, &MasterRequest::Keys));
+        assert!(!satisfies(&key(true, Vec::new()), &heartbeat));
     }
 }

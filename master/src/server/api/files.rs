@@ -73,7 +73,11 @@ impl MasterServer {
         Ok(MasterReply::ReadTokens(page.entries.into_iter().next().map(|entry| entry.replicas).unwrap_or_default()))
     }
 
-    pub(super) fn where_is(&self, file: (&FilePath, VersionSelector), offset: u64) -> Result<MasterReply, MasterError> {
+    pub(super) fn chunk_locations(
+        &self,
+        file: (&FilePath, VersionSelector),
+        offset: u64,
+    ) -> Result<MasterReply, MasterError> {
         let members = self.members()?;
         let limits = PageLimits { entries: WHERE_ENTRIES_MAX, nodes: usize::MAX };
         let file = self.read(|view| query::chunk_locations(view, &members, file, offset, limits))?;

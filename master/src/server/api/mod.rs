@@ -262,7 +262,7 @@ impl MasterServer {
                 self.join(who, name, zone, weight, address, roles).await
             }
             MasterRequest::Heartbeat(heartbeat) => self.heard(caller, heartbeat),
-            MasterRequest::LocateChunks { path, version, offset } => self.where_is((&path, version), offset),
+            MasterRequest::LocateChunks { path, version, offset } => self.chunk_locations((&path, version), offset),
             MasterRequest::Status => self.cluster_status().await,
             MasterRequest::Certificate { names, public_key } => {
                 self.certificate(caller, asking, &names, &public_key).await

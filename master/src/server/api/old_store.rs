@@ -1,6 +1,6 @@
 //! Old stores of buckets, as administrators name them and gateways ask for them.
 
-use super::access::Need;
+use super::access::Requirement;
 use super::execute::Authorization;
 use crate::query;
 use crate::server::MasterServer;
@@ -18,7 +18,7 @@ impl MasterServer {
             Ok::<_, query::QueryError>((found, any))
         })?;
         let store = found.map(|(id, store)| {
-            let secret = match Need::Gateway.is_met_by(who) {
+            let secret = match Requirement::Gateway.is_met_by(who) {
                 true => self.keyring.open_old_store_secret(id, &store.secret).unwrap_or_default(),
                 false => Vec::new(),
             };

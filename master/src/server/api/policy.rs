@@ -1,7 +1,7 @@
 //! Authorizes a request: each of its actions is evaluated by [`authorize`], with the bucket's rules and the request's context. A policy that
 //! can no longer be parsed denies everything except changing it.
 
-use super::access::{Demand, Instead, Need, forks, makes_bucket, need};
+use super::access::{Demand, Instead, Requirement, forks, makes_bucket, need};
 use super::policy_actions::{condition_values, facts_of};
 use crate::query::{self, QueryError};
 use crate::server::MasterServer;
@@ -99,12 +99,12 @@ impl MasterServer {
     /// Whether the request may be, and what of a listing it shows.
     pub(super) fn decide(&self, question: AccessQuery<'_>, grounds: &mut Grounds) -> Result<Decision, MasterError> {
         let demands = match need(question.request, question.asking.action) {
-            Need::Rights(demands) => demands,
-            Need::GatewayOr(_) if Need::Gateway.is_met_by(question.who) => return Ok(Decision::Allow),
-            Need::GatewayOr(demand) => vec![demand],
-            Need::Each(commands) => return self.decide_each(question, commands, grounds),
+            Requirement::Rights(demands) => demands,
+            Requirement::GatewayOr(_) if Requirement::Gateway.is_met_by(question.who) => return Ok(Decision::Allow),
+            Requirement::GatewayOr(demand) => vec![demand],
+            Requirement::Each(commands) => return self.decide_each(question, commands, grounds),
             // An anonymous caller that a policy lets write through a gateway uses the gateway's session.
-            Need::Session if question.by_gateway => return Ok(Decision::Allow),
+            Requirement::Session if question.by_gateway => return Ok(Decision::Allow),
             need => return Ok(if need.is_met_by(question.who) { Decision::Allow } else { Decision::NoMatch }),
         };
         let mut decision = Decision::Allow;

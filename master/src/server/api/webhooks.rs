@@ -1,6 +1,6 @@
 //! Creating and removing webhooks, and the request details that their events carry.
 
-use super::access::{Demand, Need, need};
+use super::access::{Demand, Requirement, need};
 use super::execute::Authorization;
 use crate::query;
 use crate::server::MasterServer;
@@ -29,7 +29,7 @@ impl MasterServer {
             }
             return;
         }
-        let Need::Rights(demands) = need(request, asking.action) else { return };
+        let Requirement::Rights(demands) = need(request, asking.action) else { return };
         let changes = |action: &Action| matches!(action.right(), Right::Write | Right::Delete);
         let changed = demands.into_iter().filter(|demand| demand.actions.iter().any(changes));
         for Demand { bucket, scope, .. } in changed {
