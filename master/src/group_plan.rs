@@ -26,7 +26,7 @@ pub(crate) enum GroupChange {
 }
 
 impl GroupChange {
-    /// What it does, for people, and to which nodes.
+    /// What it does, for display, and to which nodes.
     pub(crate) fn parts(&self) -> (&'static str, &[NodeId]) {
         match self {
             GroupChange::AddLearners(nodes) => ("these follow", nodes),

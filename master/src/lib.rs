@@ -4,7 +4,7 @@
 //! answers questions from them. These three are pure: no clock, no network, no order of hashing. [`raft`] brings commands into
 //! one order on all masters and has them applied.
 
-// Some of it only a master that serves asks for.
+// Some of it is used only by a serving master.
 #![cfg_attr(not(feature = "rocks"), allow(dead_code, unused_imports))]
 
 pub mod query;

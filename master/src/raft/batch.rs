@@ -77,7 +77,7 @@ impl Batch {
 
     /// Reverse of [`Batch::encode`].
     pub fn decode(bytes: &[u8]) -> Result<Batch, BatchError> {
-        // The level stands first, so that it can be read where the rest cannot.
+        // The level comes first, so that it can be read where the rest cannot.
         if let [wire::FORMAT, rest @ ..] = bytes
             && let Ok((level, _)) = postcard::take_from_bytes::<u16>(rest)
             && level > feature_level()
@@ -88,7 +88,7 @@ impl Batch {
     }
 }
 
-/// A command as it stands in a log entry.
+/// A command as encoded in a log entry.
 pub fn encode_command(command: &Envelope) -> Vec<u8> {
     postcard::to_allocvec(command).expect("commands have no unsized or failing parts")
 }

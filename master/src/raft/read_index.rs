@@ -5,7 +5,7 @@
 use raft::eraftpb::Message;
 use tokio::sync::oneshot;
 
-/// Ticks after which an unanswered round is begun anew.
+/// Ticks after which an unanswered round is restarted.
 const ROUND_TICKS: u32 = 20;
 /// Ticks without a leader after which waiters are sent to another member.
 const LEADERLESS_TICKS: u32 = 4;
@@ -22,14 +22,14 @@ pub(super) struct ReadIndexQueue {
     round: Option<(u64, Vec<oneshot::Sender<()>>)>,
     last: u64,
     age_ticks: u32,
-    /// Whom the last round asked.
+    /// The leader that the last round queried.
     asked: Asked,
     /// Ticks without a leader.
     leaderless_ticks: u32,
 }
 
 impl ReadIndexQueue {
-    /// Waits for the next round. Dropped without a word, the waiter should ask another member.
+    /// Waits for the next round. If the waiter is dropped unanswered, its caller should ask another member.
     pub(super) fn join(&mut self, waiter: oneshot::Sender<()>) {
         self.waiting.push(waiter);
     }

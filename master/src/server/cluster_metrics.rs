@@ -15,9 +15,9 @@ const OTHER_BUCKETS: &str = "(others)";
 /// What the leader knows.
 pub(super) struct ClusterFacts<'a> {
     pub(super) membership: &'a Membership,
-    /// What chunkservers last said.
+    /// The chunkservers' last heartbeats.
     pub(super) heartbeats: &'a BTreeMap<NodeId, Heartbeat>,
-    /// Chunkservers that say nothing.
+    /// Unresponsive chunkservers.
     pub(super) silent: &'a [NodeId],
     pub(super) masters: &'a MastersStatus,
     pub(super) alarms: usize,
@@ -41,7 +41,7 @@ pub(super) fn render(facts: &ClusterFacts<'_>) -> String {
         match facts.heartbeats.get(&node.id) {
             _ if facts.silent.contains(&node.id) => chunkserver(&mut metrics, node, None),
             Some(heard) => chunkserver(&mut metrics, node, Some(heard)),
-            // This master leads since a moment ago: nothing is known of the node yet.
+            // This master has only just become leader: nothing is known of the node yet.
             None => {}
         }
     }

@@ -22,12 +22,12 @@ use tokio::sync::Notify;
 const RESERVE_BYTES: u64 = 64 << 20;
 /// With less than this free the disk is full.
 const FLOOR_BYTES: u64 = 16 << 20;
-/// Pause between two looks.
+/// Pause between two checks.
 const PAUSE: Duration = Duration::from_millis(200);
-/// Looks between two attempts to hand over.
+/// Checks between two attempts to hand over.
 const LOOKS_BETWEEN_HANDOVERS: u32 = 50;
 
-/// How much there is.
+/// How much space is free.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum SpaceLevel {
     /// The freed reserve is nearly used up: only reads are served.
@@ -39,13 +39,13 @@ pub(crate) enum SpaceLevel {
 }
 
 impl SpaceLevel {
-    /// How much there is with so many bytes free, after there was this much.
+    /// The next level, given this one and the free bytes.
     fn now(self, free: u64) -> SpaceLevel {
         match self {
             SpaceLevel::Enough if free >= FLOOR_BYTES => SpaceLevel::Enough,
             // The reserve's space is free then.
             SpaceLevel::Enough => SpaceLevel::Low,
-            // Twice its size, or it would come and go.
+            // Twice its size, or it would flap.
             SpaceLevel::Low | SpaceLevel::Exhausted if free >= 2 * RESERVE_BYTES => SpaceLevel::Enough,
             SpaceLevel::Low | SpaceLevel::Exhausted if free >= FLOOR_BYTES => SpaceLevel::Low,
             SpaceLevel::Low | SpaceLevel::Exhausted => SpaceLevel::Exhausted,
@@ -88,7 +88,7 @@ impl ReservedDisk {
         self.disk.remove(&self.reserve()).is_ok()
     }
 
-    /// Looks, and gives the reserve back or makes it. Blocks.
+    /// Checks the space, and frees or creates the reserve. Blocks.
     fn look(&self) -> io::Result<SpaceLevel> {
         let free = self.disk.space(&self.folder)?.free_bytes;
         let (had, now) = {
@@ -183,7 +183,7 @@ impl MasterServer {
         }
     }
 
-    /// What is to be said about its disk.
+    /// The alarm about its disk, if any.
     pub(crate) fn room_alarm(&self) -> Option<String> {
         let is_short = self.disk.room() < SpaceLevel::Enough;
         is_short.then(|| {
@@ -200,7 +200,7 @@ impl MasterServer {
     }
 }
 
-/// Looks again and again, until the master stops.
+/// Checks periodically, until the master stops.
 pub(crate) async fn run(server: Weak<MasterServer>, stop: Arc<Notify>) {
     let mut looks = 0_u32;
     while let Some(server) = periodic::next_tick(&server, &stop, PAUSE).await {

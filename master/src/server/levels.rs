@@ -173,7 +173,7 @@ impl MasterServer {
         self.upgrade.set(level)
     }
 
-    /// What this master says of its release.
+    /// This master's release report.
     pub(crate) fn own_release(&self) -> ReleaseReport {
         let up = self.clock.monotonic().saturating_sub(self.upgrade.started);
         ReleaseReport {
@@ -183,7 +183,7 @@ impl MasterServer {
         }
     }
 
-    /// What all masters say of their releases, those that wait to be in the group included.
+    /// The release reports of all masters, standbys included.
     pub(crate) async fn releases(&self) -> Result<MasterReleases, MasterError> {
         let conf = self.group_members().conf;
         let ids = [conf.voters, conf.voters_outgoing, conf.learners, conf.learners_next].concat();

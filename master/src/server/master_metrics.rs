@@ -3,7 +3,7 @@
 use crate::server::MasterServer;
 use cairn_common::membership::NodeState;
 
-/// Takes note of where the member stands. For Prometheus, which asks whenever it likes.
+/// Records the member's status, for Prometheus, which scrapes at any time.
 pub(crate) fn note(server: &MasterServer) {
     let status = server.status();
     metrics::gauge!("cairn_master_term").set(status.term as f64);
@@ -16,7 +16,7 @@ pub(crate) fn note(server: &MasterServer) {
     let (Ok(members), group) = (server.members(), server.group_members()) else { return };
     for node in members.membership.nodes.values().filter(|node| node.roles.master && node.state != NodeState::Removed) {
         let progress = group.progress.iter().find(|member| member.node == node.id);
-        // Only the leader knows how far others are. What it said must not stay when it leads no more.
+        // Only the leader knows the others' progress. Its values must not remain after it steps down.
         let lag = progress.map_or(f64::NAN, |member| group.last.saturating_sub(member.matched) as f64);
         metrics::gauge!("cairn_master_lag_entries", "member" => node.name.clone()).set(lag);
     }

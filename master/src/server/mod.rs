@@ -70,7 +70,7 @@ pub use restore::{RestoreError, Restored, RestoredMaster, restore};
 const CACHE_BYTES: usize = 24 << 20;
 /// Memory for rows of the state that are not on disk yet.
 const BUFFER_BYTES: usize = 16 << 20;
-/// Pause between two looks whether the group is settled.
+/// Pause between two checks whether the group is settled.
 const SETTLE_PAUSE: Duration = Duration::from_millis(20);
 /// Listings and the like at a time.
 const SCANS_MAX: usize = 8;
@@ -135,7 +135,7 @@ pub struct Bootstrap {
     pub roles: Roles,
     /// Id and secret of the first access key, which may do everything.
     pub admin: (String, String),
-    /// Buckets that are there from the start.
+    /// Buckets that exist from the start.
     pub buckets: Vec<BucketName>,
 }
 
@@ -173,9 +173,9 @@ pub enum StartError {
     StaleCopy {
         /// Where.
         folder: PathBuf,
-        /// Index and term that are there.
+        /// Index and term that it has.
         has: (u64, u64),
-        /// Index and term that were there.
+        /// Index and term that it had.
         had: (u64, u64),
     },
     /// Another process runs with the same identity.
@@ -187,7 +187,7 @@ pub enum StartError {
     DuplicateProcess {
         /// As which.
         node: NodeId,
-        /// The same for people: its name, and its number.
+        /// The same for display: its name, and its number.
         called: String,
         /// Address of the member that hears the other process.
         witness: String,
@@ -220,7 +220,7 @@ pub struct MasterServer {
     pub(crate) random: Arc<dyn Random>,
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) scans: Pool,
-    /// What chunkservers last said, and when on the monotonic clock.
+    /// The chunkservers' last heartbeats, and their times on the monotonic clock.
     pub(crate) heartbeats: Heartbeats,
     /// What this master makes of them while it leads.
     pub(crate) watch: ChunkserverMonitor,
@@ -246,7 +246,7 @@ pub struct MasterServer {
     pub(crate) seen: Arc<VisibleStamp>,
     runs: ProcessFence,
     pub(crate) disk: Arc<ReservedDisk>,
-    /// That this master's state and another's differ, for people.
+    /// The alarm that this master's state differs from another's.
     divergence: ArcSwapOption<String>,
     stop: Arc<Notify>,
 }
@@ -423,7 +423,7 @@ impl MasterServer {
         !self.group.status().alone
     }
 
-    /// Whether this master waits outside of the group until it is needed there.
+    /// Whether this master is a standby: outside the group until it is needed.
     pub fn is_waiting(&self) -> bool {
         !self.group.status().member
     }
@@ -469,7 +469,7 @@ impl MasterServer {
         ClusterKey::new(Secret::new(self.keyring.cluster_key()))
     }
 
-    /// Where this member of the group stands.
+    /// This member's Raft status.
     pub fn status(&self) -> GroupStatus {
         self.group.status()
     }
@@ -529,7 +529,7 @@ impl MasterServer {
         self.group.read_barrier().await
     }
 
-    /// Looks at a consistent picture of the state, on the calling thread: for what reads a few rows.
+    /// Reads a consistent view of the state, on the calling thread: for what reads a few rows.
     pub(crate) fn read<T>(&self, look: impl FnOnce(&dyn MetaView) -> Result<T, QueryError>) -> Result<T, MasterError> {
         let store = self.stores.current();
         let view = store.snapshot().map_err(QueryError::from)?;
@@ -560,7 +560,7 @@ impl MasterServer {
         self.group.change_members(change).await.map_err(|error| self.group_error(&error))
     }
 
-    /// Asks another member to lead. It may not come to that.
+    /// Requests a leadership transfer, which may not happen.
     pub(crate) fn transfer_leader(&self, to: NodeId) -> Result<(), MasterError> {
         self.group.transfer_leader(to).map_err(|error| self.group_error(&error))
     }

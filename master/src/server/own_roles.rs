@@ -20,7 +20,7 @@ use std::time::Duration;
 const PAUSE: Duration = Duration::from_millis(100);
 /// How long one of them may take to answer.
 const ANSWER: Duration = Duration::from_secs(2);
-/// How long a start waits until the cluster knows. Masters of release 0.1.0 cannot take note.
+/// How long a start waits until the cluster knows. Masters of release 0.1.0 cannot record roles.
 const PATIENCE: Duration = Duration::from_secs(30);
 
 impl MasterServer {
@@ -77,7 +77,7 @@ impl MasterServer {
         false
     }
 
-    /// Takes note of what a master does, if this one leads. `false`: it does not, or cannot now.
+    /// Records a master's roles, if this one leads. `false`: it does not, or cannot now.
     pub(crate) async fn note_roles(&self, node: NodeId, roles: Roles) -> bool {
         let noted = async {
             self.must_lead()?;

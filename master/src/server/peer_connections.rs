@@ -58,7 +58,7 @@ impl PeerConnections {
         Some(self.connect(address))
     }
 
-    /// A node as people know it: its name, and its number, by which it is known elsewhere. Each may be the other of another node.
+    /// A node as operators see it: its name, and its number, by which it is known elsewhere. Each may be the other of another node.
     pub(crate) fn called(&self, node: NodeId) -> String {
         self.look_up(node, |known| format!("{} ({node})", known.name)).unwrap_or_else(|| node.to_string())
     }

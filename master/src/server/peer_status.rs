@@ -33,7 +33,7 @@ impl MasterServer {
         known.is_some_and(|node| node.roles.master && node.state != NodeState::Removed)
     }
 
-    /// A node as people know it: `name (id)`.
+    /// A node as operators see it: `name (id)`.
     pub(crate) fn called(&self, node: NodeId) -> String {
         self.peers.called(node)
     }
@@ -43,7 +43,7 @@ impl MasterServer {
         self.peers.link(node)
     }
 
-    /// What the machine's clock says, whether or not it is gone by; milliseconds since 1970.
+    /// What the machine's clock says, whether or not it is trusted; milliseconds since 1970.
     pub(crate) fn own_ms(&self) -> u64 {
         self.time.own_ms()
     }
@@ -55,7 +55,7 @@ impl MasterServer {
         self.runs.sign(node).reached.or(LogProgress { term: 0, index: matched.unwrap_or(0) })
     }
 
-    /// What this member says of itself.
+    /// This member's report about itself.
     pub(crate) fn sign(&self) -> MemberReport {
         let status = self.group.status();
         let reached = LogProgress { term: status.term, index: status.applied };
@@ -106,7 +106,7 @@ impl MasterServer {
         if node == self.node { run == self.peers.run } else { self.runs.admit(node, run, self.clock.monotonic()) }
     }
 
-    /// The same, and takes note of what the node says of itself.
+    /// The same, and records the node's report.
     pub(crate) fn hears_from(&self, node: NodeId, run: u64, sign: MemberReport) -> bool {
         let is_heard = self.hears(node, run);
         if is_heard {

@@ -29,7 +29,7 @@ use tokio::sync::Notify;
 
 /// A member that was unresponsive for this long may be another process by now.
 const ALIVE: Duration = Duration::from_secs(1);
-/// How long one that is asked at a start may take.
+/// How long a witness may take to answer at a start.
 const PATIENCE: Duration = Duration::from_millis(700);
 /// Pause before voters that refused are asked again.
 const RETRY: Duration = Duration::from_millis(250);
@@ -37,7 +37,7 @@ const RETRY: Duration = Duration::from_millis(250);
 const TRIES: u32 = 8;
 /// Pause between two checks of a running process, and how long each waits for answers: their purpose is to be heard.
 const PAUSE: Duration = Duration::from_millis(200);
-/// Looks one after the other in which it is refused before it ends.
+/// Consecutive refused checks after which the process exits.
 const REFUSALS: u32 = 10;
 
 const _: () =
@@ -52,7 +52,7 @@ struct Known {
     run: u64,
     /// When, on this machine's monotonic clock.
     heard: Duration,
-    /// The run before, which is over whatever it says.
+    /// The previous run, which has ended whatever it sends.
     before: Option<u64>,
     /// How far any run had come, and whether the accepted one has free space.
     sign: MemberReport,
@@ -81,14 +81,14 @@ impl ProcessFence {
         true
     }
 
-    /// Takes note of what a member says of itself. Its successors must not have come less far.
+    /// Records a member's report. Its later runs must not have less progress.
     pub(crate) fn note(&self, node: NodeId, sign: MemberReport) {
         if let Some(known) = self.0.lock().unwrap_or_else(PoisonError::into_inner).get_mut(&node) {
             known.sign = MemberReport { reached: known.sign.reached.or(sign.reached), ..sign };
         }
     }
 
-    /// What is known of a member: the last that it said, and how far any run of it had come.
+    /// What is known of a member: its last report, and the highest progress of any of its runs.
     pub(crate) fn sign(&self, node: NodeId) -> MemberReport {
         let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         all.get(&node).map(|known| known.sign).unwrap_or_default()
@@ -162,7 +162,7 @@ async fn ask(peers: &PeerConnections, link: &FrameClient, request: &PeerRequest,
     }
 }
 
-/// Shows the others again and again that this process runs, until the master stops; ends it if they hear another one.
+/// Shows the others periodically that this process runs, until the master stops; ends it if they accept another one.
 pub(crate) async fn run(server: Weak<MasterServer>, stop: Arc<Notify>) {
     let mut refusals = 0;
     while let Some(server) = periodic::next_tick(&server, &stop, PAUSE).await {

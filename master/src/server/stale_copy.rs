@@ -25,7 +25,7 @@ use std::time::Duration;
 /// How long the others may take to answer; a start is not held up for longer.
 const PATIENCE: Duration = Duration::from_secs(1);
 
-/// How far each of the witnesses that answer knows this member to have come.
+/// This member's log progress, as each answering witness knows it.
 pub(crate) async fn ask_others(
     peers: &PeerConnections,
     stores: &Stores,

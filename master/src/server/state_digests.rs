@@ -29,11 +29,11 @@ const PAUSE_FIRST: Duration = Duration::from_millis(100);
 /// How long another member may take to answer.
 const PATIENCE: Duration = Duration::from_secs(1);
 
-/// A place of the log, and the digest there.
+/// A position in the log, and the digest there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct StateDigest {
     index: u64,
-    /// For people: when that was.
+    /// For display: when that was.
     stamp: Stamp,
     digest: [u8; 32],
 }
@@ -67,7 +67,7 @@ impl Checkpoints {
     }
 }
 
-/// What a comparison comes to.
+/// The result of a comparison.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum DigestCheck {
     /// No place is known at which two differ.

@@ -13,16 +13,16 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Which database counts.
+/// Which database is current.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Current {
     number: u64,
-    /// Index and term of the position at which it was taken over. The log must begin there or later.
+    /// Index and term of the position at which it was installed. The log must begin there or later.
     taken_over: Option<(u64, u64)>,
 }
 
-/// The database that counts now.
+/// The current database.
 pub(crate) struct Stores {
     folder: PathBuf,
     disk: Arc<dyn Disk>,
@@ -34,7 +34,7 @@ pub(crate) struct Stores {
     made: AtomicU64,
 }
 
-/// A database that is whole and does not count yet.
+/// A complete database that is not current yet.
 pub(crate) struct NewStore {
     pub(crate) store: Arc<RocksStore>,
     number: u64,
@@ -71,17 +71,17 @@ impl Stores {
         })
     }
 
-    /// The database that counts now. Hold it briefly: after a replacement it shows the past.
+    /// The current database. Hold it briefly: after a replacement it is stale.
     pub(crate) fn current(&self) -> Arc<RocksStore> {
         self.current.load_full()
     }
 
-    /// Index and term at which the state was taken over from another master, if it was: the log must not begin before.
+    /// Index and term at which the state was installed from another master, if it was: the log must not begin before.
     pub(crate) fn taken_over(&self) -> Option<(u64, u64)> {
         self.named().taken_over
     }
 
-    /// An empty database beside the one that counts.
+    /// An empty database beside the current one.
     pub(crate) fn make_new(&self) -> Result<NewStore, StoreError> {
         let number = self.made.fetch_add(1, Ordering::Relaxed) + 1;
         let path = path(&self.folder, number);
@@ -92,7 +92,7 @@ impl Stores {
         Ok(NewStore { store: Arc::new(RocksStore::open(&path, &self.memory)?), number })
     }
 
-    /// Makes a whole and durable database the one that counts. Durable on return.
+    /// Makes a complete and durable database the current one. Durable on return.
     pub(crate) fn replace(&self, new: NewStore) -> Result<(), StoreError> {
         let position = new.store.flushed()?;
         self.note_member()?;

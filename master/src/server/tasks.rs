@@ -16,9 +16,9 @@ use tokio::sync::Notify;
 
 /// Pause between two checks of the group, which should not stay long in an unwanted configuration.
 const PAUSE: Duration = Duration::from_millis(200);
-/// Looks at the group for one at everything else.
+/// Checks of the group per check of everything else.
 const LOOKS: u32 = 5;
-/// Looks at the group for one at the releases that its members run.
+/// Checks of the group per check of the releases that its members run.
 const LOOKS_AT_LEVEL: u32 = 4 * LOOKS;
 /// Sessions ended by one command.
 const SESSIONS_AT_ONCE: usize = 1000;

@@ -24,7 +24,7 @@ use tokio::sync::oneshot;
 /// Ticks between two heartbeats of a leader. A leader's thread may be held up, by a sync above all, for nearly as long as an
 /// election takes less this: so heartbeats are frequent, and the election soon.
 const HEARTBEAT_TICKS: usize = 2;
-/// Ticks without a leader after which a follower stands, at least; at random up to twice as many.
+/// Ticks without a leader after which a follower starts an election, at least; at random up to twice as many.
 const ELECTION_TICKS: usize = 10;
 /// Ticks after which a snapshot is offered again to a member that does not fetch it.
 const SNAPSHOT_TICKS: u32 = 40;
@@ -92,7 +92,7 @@ pub(super) struct Core<L: LogStore> {
     voted: (u64, u64),
     /// For how many ticks members have been about to fetch the state.
     fetching: BTreeMap<u64, u32>,
-    /// Members without a vote that were asked in a read round since the last tick.
+    /// Learners that were queried in a read round since the last tick.
     greeted: BTreeSet<u64>,
     snapshots: Option<Arc<dyn SnapshotSource>>,
 }
@@ -194,7 +194,7 @@ impl<L: LogStore> Core<L> {
         Ok(())
     }
 
-    /// A leader says of no entry that it is committed which this member has not acknowledged. raft-rs would panic.
+    /// A leader never sends a commit index beyond what this member has acknowledged. raft-rs would panic.
     fn check_log(&self, message: &Message) -> Result<(), String> {
         let last = self.raw.raft.raft_log.last_index();
         let is_heartbeat = message.get_msg_type() == MessageType::MsgHeartbeat && message.term >= self.raw.raft.term;
@@ -276,8 +276,7 @@ impl<L: LogStore> Core<L> {
         if seeded_bug("purge-below-unflushed") { self.purge(index) } else { Ok(()) }
     }
 
-    /// The state holds everything up to `index` without the log. What is in memory is kept, so that a follower that was away for
-    /// a moment needs no snapshot.
+    /// The state holds everything up to `index` without the log. What is in memory is kept, so that a follower that was briefly away needs no snapshot.
     pub(super) fn flushed(&mut self, index: u64) -> Result<(), String> {
         let index = index.min(self.raw.store().first_in_memory() - 1);
         self.raw.mut_store().compact(index).map_err(|error| error.to_string())
@@ -483,7 +482,7 @@ impl<L: LogStore> Core<L> {
             self.unsaved = Some(self.raw.raft.hard_state());
         }
         if installed {
-            // Else it would look for the entries before the state when it stands for election.
+            // Else it would look for the entries before the state when it starts an election.
             self.raw.advance_apply_to(self.applied);
         }
         effects.send(self.needed(light.take_messages()));

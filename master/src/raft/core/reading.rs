@@ -35,8 +35,8 @@ impl<L: LogStore> Core<L> {
         }
     }
 
-    /// Has raft-rs answer the members that ask as soon as the round that begins now is over: what is acknowledged of a request
-    /// holds for all before it.
+    /// Has raft-rs answer the querying members as soon as the round that begins now ends: what is acknowledged of a request holds
+    /// for all before it.
     fn answer_with_next_round(&mut self) {
         for message in self.reads.take_asking() {
             if self.raw.raft.prs().is_singleton() {
@@ -50,8 +50,7 @@ impl<L: LogStore> Core<L> {
         }
     }
 
-    /// Without the questions of read rounds to members whose answers do not count, as they have no vote: it is enough that they hear
-    /// from the leader once a tick.
+    /// Drops read-round queries to learners, whose answers do not count: it is enough that they hear from the leader once a tick.
     pub(super) fn needed(&mut self, mut messages: Vec<Message>) -> Vec<Message> {
         let (conf, greeted) = (self.raw.raft.prs().conf(), &mut self.greeted);
         messages.retain(|message| {

@@ -63,7 +63,7 @@ pub struct GroupConfig {
     pub fatal: Box<dyn Fn(String) + Send>,
 }
 
-/// Where a member stands.
+/// A member's Raft status.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct GroupStatus {
     /// Its term.
@@ -265,7 +265,7 @@ impl RaftMember {
         answer.await.unwrap_or(Err(GroupError::Unknown))
     }
 
-    /// Asks for another member to lead. It may not come to that.
+    /// Requests a leadership transfer, which may not happen.
     pub fn transfer_leader(&self, to: NodeId) -> Result<(), GroupError> {
         self.send(CoreInput::TransferLeader(to))
     }
@@ -295,7 +295,7 @@ impl RaftMember {
         let _ = self.send(CoreInput::Unreachable(node));
     }
 
-    /// Members of the group as applied here, and how far they are, if this member leads. A moment old.
+    /// Members of the group as applied here, and their progress, if this member leads. Slightly stale.
     pub fn members(&self) -> GroupMembers {
         self.shared.members.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
@@ -307,7 +307,7 @@ impl RaftMember {
         flushed.await.map_err(|_| GroupError::Stopped)?.map_err(|_| GroupError::Stopped)
     }
 
-    /// Where this member stands.
+    /// This member's Raft status.
     pub fn status(&self) -> GroupStatus {
         GroupStatus { commands: self.shared.commands.load(Ordering::Relaxed), ..self.shared.status() }
     }

@@ -124,7 +124,7 @@ pub(super) struct SimState {
     pub(super) stamp: Stamp,
     pub(super) conf: ConfState,
     pub(super) values: Vec<u64>,
-    /// Position at which it was taken over from another member.
+    /// Position at which it was installed from another member.
     pub(super) taken_over: Option<(u64, u64)>,
 }
 

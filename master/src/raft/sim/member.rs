@@ -136,7 +136,7 @@ impl Effects for Hands<'_> {
 
 /// Why a run ended.
 pub(super) enum RunEnd {
-    /// The power went in the middle of a sync, as was asked for.
+    /// The power failed in the middle of a sync, as requested.
     Power,
     /// A rule is broken.
     Broken(String),

@@ -32,7 +32,7 @@ const STEP_MS: u64 = 10;
 const TICK_MS: u64 = 50;
 /// How long faults are injected.
 const FAULTY_MS: u64 = 15_000;
-/// How long the group has to come to rest afterwards.
+/// How long the group has to converge afterwards.
 const HEAL_MS: u64 = 60_000;
 /// Nodes that there may ever be.
 const NODES: u32 = 6;
@@ -48,7 +48,7 @@ pub(super) struct Report {
     pub(super) elections: usize,
     pub(super) states_sent: u64,
     pub(super) changes: u64,
-    /// Over everything that happened, in order.
+    /// Hash of everything that happened, in order.
     pub(super) trace: [u8; 32],
 }
 
@@ -431,7 +431,7 @@ impl Simulation {
 
     // --- the end ----------------------------------------------------------------------------------------------------------
 
-    /// Everything is put right again; the group must come to what is wanted.
+    /// Heals all faults; the group must converge on the wanted membership.
     fn heal(&mut self) -> Result<(), String> {
         self.cut.clear();
         self.paused_until.clear();

@@ -35,7 +35,7 @@ pub(super) enum Instead<'a> {
     Public,
     /// That, or to be allowed to list the file: it is to be known what a listing shows.
     Listed,
-    /// That this version of a file has no labels, which would come along.
+    /// That this version of a file has no tags, which would be carried along.
     Unlabelled(&'a FilePath, VersionSelector),
     /// Only that nothing denies it: the writer of a file decides who may see it.
     Undenied,
@@ -64,7 +64,7 @@ pub(super) enum Requirement<'a> {
     Monitor,
     /// All of these rights.
     Rights(Vec<Demand<'a>>),
-    /// This right, or to be a gateway that asks for itself.
+    /// This right, or to be a gateway that acts on its own behalf.
     GatewayOr(Demand<'a>),
     /// What each of these commands needs on its own.
     Each(Vec<Command>),
@@ -72,8 +72,8 @@ pub(super) enum Requirement<'a> {
     Internal,
 }
 
-/// Whether the request makes a bucket. That its name is taken, be it by another tenant, is for the command to say: names are one
-/// space for all.
+/// Whether the request creates a bucket. The command itself reports a name that is taken, even by another tenant: the namespace is
+/// global.
 pub(super) fn makes_bucket(request: &MasterRequest) -> bool {
     matches!(request, MasterRequest::Write { command: Command::CreateBucket { .. }, .. })
 }
@@ -115,7 +115,7 @@ impl<'a> Demand<'a> {
         let actions: &[Action] = match version {
             VersionSelector::Current => &[Action::GetObject],
             VersionSelector::Version(_) => &[Action::GetObjectVersion],
-            // What there was may be what there is.
+            // A past version may be the current one.
             VersionSelector::AsOf(_) => &[Action::GetObject, Action::GetObjectVersion],
         };
         Demand::key(bucket, key, actions).of(version)
@@ -191,7 +191,7 @@ const TAKE_OVER: &[Action] =
 /// To list a bucket's history, which may equal its current content.
 const LIST_PAST: &[Action] = &[Action::ListBucket, Action::ListBucketVersions];
 
-/// What a request needs. `stated`: what a gateway was asked for, which may say more exactly what a look at a file or a bucket is for.
+/// What a request needs. `stated`: the action that a gateway serves, which may say more exactly what a read of a file or a bucket is for.
 pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Requirement<'_> {
     Requirement::Rights(vec![match request {
         MasterRequest::Write { command, .. } => {
@@ -214,7 +214,7 @@ pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Requireme
                 Some(shown @ (Action::GetObjectAttributes | Action::GetObjectVersionAttributes)) => {
                     read.actions.push(shown);
                 }
-                // Which version is looked at says the request itself.
+                // The request itself says which version is read.
                 None | Some(Action::GetObject | Action::GetObjectVersion) => {}
                 Some(other) => read.actions = vec![other],
             }

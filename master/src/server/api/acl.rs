@@ -8,8 +8,8 @@ use cairn_common::wire::command::{AclChange, Command, Refusal};
 use cairn_common::wire::master::MasterError;
 
 impl MasterServer {
-    /// Refuses a list that comes with a file where the bucket has none, and one that shows something to everybody where its block of public access
-    /// forbids that.
+    /// Refuses an ACL that comes with a file where the bucket has none, and one that grants public access where its public access block forbids
+    /// that.
     pub(super) fn check_acl(&self, command: &Command) -> Result<(), MasterError> {
         let (bucket, acl) = match command {
             Command::CommitFile(commit) => (&commit.path.bucket, Acl::of(&commit.attributes)),

@@ -77,7 +77,7 @@ impl MasterServer {
         Ok(reply.sealed(self.random.as_ref(), &secret))
     }
 
-    /// Whether a connection is that of a gateway, in whosever name it asks.
+    /// Whether a connection is that of a gateway, on whichever user's behalf it acts.
     pub(super) fn is_gateway(&self, caller: &Caller) -> Result<bool, MasterError> {
         let Caller::Node(node) = caller else { return Ok(false) };
         Ok(self.roles_of(*node)?.is_some_and(|roles| roles.gateway))

@@ -17,7 +17,7 @@ impl MasterServer {
         self.must_lead()?;
         let generation = self.members()?.membership.generation;
         let tag = self.begin_snapshot().await?;
-        // What leaves its place from now on is kept, if it was there at that stamp.
+        // From now on, what is replaced or deleted is kept if it existed at that stamp.
         let (stamp, purpose) = (tag.position.stamp, "a backup that is being made".to_owned());
         self.execute(Command::SetHold { stamp, ttl_ms: BACKUP_BEGUN_HOLD_MS, purpose }).await?;
         tracing::info!(stamp = %tag.position.stamp, "a backup of the state is begun");

@@ -29,7 +29,7 @@ impl MasterServer {
         self.execute_for(authorization, Command::DrainNode { node, undo }).await.map(MasterReply::Done)
     }
 
-    /// Forgets a node that is out of the ring and has said that it holds nothing which others need.
+    /// Forgets a node that is out of the ring and has reported that it holds nothing which others need.
     pub(super) async fn remove_node(
         &self,
         authorization: Authorization,
@@ -72,7 +72,7 @@ impl MasterServer {
         self.execute_for(authorization, Command::ForgetNode { node }).await.map(MasterReply::Done)
     }
 
-    /// Makes a join token for a node that takes the place of one that is gone. That one stays until the other has joined: it may still come back.
+    /// Makes a join token for a node that replaces one that is gone. The old one stays until the other has joined: it may still return.
     pub(super) async fn replace_node(
         &self,
         authorization: Authorization,
@@ -105,7 +105,7 @@ impl MasterServer {
         self.create_join_token(authorization, Some(known.roles), Some(node)).await
     }
 
-    /// The newest ring at which a node has said that it holds nothing for others.
+    /// The newest ring at which a node has reported that it holds nothing for others.
     fn emptied(&self, node: NodeId) -> Epoch {
         let heartbeats = self.heartbeats.lock().unwrap_or_else(PoisonError::into_inner);
         heartbeats.get(&node).map_or(Epoch(0), |(_, heartbeat)| heartbeat.upkeep.emptied)

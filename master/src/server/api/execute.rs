@@ -11,7 +11,7 @@ use cairn_common::wire::master::MasterError;
 pub(super) struct Authorization {
     /// What the decision was based on.
     pub(super) judged: AuthorizationSnapshot,
-    /// Whether it is only asked what would come of it.
+    /// Whether this is a dry run.
     pub(super) dry_run: bool,
 }
 

@@ -78,7 +78,7 @@ impl Keyring {
         Keyring { node, generation, keys, next_secret: SecretSlot::default() }
     }
 
-    /// Takes over what the state says of the cluster's keys.
+    /// Loads the cluster's keys from the state.
     pub(crate) fn follow(&self, view: &dyn MetaView) -> Result<(), StoreError> {
         let Some(row) = view.row(&ClusterKeysKey)? else { return Ok(()) };
         let keys = self.opened(&row).ok_or_else(|| {
@@ -117,9 +117,9 @@ impl Keyring {
         })
     }
 
-    /// Takes over what another master says of the cluster's keys: one that waits outside of the group has no state that would.
+    /// Adopts the cluster's keys from another master: a standby has no state to load them from.
     pub(crate) fn learn(&self, present: Secret, next: Option<Secret>) {
-        // What a state said of them is more: it also has the key of encrypted files.
+        // Keys loaded from a state are more complete: they include the key of encrypted files.
         if self.cluster_keys() == (*present.expose(), next.as_ref().map(|next| *next.expose())) {
             return;
         }

@@ -54,7 +54,7 @@ impl MasterServer {
         })))
     }
 
-    /// What needs a person, one line each.
+    /// Alarms for operators, one line each.
     pub(super) async fn alarms(&self) -> Vec<String> {
         let divergence = self.divergence().map(|found| found.as_ref().clone());
         let own = [divergence, self.time.alarm(), self.room_alarm()];
@@ -78,7 +78,7 @@ impl MasterServer {
         hidden.into_iter().map(alarm).collect()
     }
 
-    /// Asks a member that votes to lead.
+    /// Transfers leadership to a voter.
     pub(super) fn hand_over(&self, authorization: &Authorization, to: NodeId) -> Result<MasterReply, MasterError> {
         let before = self.masters()?;
         if !self.group_members().conf.voters.contains(&u64::from(to.0)) {

@@ -74,7 +74,7 @@ struct Judgement {
 }
 
 impl MasterServer {
-    /// Answers a call. `peer`: where the connection comes from over which the caller asks, if it is one.
+    /// Answers a call. `peer`: the remote end of the caller's connection, if there is one.
     pub(super) async fn call_from(
         &self,
         peer: Option<Peer>,
@@ -86,7 +86,7 @@ impl MasterServer {
             MasterRequest::DryRun(encoded) => (MasterRequest::of_dry_run(&encoded)?, true),
             request => (request, false),
         };
-        // What a gateway's own connection is like says nothing of those that it asks for.
+        // A gateway's own connection says nothing about those of its clients.
         let facts = peer.filter(|_| actor.is_none()).map(Peer::facts).unwrap_or_default();
         let direct = RequestContext { access: None, action: None, owner: None, facts };
         let asking = actor.as_ref().and_then(Actor::context).unwrap_or(&direct);

@@ -18,7 +18,7 @@ impl MasterServer {
     }
 }
 
-/// The moment of the past that a request is about.
+/// The past point in time that a request is about.
 fn asked_for(request: &MasterRequest) -> Option<Stamp> {
     let of_version = |version: &VersionSelector| match version {
         VersionSelector::AsOf(at) => Some(*at),

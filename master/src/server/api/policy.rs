@@ -23,7 +23,7 @@ use std::time::Duration;
 const POLICIES_MAX: usize = 1000;
 /// Buckets of a tenant that are looked at to find out whether a key reads everything.
 const BUCKETS_MAX: usize = 10_000;
-/// How long that is believed. Tokens that follow from it are good for longer.
+/// How long that is trusted. Tokens that follow from it are valid for longer.
 const BELIEVED: Duration = Duration::from_secs(5);
 
 /// Policies as they were last read, so that not every request reads the text again.
@@ -112,7 +112,7 @@ impl MasterServer {
         for demand in &demands {
             let rules = match &mut known {
                 Some((name, rules)) if *name == demand.bucket => rules,
-                // That the name of a new bucket is taken is for the command to say.
+                // The command itself reports that a new bucket's name is taken.
                 other if makes_bucket(question.request) => &mut other.insert((demand.bucket, None)).1,
                 other => &mut other.insert((demand.bucket, self.rules(demand.bucket)?)).1,
             };
@@ -335,7 +335,7 @@ impl MasterServer {
             _ => None,
         };
         let Some(path) = path else { return Ok(None) };
-        // A question in advance says no version of its own.
+        // An advance access check has no version of its own.
         let stated = question.asking.facts.iter().find(|(fact, _)| *fact == Fact::VersionId);
         let stated = stated.and_then(|(_, version)| version.parse().ok()).map(VersionSelector::Version);
         let version = match question.request {
@@ -347,7 +347,7 @@ impl MasterServer {
         Ok(found.map_or_else(|| Some(lists.bucket.clone()), |attributes| Acl::of(&attributes)))
     }
 
-    /// The labels of a version of a file. What is not there has none.
+    /// The tags of a version of a file. A missing one has none.
     fn labels(
         &self,
         path: &FilePath,
@@ -359,7 +359,7 @@ impl MasterServer {
         Ok(found)
     }
 
-    /// What came with a version of a file; `None`: it is not there.
+    /// The attributes of a version of a file; `None`: it does not exist.
     fn attributes(&self, path: &FilePath, version: VersionSelector) -> Result<Option<Attributes>, MasterError> {
         self.read(|view| match query::stat(view, path, version, &Condition::default()) {
             Ok(found) => Ok(Some(found.into_info().attributes)),

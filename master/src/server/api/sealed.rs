@@ -70,7 +70,7 @@ impl MasterServer {
     fn check_copy(&self, from: &FilePath, version: VersionSelector) -> Result<(), MasterError> {
         let is_customers = self.read(|view| match query::stat(view, from, version, &Condition::default()) {
             Ok(ReadOutcome::Here(info)) => Ok(holder(&info) == Some(&KeyHolder::Customer)),
-            // What is missing is for the command to say.
+            // The command itself reports what is missing.
             Ok(ReadOutcome::NotModified(_)) | Err(QueryError::Refused(_)) => Ok(false),
             Err(problem) => Err(problem),
         })?;

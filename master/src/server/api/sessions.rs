@@ -16,7 +16,7 @@ use std::sync::PoisonError;
 const OWNERS_MAX: usize = 10_000;
 
 impl MasterServer {
-    /// Whether `caller` opened the session. One that has ended has no owner, which is for the command to say.
+    /// Whether `caller` opened the session. One that has ended has no owner, which the command itself reports.
     pub(super) fn check_owner(&self, caller: &Caller, session: SessionId) -> Result<(), MasterError> {
         let known = self.owners.lock().unwrap_or_else(PoisonError::into_inner).get(&session).cloned();
         let owner = match known {

@@ -16,12 +16,12 @@ const HEARD: Duration = Duration::from_secs(60);
 /// Characters of a version.
 const VERSION_MAX: usize = 64;
 
-/// What nodes last said that they run, and when on the monotonic clock.
+/// The release that each node last reported, and when on the monotonic clock.
 #[derive(Debug, Default)]
 pub(crate) struct RunningReleases(Mutex<BTreeMap<NodeId, (Duration, String)>>);
 
 impl MasterServer {
-    /// Takes note of what a node runs.
+    /// Records which release a node runs.
     pub(super) fn note_running(&self, caller: &Caller, version: String) -> Result<MasterReply, MasterError> {
         let Caller::Node(node) = caller else { return Err(MasterError::Denied) };
         self.check_leading()?;

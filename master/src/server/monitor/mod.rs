@@ -25,7 +25,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 use tokio::sync::Notify;
 
-/// Pause between two looks.
+/// Pause between two checks.
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// Each node's last heartbeat, and its time on the monotonic clock.
@@ -55,7 +55,7 @@ impl ChunkserverMonitor {
         ChunkserverMonitor { limits: SilenceLimits { down_after, dead_after }, room, state: Mutex::default() }
     }
 
-    /// What needs a person, one line each.
+    /// Alarms for operators, one line each.
     pub(crate) fn alarms(&self) -> Vec<String> {
         let seen = self.seen();
         seen.alarms.iter().chain(&seen.short_of_room).cloned().collect()
@@ -131,7 +131,7 @@ pub(crate) async fn run(server: Weak<MasterServer>, stop: Arc<Notify>) {
     }
 }
 
-/// Says so when too few masters answer, and when enough do again.
+/// Logs when too few masters answer, and when enough do again.
 fn note_majority(missing: Option<String>, told: &mut Option<String>) {
     if missing != *told {
         match &missing {

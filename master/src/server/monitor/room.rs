@@ -44,7 +44,7 @@ pub(super) struct RoomKeeper {
     before: BTreeMap<TenantId, u64>,
     /// Until when what was given up may not be free yet, and how much that is on the disks.
     coming: VecDeque<(Duration, u64)>,
-    /// What the disks had collected at the last look.
+    /// What the disks had collected at the last check.
     collected: u64,
     next_look: Duration,
 }
@@ -57,7 +57,7 @@ fn by_tenant(held: &[HeldByBucket]) -> BTreeMap<TenantId, u64> {
 }
 
 impl RoomKeeper {
-    /// Gives up some history, if the disks are too full.
+    /// Trims some history, if the disks are too full.
     pub(super) async fn go_on(&mut self, server: &MasterServer) -> Result<(), MasterError> {
         let (now, policy) = (server.clock.monotonic(), server.watch.room);
         if now < self.next_look {
@@ -96,7 +96,7 @@ impl RoomKeeper {
 
     /// What has been collected is free, or in use again: it is no longer pending.
     fn note_collected(&mut self, collected: u64) {
-        // A node that starts begins to count anew.
+        // A node's counter restarts with the node.
         let mut came = collected.saturating_sub(self.collected);
         self.collected = collected;
         for (_, bytes) in &mut self.coming {

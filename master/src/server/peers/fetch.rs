@@ -17,7 +17,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 /// Fetched states that are kept.
 const READY_MAX: usize = 2;
 
-/// Why a state was not taken over.
+/// Why a state was not fetched.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum FetchError {
     /// The other master cannot be asked.
@@ -37,8 +37,7 @@ pub(crate) enum FetchError {
     Store(#[from] StoreError),
 }
 
-/// States that were fetched and wait to be made the one that counts. Two at most: while one is about to be installed, the
-/// next may come in.
+/// States that were fetched and wait to become current. Two at most: while one is about to be installed, the next may come in.
 #[derive(Clone)]
 pub(crate) struct FetchedStates {
     ready: Arc<Mutex<VecDeque<Staged>>>,
@@ -96,7 +95,7 @@ impl FetchedStates {
 /// A state that comes in.
 struct Incoming {
     new: NewStore,
-    /// Over all pages so far.
+    /// Hash of all pages so far.
     digest: [u8; 32],
 }
 

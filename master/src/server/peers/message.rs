@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 /// Messages of raft-rs, each encoded by it. Only masters of the cluster may send them: its decoder is not made for strangers.
 #[derive(Serialize, Deserialize)]
 struct Messages {
-    /// The run of the process that says it: see `runs`.
+    /// The run of the sending process: see `process_fence`.
     run: u64,
     messages: Vec<Bytes>,
 }
@@ -23,7 +23,7 @@ pub(super) fn encode_messages(run: u64, messages: &[Message]) -> Bytes {
     wire::encode(&Messages { run, messages: bytes.map(Bytes::from).collect() }).into()
 }
 
-/// Decodes what [`encode_messages`] made: the sender's run, and what it says.
+/// Decodes what [`encode_messages`] made: the sender's run, and its messages.
 pub(crate) fn decode_messages(body: &[u8]) -> Result<(u64, Vec<Message>), DecodeError> {
     let Messages { run, messages } = wire::decode(body)?;
     let parsed = messages.iter().map(|bytes| Message::parse_from_bytes(bytes).map_err(|_| DecodeError::Malformed));
@@ -55,10 +55,10 @@ impl LogProgress {
     }
 }
 
-/// What a member says of itself with each sign of life.
+/// What a member reports with each sign of life.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct MemberReport {
-    /// How far it has come.
+    /// Its log progress.
     pub(crate) reached: LogProgress,
     /// Whether its disk has free space: a member without must not be given leadership.
     pub(crate) has_room: bool,
@@ -78,7 +78,7 @@ pub(crate) enum PeerRequest {
     SnapshotPage { id: u64, page: u64 },
     /// The digests of its state at some places of the log.
     Checkpoints,
-    /// How far the asker is known to have come.
+    /// The sender's known log progress.
     Reached,
     /// The feature level of its program.
     Level,
@@ -86,9 +86,9 @@ pub(crate) enum PeerRequest {
     ClaimNode(u64, MemberReport),
     /// Whether that claim would be granted now.
     CanClaimNode(u64),
-    /// What the sender does. Only the leader takes note.
+    /// The sender's roles. Only the leader records them.
     DeclareRoles(Roles),
-    /// What the member says of its release. Those of feature levels below 3 cannot read this, nor what follows.
+    /// The member's release report. Members of feature levels below 3 cannot read this, nor what follows.
     Release,
     /// Hold rollback to the release of this feature level open; 0 ends the hold.
     HoldLevel(u16),
@@ -115,7 +115,7 @@ pub(crate) enum PeerReply {
     Release(ReleaseReport),
 }
 
-/// What a master says of its release.
+/// A master's report on its release.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ReleaseReport {
     /// The highest feature level that it knows.
@@ -142,7 +142,7 @@ pub(super) fn batch_of(rows: Vec<(Table, Bytes, Bytes)>) -> WriteBatch {
     batch
 }
 
-/// Rows as they stand in a page of a backup.
+/// Rows as encoded in a page of a backup.
 pub(crate) fn rows_of_page(rows: &[(Table, Bytes, Bytes)]) -> Vec<u8> {
     wire::encode(&rows)
 }

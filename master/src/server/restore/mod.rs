@@ -181,7 +181,7 @@ fn take_over(membership: &mut Membership, master: &RestoredMaster) -> Result<Nod
     };
     match (master, again) {
         (RestoredMaster::New { name, address }, _) => {
-            // What else it does it says when it starts.
+            // It declares its other roles when it starts.
             let is_taken = membership.nodes.values().any(|node| node.name == *name && node.state != NodeState::Removed);
             let name = if is_taken { format!("{name}-{}", next.0) } else { name.clone() };
             membership.nodes.insert(next, blank(&name, address, NodeState::Joining));

@@ -10,7 +10,8 @@ use futures::future::BoxFuture;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-/// A clock that others have a say in. Its wall time is trusted; [`TrustedClock::own_ms`] is what the machine believes.
+/// A clock that is checked against other masters'. Its wall time is trusted; [`TrustedClock::own_ms`] is what the machine
+/// reports.
 pub(crate) struct TrustedClock {
     machine: Arc<dyn Clock>,
     state: Mutex<Anchored>,
@@ -26,7 +27,7 @@ struct Anchored {
     alarm: Option<String>,
 }
 
-/// What masters' clocks come to.
+/// The result of comparing the masters' clocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Agreement {
     /// The own clock is right.
@@ -45,7 +46,7 @@ fn judge(own_ms: u64, others: &[u64], quorum: usize) -> Agreement {
         return Agreement::Unheard;
     }
     all.sort_unstable();
-    // Of two, the earlier: it ends nothing that the later would not.
+    // Of two, the earlier: it expires nothing that the later would not.
     let median = all[(all.len() - 1) / 2];
     if own_ms.abs_diff(median) <= CLOCKS_APART_MAX_MS { Agreement::Own } else { Agreement::Theirs(median) }
 }
@@ -60,7 +61,7 @@ impl TrustedClock {
         TrustedClock { machine, state: Mutex::new(anchored) }
     }
 
-    /// What the machine believes.
+    /// The machine's own time.
     pub(crate) fn own_ms(&self) -> u64 {
         self.machine.wall_ms()
     }
@@ -70,12 +71,12 @@ impl TrustedClock {
         self.lock().agreed
     }
 
-    /// What is wrong with the machine's clock, for people.
+    /// What is wrong with the machine's clock, for operators.
     pub(crate) fn alarm(&self) -> Option<String> {
         self.lock().alarm.clone()
     }
 
-    /// Takes note of the clocks of other masters, just asked. `quorum`: masters, this one included, that decide.
+    /// Records the clocks of other masters, just queried. `quorum`: masters, this one included, that decide.
     pub(crate) fn compare(&self, others: &[u64], quorum: usize) {
         let (own_ms, now_ms) = (self.own_ms(), self.wall_ms());
         let mut state = self.lock();

@@ -19,7 +19,7 @@ impl WebhookBackoff {
         self.0.get(&bucket).is_some_and(|(until, _)| *until > now)
     }
 
-    /// Takes note of a try. One after which some events arrived is like a first failure.
+    /// Records an attempt. One after which some events arrived is like a first failure.
     pub(super) fn note(&mut self, bucket: BucketId, now: Duration, failed: bool, some_arrived: bool) {
         if !failed || some_arrived {
             self.0.remove(&bucket);

@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-/// What stands literally in a key; a space becomes `+`, as in a form.
+/// What stays unescaped in a key; a space becomes `+`, as in a form.
 const PLAIN: &AsciiSet =
     &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'*').remove(b'/').remove(b' ');
 
@@ -89,7 +89,7 @@ struct Object {
 /// What is known about a change beside the change itself.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Circumstances {
-    /// Whose the bucket is.
+    /// The bucket's owner.
     pub(super) owner: TenantId,
     /// Where the cluster is.
     pub(super) region: String,

@@ -37,9 +37,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 use tokio::sync::Notify;
 
-/// Pause between two looks for events.
+/// Pause between two checks for events.
 const PAUSE: Duration = Duration::from_millis(250);
-/// How long new rules of a bucket wait for events of before them to be taken, and between looks.
+/// How long new rules of a bucket wait for earlier events to be delivered, and between checks.
 const FINISH_PATIENCE: Duration = Duration::from_secs(2);
 const FINISH_PAUSE: Duration = Duration::from_millis(20);
 /// Events that a webhook does not need are recorded as passed after this long, not immediately: each record is a command.
@@ -64,7 +64,7 @@ impl Webhooks {
         self.failing.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Takes note of how a webhook took events.
+    /// Records the outcome of a delivery.
     fn note(&self, webhook: &WebhookName, now_ms: u64, problem: Option<String>) {
         let name = webhook.to_string();
         match problem {
@@ -280,7 +280,7 @@ impl MasterServer {
         }
     }
 
-    /// What is to be said of webhooks to a person.
+    /// Alarms about webhooks, for operators.
     pub(crate) fn webhook_alarms(&self) -> Vec<String> {
         let mut alarms = Vec::new();
         for (webhook, (since_ms, problem)) in self.webhooks.failing().iter() {

@@ -84,12 +84,12 @@ impl Requests {
         requests.iter().rev().find(|(seen, _)| *seen < stamp).map(|(_, requester)| requester.clone())
     }
 
-    /// Where the cluster is, as gateways say it.
+    /// The cluster's region, as gateways report it.
     pub(crate) fn region(&self) -> String {
         self.remembered().region.clone().unwrap_or_default()
     }
 
-    /// Takes note of what a gateway says.
+    /// Records the region that a gateway reports.
     pub(crate) fn set_region(&self, region: &str) {
         let mut remembered = self.remembered();
         if remembered.region.as_deref() != Some(region) {

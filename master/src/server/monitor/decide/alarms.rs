@@ -8,7 +8,7 @@ use cairn_common::wire::master::VolumeReport;
 /// A disk with less than this share free, in percent, is nearly full.
 const NEARLY_FULL_PERCENT: u64 = 5;
 
-/// What needs a person, one line each.
+/// Alarms for operators, one line each.
 pub(super) fn alarms(
     membership: &Membership,
     facts: &ClusterFacts<'_>,
@@ -45,7 +45,7 @@ pub(super) fn alarms(
     }
 }
 
-/// What is to be said of a disk.
+/// The alarm about a disk, if any.
 fn disk(node: &Node, report: &VolumeReport) -> Option<String> {
     let (label, name) = (&report.label, &node.name);
     let state = node.volumes.get(&report.volume)?.state;

@@ -38,7 +38,7 @@ pub(super) struct ClusterFacts<'a> {
     pub(super) lost: &'a [ChunkAddress],
     /// Nodes that left the ring because they were unresponsive, without being drained.
     pub(super) left_silent: &'a [NodeId],
-    /// Nodes whose place another one has taken.
+    /// Nodes that another one has replaced.
     pub(super) replaced: &'a [NodeId],
 }
 
@@ -55,7 +55,7 @@ pub(super) struct Decision {
     pub(super) retire_before: Option<Epoch>,
     /// Chunks that are good on no node, where others are noted.
     pub(super) lost: Option<Vec<ChunkAddress>>,
-    /// What needs a person.
+    /// Alarms for operators.
     pub(super) alarms: Vec<String>,
 }
 
@@ -64,7 +64,7 @@ fn in_ring(node: &Node) -> bool {
     node.roles.chunkserver && node.state == NodeState::Live
 }
 
-/// Whether a node holds chunks, or may come back with some.
+/// Whether a node holds chunks, or may return with some.
 pub(super) fn may_hold_chunks(node: &Node) -> bool {
     node.roles.chunkserver && matches!(node.state, NodeState::Live | NodeState::Draining)
 }
@@ -85,14 +85,14 @@ impl ClusterFacts<'_> {
         self.heard.get(&node).map_or(self.leading_for, |heard| heard.silent_for)
     }
 
-    /// Name of a node in the ring that has said nothing since this master leads and may do so yet.
+    /// Name of a node in the ring that has not reported to this leader and may do so yet.
     pub(super) fn unheard(&self, membership: &Membership, limits: SilenceLimits) -> Option<String> {
         let is_unheard = |node: &&Node| in_ring(node) && self.silence(node.id) >= self.leading_for;
         let unheard = || membership.nodes.values().find(is_unheard).map(|node| node.name.clone());
         if self.leading_for < limits.down_after { unheard() } else { None }
     }
 
-    /// Bytes a node holds and could still take, as it last said; `None`: it has said nothing.
+    /// Bytes a node holds and could still take, as last reported; `None`: it has not reported.
     fn space(&self, node: NodeId) -> Option<(u64, u64)> {
         let volumes = &self.heard.get(&node)?.heartbeat.volumes;
         Some((volumes.iter().map(|it| it.used_bytes).sum(), volumes.iter().map(|it| it.free_bytes).sum()))
