@@ -1,6 +1,6 @@
-//! Around every request: its id, its place among the running ones, one line in the access log, and figures.
+//! Around every request: its id, its permit to run, one line in the access log, and metrics.
 //!
-//! The line is written when the last byte of the answer was taken by the connection, or when the answer was given up, if
+//! The line is written when the connection has taken the last byte of the response, or when the response was aborted, if
 //! [`ACCESS_LOG`](crate::ACCESS_LOG) is wanted. It never
 //! has a secret, a signature, a token, or a query string in it: presigned URLs carry their signature there.
 //!
@@ -81,7 +81,7 @@ impl RequestLog {
         self.place.get().is_some()
     }
 
-    /// Keeps that place until the answer is over.
+    /// Keeps that permit until the response has ended.
     pub(crate) fn keep(&self, place: Place) {
         let _ = self.place.set(place);
     }
@@ -134,7 +134,7 @@ where
     let log = Arc::new(RequestLog::new(format!("{:016X}", context.random.number()), notes));
     let span = tracing::info_span!("request", id = %log.id);
     let (method, path) = (request.method().clone(), request.uri().path());
-    // The log is read on terminals, which obey what strangers write there.
+    // The log is read on terminals, which obey control characters in untrusted text.
     let is_plain = !path.contains(char::is_control);
     let path = if is_plain { path.to_owned() } else { path.escape_debug().to_string() };
     let peer = request.extensions().get::<Peer>().copied();
@@ -175,7 +175,7 @@ impl Drop for AccessLogLine {
         let took = now.saturating_sub(self.begun);
         let bytes_in = self.log.arrived.bytes.load(Ordering::Relaxed);
         let RequestFields { operation, access, auth, payload } = self.log.facts().clone();
-        // What a client can do nothing about is told whether or not there is an access log. Its cause stands under the same id.
+        // An error that a client can do nothing about is logged even without an access log. Its cause is under the same id.
         if matches!(self.status, 500 | 504) {
             let (id, api, path) = (&self.log.id, self.api.name(), &self.path);
             tracing::warn!(%id, api, operation, method = %self.method, %path, status = self.status, "a request failed here");

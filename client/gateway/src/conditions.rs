@@ -1,4 +1,4 @@
-//! Conditions and ranges of RFC 9110, from headers: read by one piece of code for the HTTP API and for S3.
+//! Conditions and ranges of RFC 9110, parsed from headers by the same code for the HTTP API and for S3.
 
 use cairn_common::file::{Condition, ETagCondition, FileInfo};
 use cairn_common::wire::master::GetRange;
@@ -128,7 +128,7 @@ fn parse_tags(text: &str, comparison: Comparison, bare: bool) -> Option<Vec<Stri
     }
 }
 
-/// A tag without quotes, and what stands behind it. Those of S3 are hex digits, with the number of parts behind a dash.
+/// An unquoted ETag, and what follows it. S3's ETags are hex digits, with the number of parts after a dash.
 fn split_bare(text: &str) -> Option<(&str, &str)> {
     let is_other = |letter: char| !letter.is_ascii_alphanumeric() && letter != '-';
     let (tag, behind) = text.split_at(text.find(is_other).unwrap_or(text.len()));

@@ -1,4 +1,4 @@
-//! What both APIs have in common: the client, the clocks, and the bounds.
+//! What both APIs share: the client, the clocks, and the limits.
 
 use crate::access_log::RequestLog;
 use crate::bucket_log::{BucketLogs, RequestNotes};
@@ -30,7 +30,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
-/// The parts of a gateway, shared by everything that serves.
+/// The state of a gateway, shared by all handlers.
 pub(crate) struct GatewayContext {
     client: Client,
     pub(crate) options: GatewayOptions,
@@ -38,13 +38,13 @@ pub(crate) struct GatewayContext {
     pub(crate) random: Arc<dyn Random>,
     pub(crate) credentials: Credentials,
     pub(crate) metrics: RequestMetrics,
-    /// One place for each running request, shared by addresses.
+    /// One permit per running request, shared among client addresses.
     pub(crate) running: Arc<Shares>,
-    /// The same, shared by access keys.
+    /// The same, shared among access keys.
     signed: Arc<Shares>,
-    /// One place for each append to a resumable upload that is being stored.
+    /// One permit per append to a resumable upload that is being stored.
     pub(crate) appends: Arc<Shares>,
-    /// One place for each long document that is being read.
+    /// One permit per long document that is being read.
     pub(crate) long_documents: Arc<Shares>,
     cors: BucketCache<Arc<[CorsRule]>>,
     websites: BucketCache<Option<Arc<Website>>>,
@@ -54,14 +54,14 @@ pub(crate) struct GatewayContext {
     logged: BucketCache<Option<Arc<LoggedBucket>>>,
     /// Access logs of buckets.
     pub(crate) logs: BucketLogs,
-    /// What buckets go on with until their import is finished.
+    /// The old stores that buckets fall back to until their import is finished.
     pub(crate) old_stores: OldStores,
     sealing_key: OnceLock<Secret>,
     drain: Arc<Drain>,
 }
 
-/// What was asked lately about buckets. Browsers send an origin with every request of a script, and every upload needs to know
-/// whether it is to be encrypted; without this each of them would cost the masters a question. Of at most so many buckets.
+/// A short-lived cache of bucket settings. Browsers send an origin with every request of a script, and every upload needs to know
+/// whether to encrypt; without the cache each would cost a request to the masters. The number of buckets in it is bounded.
 struct BucketCache<V>(Mutex<BTreeMap<BucketName, (Duration, V)>>, usize);
 
 impl<V> Default for BucketCache<V> {
@@ -76,7 +76,7 @@ impl<V: Clone> BucketCache<V> {
         kept.get(bucket).filter(|(at, _)| is_fresh(*at, now)).map(|(_, value)| value.clone())
     }
 
-    /// `at`: when it was asked.
+    /// `at`: when the value was requested.
     fn remember(&self, bucket: &BucketName, value: V, at: Duration) {
         let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if kept.len() >= self.1 {
@@ -96,10 +96,10 @@ fn is_fresh(at: Duration, now: Duration) -> bool {
     now.saturating_sub(at) < Duration::from_millis(REMEMBERED_MS)
 }
 
-/// Who asks, and how.
+/// The caller, and the context of its request.
 #[derive(Clone)]
 pub(crate) struct Identity {
-    /// In whose name the cluster is asked, with what is known about the request.
+    /// On whose behalf the cluster is called, with what is known about the request.
     asking: RequestContext,
     /// What the request was signed with.
     pub(crate) key: Arc<AccessKey>,
@@ -108,15 +108,15 @@ pub(crate) struct Identity {
 }
 
 impl Identity {
-    /// The holder of an access key whose signature or secret was checked, or nobody in particular: a request without credentials. The
-    /// masters show it what a bucket shows to everybody.
+    /// The holder of an access key whose signature or secret was checked, or the anonymous caller of a request without credentials. The
+    /// masters show an anonymous caller only what a bucket makes public.
     pub(crate) fn new(key: Option<Arc<AccessKey>>, asking: RequestContext) -> Identity {
         let key = key.unwrap_or_else(|| Arc::new(AccessKey::none()));
         let access = key.principal.access().map(str::to_owned);
         Identity { asking: RequestContext { access, ..asking }, key, by_acl: None }
     }
 
-    /// The same, asking for what the line of its request needs in the access log of a bucket.
+    /// The same identity, recording what the bucket's access log needs for this request.
     pub(crate) fn noted_by(self, notes: Option<&RequestNotes>) -> Identity {
         Identity { by_acl: notes.map(RequestNotes::by_acl), ..self }
     }
@@ -126,7 +126,7 @@ impl Identity {
         self.asking.access.as_deref()
     }
 
-    /// Whether no credentials came with the request.
+    /// Whether the request is anonymous.
     pub(crate) fn is_nobody(&self) -> bool {
         self.asking.access.is_none()
     }
@@ -137,8 +137,8 @@ impl Identity {
         authorize(&self.key.principal, Action::ListBucket, &resource, &Context::new([])) == Decision::AllowBelow
     }
 
-    /// Whether what the key was granted allows this with a key, below a prefix, or with the bucket itself. What it does not allow, the policy of
-    /// the bucket may: that is for the masters to say, which judge whatever is asked of them again.
+    /// Whether the key's grants allow this action on an object, a prefix or the bucket itself. If not, the bucket policy may still
+    /// allow it: the masters decide that, and they authorize every call again.
     pub(crate) fn is_granted(&self, action: Action, bucket: &BucketName, name: Option<&str>) -> bool {
         let resource = Resource { bucket, scope: Scope::of(action, name), rules: None, acl: None };
         authorize(&self.key.principal, action, &resource, &Context::new([])).is_allowed()
@@ -179,7 +179,7 @@ impl GatewayContext {
         }
     }
 
-    /// Counts a request among those of the access key that it came with, once. `false`: the key has as many running as one may have.
+    /// Counts a request against its access key, once. `false`: the key has reached its limit of running requests.
     pub(crate) fn admit(&self, log: &RequestLog, access: &str) -> bool {
         log.is_admitted() || {
             let place = self.signed.try_acquire(Sharer::Key(access.to_owned()));
@@ -187,7 +187,7 @@ impl GatewayContext {
         }
     }
 
-    /// The client, asking in the name of somebody.
+    /// The client, acting on behalf of the caller.
     pub(crate) fn client_of(&self, identity: &Identity) -> Client {
         let client = self.client.acting_as(Actor::Asking(Box::new(identity.asking.clone())));
         match &identity.by_acl {
@@ -196,17 +196,17 @@ impl GatewayContext {
         }
     }
 
-    /// The client, asking in the name of somebody whom no request is from.
+    /// The client, acting on behalf of an actor that sent no request.
     pub(crate) fn acting_as(&self, actor: Actor) -> Client {
         self.client.acting_as(actor)
     }
 
-    /// The client, asking as this gateway.
+    /// The client, acting as this gateway.
     pub(crate) fn own_client(&self) -> &Client {
         &self.client
     }
 
-    /// The old store that a bucket goes on with, if it does.
+    /// The old store that a bucket falls back to, if any.
     pub(crate) async fn old_store(&self, bucket: &BucketName) -> Result<Option<Arc<OldBucket>>, OldStoreError> {
         self.old_stores.of(&self.client, bucket, self.clock.monotonic()).await
     }
@@ -220,8 +220,8 @@ impl GatewayContext {
         Ok(self.client.changed_names(bucket, names).await?)
     }
 
-    /// Refuses what neither the grants of who asks allow nor the masters, before anything more of the request is taken. Answers whose the
-    /// bucket is, if that was asked.
+    /// Refuses what neither the caller's grants nor the masters allow, before more of the request is read. Returns the bucket's
+    /// owner, if the masters were queried.
     pub(crate) async fn authorize(
         &self,
         identity: &Identity,
@@ -230,13 +230,13 @@ impl GatewayContext {
     ) -> Result<Option<TenantId>, cairn_client::Error> {
         match action {
             _ if identity.is_granted(action, bucket, name) => Ok(None),
-            // No policy speaks of it.
+            // Policies do not cover it.
             Action::Own(_) => Err(cairn_client::Error::Master(MasterError::Denied)),
             _ => self.client_of(identity).check_access(bucket, name, action.right(), action).await,
         }
     }
 
-    /// What is remembered of a bucket, or is found by asking now.
+    /// The cached value for a bucket, or else a newly fetched one.
     async fn recall<V: Clone>(
         &self,
         kept: &BucketCache<V>,
@@ -252,7 +252,7 @@ impl GatewayContext {
         Ok(value)
     }
 
-    /// The rules for cross-origin access of a bucket, as they were less than [`REMEMBERED_MS`] ago; none, if it is not there.
+    /// The CORS rules of a bucket, less than [`REMEMBERED_MS`] old; none if the bucket does not exist.
     pub(crate) async fn cors(&self, bucket: &BucketName) -> Result<Arc<[CorsRule]>, cairn_client::Error> {
         let missing = |problem: &cairn_client::Error| {
             tracing::debug!(%problem, "rules for cross-origin access cannot be had");
@@ -261,24 +261,24 @@ impl GatewayContext {
         self.recall(&self.cors, bucket, ask).await
     }
 
-    /// What a bucket shows as a website, as it was less than [`REMEMBERED_MS`] ago; nothing, if it is not there.
+    /// The website configuration of a bucket, less than [`REMEMBERED_MS`] old; `None` if it does not exist.
     pub(crate) async fn website(&self, bucket: &BucketName) -> Result<Option<Arc<Website>>, cairn_client::Error> {
         self.recall(&self.websites, bucket, async { Ok(self.client.website(bucket).await?.map(Arc::new)) }).await
     }
 
-    /// The rules by which files of a bucket end, as they were less than [`REMEMBERED_MS`] ago; none, if it is not there.
+    /// The lifecycle rules of a bucket, less than [`REMEMBERED_MS`] old; none if the bucket does not exist.
     pub(crate) async fn lifecycle(&self, bucket: &BucketName) -> Result<Arc<[LifecycleRule]>, cairn_client::Error> {
         self.recall(&self.lifecycle, bucket, async { Ok(self.client.lifecycle(bucket).await?.into()) }).await
     }
 
-    /// What a bucket encrypts everything under, if it does, as it was less than [`REMEMBERED_MS`] ago. The masters know exactly whether
-    /// it does, and refuse what should have been encrypted.
+    /// The key that a bucket encrypts everything with, if any, less than [`REMEMBERED_MS`] old. The masters know the current
+    /// setting, and refuse what should have been encrypted.
     pub(crate) async fn encrypts_under(&self, bucket: &BucketName) -> Result<Option<GatewayKey>, cairn_client::Error> {
         let ask = async { Ok(self.client.gateway_encryption(Some(bucket)).await?.always) };
         self.recall(&self.encrypts, bucket, ask).await
     }
 
-    /// Whose a bucket and its objects are, as it was less than [`REMEMBERED_MS`] ago; nothing, if it is not there.
+    /// The ownership of a bucket and its objects, less than [`REMEMBERED_MS`] old; `None` if it does not exist.
     pub(crate) async fn bucket_access(
         &self,
         bucket: &BucketName,
@@ -286,13 +286,13 @@ impl GatewayContext {
         self.recall(&self.access, bucket, async { Ok(self.bucket_access_now(bucket).await?.map(Arc::new)) }).await
     }
 
-    /// The same as it is now.
+    /// The same, uncached.
     pub(crate) async fn bucket_access_now(
         &self,
         bucket: &BucketName,
     ) -> Result<Option<BucketAccess>, cairn_client::Error> {
         match self.client.bucket_access(bucket).await {
-            // Masters of release 0.1.0 cannot read the question: there, owners of buckets own everything.
+            // Masters of release 0.1.0 cannot decode this request. There, the bucket owner owns everything.
             Err(cairn_client::Error::Master(MasterError::BadRequest(_))) => {
                 let (tenant, acl) = (TenantId::FIRST, Acl::private());
                 Ok(Some(BucketAccess { tenant, ownership: None, acl, block: None }))
@@ -301,7 +301,7 @@ impl GatewayContext {
         }
     }
 
-    /// Where lines about requests for a bucket go, as it was less than [`REMEMBERED_MS`] ago.
+    /// The target of a bucket's access log, less than [`REMEMBERED_MS`] old.
     pub(crate) async fn logged(&self, bucket: &BucketName) -> Result<Option<Arc<LoggedBucket>>, cairn_client::Error> {
         let asked = self.clock.monotonic();
         let ask = async {
@@ -314,20 +314,20 @@ impl GatewayContext {
         self.recall(&self.logged, bucket, ask).await
     }
 
-    /// Whether there may be a log of requests for a bucket, as far as that can be said without asking.
+    /// Whether a bucket may have an access log, as far as is known without querying the masters.
     pub(crate) fn may_have_log(&self, bucket: &BucketName) -> bool {
         let now = self.clock.monotonic();
         self.logs.are_wanted(now) && !matches!(self.logged.fresh(bucket, now), Some(None))
     }
 
-    /// The client, as the service that stores the access log of a bucket. It stores nothing in buckets of others than the owner.
+    /// The client, acting as the service that delivers a bucket's access log. It writes only to buckets of the owner.
     pub(crate) fn log_client(&self, source: &BucketName, owner: TenantId) -> Client {
         let facts = logging::facts(source, owner);
         let asking = RequestContext { access: None, action: Some(Action::PutObject), owner: Some(owner), facts };
         self.client.acting_as(Actor::LogDelivery(Box::new(asking)))
     }
 
-    /// Settings of a bucket were changed through this gateway, or are others than was thought.
+    /// Drops a bucket's cached settings: they were changed through this gateway, or proved stale.
     pub(crate) fn forget(&self, bucket: &BucketName) {
         self.cors.forget(bucket);
         self.websites.forget(bucket);
@@ -337,13 +337,13 @@ impl GatewayContext {
         self.forget_log(bucket);
     }
 
-    /// Whether it has a log is asked again.
+    /// Drops the cached logging setting of a bucket.
     pub(crate) fn forget_log(&self, bucket: &BucketName) {
         self.logged.forget(bucket);
         self.logs.rest_until(Duration::ZERO);
     }
 
-    /// A key that keys of objects are sealed under.
+    /// A key that object keys are sealed under.
     pub(crate) async fn gateway_key(&self, key: &GatewayKey) -> Result<Secret, KeyError> {
         match key {
             GatewayKey::Cluster => Ok(self.sealing_key().await?),
@@ -353,7 +353,7 @@ impl GatewayContext {
         }
     }
 
-    /// That of the cluster, which is the same for ever.
+    /// The cluster's sealing key, which never changes.
     async fn sealing_key(&self) -> Result<Secret, cairn_client::Error> {
         if let Some(key) = self.sealing_key.get() {
             return Ok(key.clone());
@@ -376,7 +376,7 @@ pub(crate) fn expects_continue(headers: &HeaderMap) -> bool {
         .is_some_and(|value| value.eq_ignore_ascii_case(b"100-continue"))
 }
 
-/// What HEAD says of a file that cannot be read whole: a chunk of it is good on no node.
+/// The header that HEAD sends for a damaged file: one of its chunks has no good replica.
 pub(crate) fn damage(info: &FileInfo) -> Option<(HeaderName, HeaderValue)> {
     info.damaged.then_some((HeaderName::from_static("x-damaged"), HeaderValue::from_static("true")))
 }

@@ -1,5 +1,5 @@
 //! Copies of files: by reference, whatever the size. The bytes are read and stored again only where a copy cannot share them: for a
-//! checksum that nobody has computed yet, under another key, or for another tenant.
+//! checksum that was not computed yet, under another key, or for another tenant.
 
 use crate::checksum::Algorithm;
 use crate::context::GatewayContext;
@@ -20,7 +20,7 @@ use cairn_common::wire::master::{GetRange, MasterError, ReadOutcome};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// How often a copy is begun again because what it was decided by is not so any more.
+/// How often a copy is restarted because what it was based on has changed.
 const TRIES: usize = 5;
 
 /// A copy to be made.
@@ -81,7 +81,7 @@ impl From<KeyError> for CopyError {
 }
 
 impl CopyError {
-    /// Whether the source is not what was looked at any more, or the condition on the target does not hold.
+    /// Whether the source has changed since it was looked at, or the condition on the target does not hold.
     fn is_conflict(&self) -> bool {
         match self {
             CopyError::Open(OpenError::Get(problem)) => problem.kind() == ErrorKind::Conflict,
@@ -155,7 +155,7 @@ impl ObjectCopy {
     ) -> Result<CopyOutcome, CopyError> {
         match self.bytes(context, source).await? {
             CopyMode::ByReference => match self.refer(client, source).await {
-                // Two tenants never share a copy of their bytes, whoever lets the other read.
+                // Two tenants never share stored bytes, even if one lets the other read.
                 Err(PutError::Master(MasterError::Refused(Refusal::WrongDomain))) => {
                     let sealing = self.seal(context, source).await?;
                     self.store(context, client, source, sealing).await
@@ -210,7 +210,7 @@ impl ObjectCopy {
             kept::replace(&mut attributes, kept);
         }
         if self.kept.is_none() && self.from != self.to && Acl::of(&attributes).is_some() {
-            // Whom the source is shown to, nobody has said of the copy.
+            // The copy does not inherit who may read the source.
             attributes.user.remove(Acl::KEY);
         }
         let tags = self.tags.as_ref().unwrap_or(&source.attributes.tags).clone();
@@ -219,7 +219,7 @@ impl ObjectCopy {
 
     async fn refer(&self, client: &Client, source: &FileInfo) -> Result<CopyOutcome, PutError> {
         let Attributes { checksums, encryption, .. } = source.attributes.clone();
-        // Masters leave out of a copy what answers do not show, unless they are told.
+        // Masters leave out of a copy what answers do not show, unless it is passed to them.
         let (all, shown) = (kept::of(&source.attributes), kept::shown(&source.attributes));
         let is_kept = self.kept.as_ref().is_none_or(|kept| *kept == all && all == shown);
         let changed = self.attributes.is_some() || !is_kept || self.tags.is_some() || self.lock != Lock::default();

@@ -1,8 +1,8 @@
-//! Access keys: found at the masters, remembered for a second, and asked what they allow.
+//! Access keys: looked up at the masters, cached for a second, and checked for what they allow.
 //!
 //! Every look-up is linearizable at the masters, so a removed key is refused everywhere once [`CREDENTIAL_AGE_MS`] have passed.
-//! That no key was found is never remembered: a key works as soon as it was made. The masters judge every call again by
-//! themselves; asking here first keeps a gateway from receiving a body that will be refused.
+//! A miss is never cached: a key works as soon as it is created. The masters authorize every call again
+//! themselves; checking here first keeps a gateway from receiving a body that will be refused.
 
 use crate::limits::{CREDENTIAL_AGE_MS, CREDENTIALS_MAX};
 use crate::upload::signing_key;
@@ -38,7 +38,7 @@ pub(crate) struct AccessKey {
 }
 
 impl AccessKey {
-    /// That of nobody: it allows nothing.
+    /// The anonymous key: it allows nothing.
     pub(crate) fn none() -> AccessKey {
         AccessKey {
             principal: Principal::new(Caller::Anonymous),
@@ -65,7 +65,7 @@ impl From<Credential> for AccessKey {
 /// Why there is no credential.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum CredentialError {
-    /// There is no such key, or its time is over.
+    /// There is no such key, or it has expired.
     #[error("there is no such access key, or it has expired")]
     Unknown,
     /// The secret is not that of the key.

@@ -54,7 +54,7 @@ impl Gateway {
         bucket_log::finish(&self.context).await;
     }
 
-    /// Takes part in the imports that run in the cluster, until it is dropped. That is safe at any time: another gateway goes on.
+    /// Takes part in the cluster's imports until it is dropped. Dropping it is always safe: another gateway continues.
     pub async fn run_imports(self) -> std::convert::Infallible {
         import::worker::run(self.context).await
     }

@@ -1,4 +1,4 @@
-//! What S3 keeps with an object beside its metadata: its storage class, where websites send who asks for it, its access control list, and
+//! What S3 keeps with an object besides its metadata: its storage class, its website redirect location, its access control list, and
 //! that it is not held.
 //!
 //! All are stored as user metadata that is called like their headers, not in a place of their own, which nearly always would be empty: so no stored

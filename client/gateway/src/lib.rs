@@ -19,9 +19,9 @@
 //! # }
 //! ```
 //!
-//! A gateway holds nothing but lines of [access logs](Gateway::finish) for some seconds: it is a client of the cluster that acts in the name of whoever's key a request carries. The masters
-//! check every right again. Nothing of an upload is visible before its last byte, signature and checksum were found right; no
-//! answer carries bytes that were not checked against their hash, and one that cannot be finished is broken off.
+//! A gateway holds nothing but lines of [access logs](Gateway::finish) for some seconds: it is a client of the cluster that acts on behalf of the key that a request carries. The masters
+//! check every right again. Nothing of an upload is visible before its last byte, signature and checksum were verified; no
+//! response carries bytes that were not checked against their hash, and one that cannot be finished is aborted.
 //!
 //! Read in this order: [`gateway`](Gateway), `context`, `access_log`, `bucket_log`, `shares`, `credentials`, `upload`, `checksum`, then [`s3`](Gateway::s3_router)
 //! and [`native`](Gateway::native_router), which [websites](Gateway::website_router) are read with; every bound is in `limits`. docs/s3.md and docs/http-api.md say what clients see.
@@ -59,7 +59,7 @@ pub use native::access_and_secret;
 pub use options::{GatewayOptions, MetricsRefusal, MetricsSource, SignatureVersion2};
 pub use sse::{NamedKeys, NamedKeysError};
 
-/// Target of the lines of the access log, one for each request. Whoever sets up the log decides whether they are wanted.
+/// Target of the lines of the access log, one for each request. The log configuration decides whether they are written.
 pub const ACCESS_LOG: &str = "cairn_gateway::access";
 
 /// What a log filter must contain: `s3s` writes heads of requests, with their signatures, and signatures that would have been

@@ -1,6 +1,6 @@
-//! Every bound of the two front doors in one place. Sizes are in bytes, times in milliseconds.
+//! All limits of the two APIs in one place. Sizes are in bytes, times in milliseconds.
 //!
-//! What a stranger can make a gateway hold: a request head (bounded by the listener), one running request out of
+//! What an unauthenticated client can make a gateway hold: a request head (bounded by the listener), one request out of
 //! [`REQUESTS_MAX`], a body for as long as it arrives at the pace below, and the chunk buffers of the client's budget.
 
 /// Requests that are served at a time, both APIs together; more are answered 503 with `Retry-After`.
@@ -10,7 +10,7 @@ pub const RETRY_AFTER_S: u32 = 1;
 /// Path and query of a request.
 pub const URI_MAX_BYTES: usize = 8 << 10;
 
-/// Appends to resumable uploads that are being stored at a time: they go on when their connection is gone.
+/// Concurrent appends to resumable uploads: they continue when their connection is gone.
 pub const APPENDS_MAX: usize = 256;
 /// How long rules and settings of a bucket that many requests need are taken to be as they were.
 pub const REMEMBERED_MS: u64 = 1_000;
@@ -44,7 +44,7 @@ pub const LOG_BYTES_MAX: usize = 32 << 20;
 pub const LOG_RETRY_MS: u64 = 500;
 /// See [`LOG_RETRY_MS`].
 pub const LOG_RETRY_MAX_MS: u64 = 30_000;
-/// How long a gateway that ends goes on storing lines.
+/// How long a gateway keeps storing lines at shutdown.
 pub const LOG_FINISH_MS: u64 = 5_000;
 /// Buckets of which it is remembered whether they have a log.
 pub const LOGGED_REMEMBERED_MAX: usize = 4096;
@@ -66,9 +66,9 @@ pub const CHANGES_JSON_MAX_BYTES: usize = 8 << 20;
 /// JSON bodies above [`JSON_MAX_BYTES`], or of unknown length, that are held in memory at a time.
 pub const LONG_JSON_MAX: usize = 8;
 
-/// A body of which nothing arrives for this long is given up.
+/// A body of which nothing arrives for this long is aborted.
 pub const BODY_STALL_MS: u64 = 30_000;
-/// A body is given up when its client was waited for this long, all pauses together, for fewer than
+/// A body is aborted when its client was waited for this long, all pauses together, for fewer than
 /// [`BODY_PACE_BYTES`]. Time in which the gateway itself was busy does not count.
 pub const BODY_PACE_MS: u64 = 60_000;
 /// See [`BODY_PACE_MS`]: 1 KiB a second.
@@ -76,7 +76,7 @@ pub const BODY_PACE_BYTES: u64 = 60 << 10;
 
 /// What is read and thrown away of a body whose request was refused, so that its client sees the answer and not a reset.
 pub const DRAIN_MAX_BYTES: u64 = 8 << 20;
-/// How long that goes on.
+/// How long that continues.
 pub const DRAIN_MS: u64 = 5_000;
 /// Bodies that are thrown away at a time; more are cut off.
 pub const DRAINS_MAX: usize = 64;

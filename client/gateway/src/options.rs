@@ -1,4 +1,4 @@
-//! What can be set.
+//! Gateway options.
 
 use crate::limits::REQUESTS_MAX;
 use crate::sse::NamedKeys;
@@ -8,7 +8,7 @@ use cairn_common::policy::ObjectOwnership;
 use http::StatusCode;
 use std::sync::Arc;
 
-/// Metrics of the process that a gateway is in, for whoever may see them. It knows by itself who that is, so that they can be read while no
+/// Metrics of the gateway's process, for callers that may see them. It authorizes them itself, so that they can be read while no
 /// master answers.
 #[async_trait]
 pub trait MetricsSource: Send + Sync {

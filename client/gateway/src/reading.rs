@@ -1,4 +1,4 @@
-//! Reading a file as HTTP has it, at both doors: the bytes that are asked for, and the headers that were stored with them.
+//! Reading a file over HTTP, for both APIs: the requested bytes, and the headers that were stored with them.
 
 use crate::conditions::if_range_holds;
 use crate::context::GatewayContext;
@@ -39,7 +39,7 @@ pub(crate) async fn open(
     Ok((open(GetRange::All, condition).await?, GetRange::All))
 }
 
-/// Whether `If-Range` names the version that is there.
+/// Whether `If-Range` names the existing version.
 async fn names_version(
     client: &Client,
     path: &FilePath,
@@ -73,7 +73,7 @@ pub(crate) fn stored_headers(info: &FileInfo, kind: &'static str) -> HeaderMap {
     headers
 }
 
-/// The end of the year 9999, behind which there are no dates.
+/// The end of the year 9999, after which there are no dates.
 const DATES_END_MS: u64 = 253_402_300_799_999;
 
 /// A time as HTTP writes it, from milliseconds since 1970.

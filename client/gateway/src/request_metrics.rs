@@ -1,4 +1,4 @@
-//! What requests add to the metrics. Each kind of request finds its figures once: finding them by name costs more than counting.
+//! Request metrics. Each kind of request looks up its metric handles once: a lookup by name costs more than counting.
 
 use crate::access_log::Api;
 use cairn_common::telemetry::REQUEST_DURATION;
@@ -84,7 +84,7 @@ fn class(operation: &str) -> &'static str {
         | "CreateUpload"
         | "AppendUpload" => "write",
         "DeleteObject" | "DeleteObjects" | "DeleteFile" => "delete",
-        // Waits for events, as long as it is told to.
+        // Waits for events, as long as the caller specifies.
         "ListEvents" => "other",
         name if name.starts_with("List") => "list",
         _ => "other",
@@ -92,7 +92,7 @@ fn class(operation: &str) -> &'static str {
 }
 
 impl RequestMetrics {
-    /// Nothing is counted yet. Durations are there before the first request: a rate needs a first value.
+    /// Nothing is counted yet. Durations exist before the first request: a rate needs a first value.
     pub(crate) fn new() -> RequestMetrics {
         for api in [Api::S3, Api::Native] {
             for class in ["read", "write", "list", "delete", "other"] {
@@ -102,7 +102,7 @@ impl RequestMetrics {
         RequestMetrics::default()
     }
 
-    /// Counts a request that is over. `key`: the access key that it came with, if that was accepted.
+    /// Counts a finished request. `key`: the access key that it came with, if that was accepted.
     pub(crate) fn count(
         &self,
         kind: RequestKind,

@@ -1,4 +1,4 @@
-//! Places that all clients share, and of which none gets all.
+//! Permits that all clients share; no client gets all of them.
 
 use cairn_common::listen::Peer;
 use std::collections::BTreeMap;
@@ -22,7 +22,7 @@ impl Sharer {
     }
 }
 
-/// A number of places. One client gets three quarters of them at most: what is left is enough for the others to go on.
+/// A pool of permits. One client gets at most three quarters: the rest is enough for the others to continue.
 pub(crate) struct Shares {
     all: Arc<Semaphore>,
     most: usize,
@@ -53,7 +53,7 @@ impl Shares {
     /// Waits for a place. Cancel-safe.
     pub(crate) async fn acquire(self: &Arc<Shares>, sharer: Sharer) -> Place {
         let (mut place, own) = self.begin(sharer);
-        // Nobody closes these semaphores. Who waits for its own part keeps no place from others.
+        // These semaphores are never closed. A client that waits for its own share withholds no permit from others.
         place.own = own.acquire_owned().await.ok();
         place.all = Arc::clone(&self.all).acquire_owned().await.ok();
         place
@@ -78,7 +78,7 @@ impl Drop for Place {
     fn drop(&mut self) {
         drop((self.all.take(), self.own.take()));
         let mut own = self.shares.own.lock().unwrap_or_else(PoisonError::into_inner);
-        // Who has a place, or waits for one, has a reference too.
+        // Every holder of a permit, and every waiter, has a reference too.
         if own.get(&self.sharer).is_some_and(|own| Arc::strong_count(own) == 1) {
             own.remove(&self.sharer);
         }

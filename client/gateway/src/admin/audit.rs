@@ -1,4 +1,4 @@
-//! What an audit looked at, and what it found.
+//! What an audit checked, and what it found.
 
 use super::{moment, node_name};
 use cairn_common::membership::Membership;
@@ -8,12 +8,12 @@ use serde::Serialize;
 /// Something that is wrong.
 #[derive(Clone, Debug, Serialize)]
 pub struct FindingRecord {
-    /// `state`: a row of the masters' state is not what it should be; `silent`: a node did not answer; `short`: a chunk lacks copies; `lost`: no owner
+    /// `state`: a row of the masters' state is wrong; `silent`: a node did not answer; `short`: a chunk lacks replicas; `lost`: no owner
     /// has it.
     pub finding: &'static str,
     /// Which chunk.
     pub chunk: Option<String>,
-    /// Copies that are wanted.
+    /// Replicas required.
     pub wanted: Option<u8>,
     /// Owners that have it.
     pub holders: Vec<String>,
@@ -44,7 +44,7 @@ impl FindingRecord {
     }
 }
 
-/// A copy that nothing refers to.
+/// An unreferenced replica.
 #[derive(Clone, Debug, Serialize)]
 pub struct UnreferencedRecord {
     /// Of which chunk.
@@ -72,7 +72,7 @@ impl UnreferencedRecord {
 /// What an audit looked at.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct AuditRecord {
-    /// Whether every copy was read back.
+    /// Whether every replica was read and verified.
     pub deep: bool,
     /// With which slot it ended before its end.
     pub ended_at: Option<u16>,
@@ -80,11 +80,11 @@ pub struct AuditRecord {
     pub chunks: u64,
     /// Their bytes.
     pub bytes: u64,
-    /// Their copies that are where they belong.
+    /// Their correctly placed replicas.
     pub copies: u64,
     /// How much is wrong.
     pub findings: u64,
-    /// Copies that nothing refers to and that were written or found in the last hour.
+    /// Unreferenced replicas that were written or found in the last hour.
     pub unreferenced_hour: u64,
     /// Their bytes.
     pub unreferenced_hour_bytes: u64,
@@ -99,7 +99,7 @@ pub struct AuditRecord {
 }
 
 impl AuditRecord {
-    /// Counts a stretch of an audit.
+    /// Adds one page of an audit.
     pub fn add(&mut self, audited: &AuditPage) {
         self.chunks += audited.chunks;
         self.bytes += audited.bytes;

@@ -1,4 +1,4 @@
-//! Names in the certificates of nodes, and the key that every secret of the cluster follows from.
+//! Names in node certificates, and the key from which every secret of the cluster is derived.
 
 use super::{moment, node_name};
 use cairn_common::ids::NodeId;

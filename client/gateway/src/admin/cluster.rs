@@ -1,4 +1,4 @@
-//! The cluster in figures, and what needs an operator.
+//! Cluster statistics, and what needs an operator.
 
 use super::nodes::silent_nodes;
 use super::rebalance::eta_seconds;
@@ -6,7 +6,7 @@ use cairn_common::membership::NodeState;
 use cairn_common::wire::master::Status;
 use serde::Serialize;
 
-/// The cluster in figures.
+/// Cluster statistics.
 #[derive(Clone, Debug, Serialize)]
 pub struct ClusterRecord {
     /// How it is, in a line.
@@ -21,7 +21,7 @@ pub struct ClusterRecord {
     pub epoch: u64,
     /// Rings that chunks are placed by: more than one while data moves.
     pub rings: usize,
-    /// Copies of buckets that ask for none.
+    /// Replica count of buckets that set none.
     pub replicas: u8,
     /// Whether that number rises as nodes come, up to 3.
     pub replicas_rise: bool,
@@ -33,9 +33,9 @@ pub struct ClusterRecord {
     pub bytes: u64,
     /// Bytes of uploads that are no files yet.
     pub pending_bytes: u64,
-    /// Manifests that no version needs any more.
+    /// Manifests that no version references.
     pub releasing: u64,
-    /// Chunks known to lie off their owners.
+    /// Chunks known to be stored off their owners.
     pub misplaced: u64,
     /// Name of the master that leads.
     pub leader: Option<String>,

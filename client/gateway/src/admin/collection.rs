@@ -1,4 +1,4 @@
-//! How the removal of bytes that no file needs goes.
+//! Progress of garbage collection.
 
 use super::moment;
 use cairn_common::ids::Stamp;
@@ -12,7 +12,7 @@ pub struct CollectRecord {
     pub paused: bool,
     /// For how long bytes of removed files are kept, so that readers can finish.
     pub read_grace_seconds: u64,
-    /// Manifests whose references are kept until their grace is over.
+    /// Manifests whose references are kept until their grace period ends.
     pub releasing: u64,
 }
 
@@ -32,7 +32,7 @@ pub struct HoldRecord {
     pub made: String,
     /// When its files stop being kept for it.
     pub until: String,
-    /// What it is, for people.
+    /// A human-readable description.
     pub purpose: String,
 }
 
@@ -43,7 +43,7 @@ impl From<&Hold> for HoldRecord {
     }
 }
 
-/// How collection goes on a node.
+/// Progress of collection on a node.
 #[derive(Clone, Debug, Serialize)]
 pub struct CollectionRecord {
     /// Its name.
@@ -58,7 +58,7 @@ pub struct CollectionRecord {
     pub collected_bytes: u64,
     /// Given back by compaction since the node started.
     pub compacted_bytes: u64,
-    /// It would free too much at once, and waits for an operator to let it run.
+    /// It would free too much in one go, and waits for an operator to let it run.
     pub stopped: bool,
 }
 

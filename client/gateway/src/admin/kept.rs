@@ -1,15 +1,15 @@
-//! What takes room beside files: why it is kept, and until when.
+//! What takes space besides files: why it is kept, and until when.
 
 use super::moment;
 use cairn_common::wire::master::Status;
 use serde::Serialize;
 
-/// Something that takes room beside files.
+/// Something that takes space besides files.
 #[derive(Clone, Debug, Serialize)]
 pub struct KeptRecord {
     /// `versions`, `history`, `readers`, `backup` or `collection`.
     pub kept: &'static str,
-    /// Its bytes, of one copy of each, but for `collection`, where they are those of all copies; `null`: that is not counted.
+    /// Its bytes, counting one replica of each, but all replicas for `collection`; `null`: not counted.
     pub bytes: Option<u64>,
     /// Until when.
     pub until: String,

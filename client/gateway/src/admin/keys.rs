@@ -14,7 +14,7 @@ pub struct NewKeyRecord {
     /// Its secret, which is shown this once. Absent if it was written to a file.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub secret_key: Option<String>,
-    /// Its name, for people.
+    /// Its human-readable name.
     pub name: String,
 }
 
@@ -23,11 +23,11 @@ pub struct NewKeyRecord {
 pub struct KeyRecord {
     /// Its id.
     pub access_key: String,
-    /// Its name, for people.
+    /// Its human-readable name.
     pub name: String,
     /// Number of the tenant whose buckets it sees.
     pub tenant: u32,
-    /// Whether it may administer the cluster.
+    /// Whether it has admin rights.
     pub cluster_admin: bool,
     /// What it may do: see [`parse_grant`].
     pub grants: Vec<String>,

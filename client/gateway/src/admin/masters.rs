@@ -1,4 +1,4 @@
-//! The masters' group.
+//! The Raft group.
 
 use cairn_common::wire::master::{MasterMember, MasterRole, MastersStatus};
 use serde::Serialize;

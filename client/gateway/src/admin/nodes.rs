@@ -40,7 +40,7 @@ pub struct NodeRecord {
     pub damaged: u64,
     /// How long ago it was last heard of; absent: never, or it holds no chunks.
     pub heard_ms_ago: Option<u64>,
-    /// Share of all copies that it should hold, in percent.
+    /// Share of all replicas that it should hold, in percent.
     pub share_percent: f64,
     /// Chunks that it should hold and has not yet.
     pub missing: u64,
@@ -56,11 +56,11 @@ pub struct NodeRecord {
     pub compared_ms: u64,
     /// When its last pass of reading everything back ended, in milliseconds since 1970; 0: not yet.
     pub scrubbed_ms: u64,
-    /// How far the current pass is, in percent: what is behind it was read back in this pass, the rest in the one before.
+    /// Progress of the current scrub pass, in percent: that share was scrubbed in this pass, the rest in the one before.
     pub scrub_percent: u64,
-    /// Copies that reading back found bad.
+    /// Replicas that the scrub found corrupt.
     pub scrub_bad: u64,
-    /// When the slot was read back that has waited longest for it, in milliseconds since 1970; 0: one never was.
+    /// When the least recently scrubbed slot was scrubbed, in milliseconds since 1970; 0: a slot never was.
     pub oldest_slot_ms: u64,
 }
 
@@ -141,7 +141,7 @@ pub struct VolumeRecord {
     pub chunks: Option<u64>,
     /// Damaged records found on it since its node started.
     pub damaged: Option<u64>,
-    /// When the slot was read back that has waited longest for it, in milliseconds since 1970; 0: one never was.
+    /// When the least recently scrubbed slot was scrubbed, in milliseconds since 1970; 0: a slot never was.
     pub oldest_slot_ms: Option<u64>,
     /// Why it takes no more.
     pub fault: Option<String>,
@@ -183,13 +183,13 @@ pub fn find_node<'a>(status: &'a Status, name: &str) -> Option<&'a Node> {
     status.membership.nodes.values().find(|node| node.state != NodeState::Removed && node.name == name)
 }
 
-/// The disk of a node that is in service under a label.
+/// Finds the node's in-service disk that has this label.
 pub fn find_volume(node: &Node, label: &str) -> Option<VolumeId> {
     let found = node.volumes.iter().find(|(_, volume)| volume.state.is_in_service() && volume.label == label);
     found.map(|(id, _)| *id)
 }
 
-/// Nodes that should be heard of and are not, with the seconds since they were.
+/// Nodes that should send heartbeats and do not, with the seconds since their last one.
 pub fn silent_nodes(status: &Status) -> impl Iterator<Item = (String, u64)> {
     status.membership.nodes.values().filter_map(|node| Some((node.name.clone(), status.silent_ms(node)? / 1000)))
 }

@@ -1,4 +1,4 @@
-//! How chunks move between nodes, and how many would if the ring were another one.
+//! How chunks move between nodes, and how many would move with a different ring.
 
 use cairn_common::ids::{Epoch, NodeId};
 use cairn_common::membership::Membership;
@@ -29,7 +29,7 @@ pub struct RebalanceRecord {
 }
 
 impl RebalanceRecord {
-    /// How it goes in all, by how it goes on each node.
+    /// The overall progress, from the progress of each node.
     pub fn new(status: &Status, moving: &[MovingRecord]) -> RebalanceRecord {
         RebalanceRecord {
             paused: status.rebalance.paused,
@@ -89,7 +89,7 @@ pub(super) fn eta_seconds(status: &Status) -> Option<u64> {
 pub struct ShareRecord {
     /// Its name.
     pub node: String,
-    /// Share of all copies that it should hold now, in percent.
+    /// Share of all replicas that it should hold now, in percent.
     pub share_percent: f64,
     /// The same after the change.
     pub new_share_percent: f64,
@@ -98,7 +98,7 @@ pub struct ShareRecord {
 /// How much a change of the ring would move.
 #[derive(Clone, Debug, Serialize)]
 pub struct MovementRecord {
-    /// Share of all copies that would change hands, in percent.
+    /// Share of all replicas that would move, in percent.
     pub moved_percent: f64,
     /// The least that any placement with the new shares could move.
     pub minimum_percent: f64,

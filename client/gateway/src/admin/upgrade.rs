@@ -1,4 +1,4 @@
-//! How an upgrade goes, and what runs where.
+//! Progress of an upgrade, and what runs where.
 
 use super::{moment, node_name, role_names};
 use cairn_common::membership::Membership;
@@ -8,13 +8,13 @@ use serde::Serialize;
 /// How an upgrade goes.
 #[derive(Clone, Debug, Serialize)]
 pub struct UpgradeRecord {
-    /// `finished`; `replacing`, while a master runs an earlier release; `held`; or `waiting`, until it is finished by itself.
+    /// `finished`; `replacing`, while a master runs an earlier release; `held`; or `waiting` to finish automatically.
     pub state: &'static str,
     /// The feature level that is used.
     pub feature_level: u16,
     /// The one that the newest release brings.
     pub newest_level: u16,
-    /// When it is finished by itself.
+    /// When it finishes automatically.
     pub finishes: Option<String>,
     /// What is left to do.
     pub left: String,

@@ -1,4 +1,4 @@
-//! Where buckets can have events sent.
+//! Webhooks: targets for bucket events.
 
 use cairn_client::{Client, Error};
 use cairn_common::ids::TenantId;
@@ -12,7 +12,7 @@ use serde::Serialize;
 pub struct WebhookRecord {
     /// Its name.
     pub name: String,
-    /// Where events are sent, with the tenants behind a `#`, which is not sent.
+    /// Where events are sent, with the tenants after a `#`, which is not sent.
     pub url: String,
     /// Whether it is called with a token.
     pub token: bool,
@@ -37,7 +37,7 @@ impl From<WebhookInfo> for WebhookRecord {
 pub struct WebhookChange {
     /// Where events are sent.
     pub url: String,
-    /// What it is told to know who calls, if anything. One that it has is not sent to another server unless it is given again.
+    /// The token by which it knows the caller, if any. An existing one is not sent to another server unless it is given again.
     pub token: Option<Option<String>>,
     /// Tenants whose buckets may send it events, beside those that have an administrator of the cluster.
     pub tenants: Option<Vec<TenantId>>,

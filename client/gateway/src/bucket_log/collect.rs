@@ -1,4 +1,4 @@
-//! Lines that wait to be stored: bounded, by bucket, in the order in which they came.
+//! Lines that wait to be stored: bounded, per bucket, in arrival order.
 
 use crate::limits::{LOG_BYTES_MAX, LOG_OBJECT_BYTES, LOG_SOURCE_BYTES_MAX};
 use cairn_common::ids::TenantId;
@@ -49,11 +49,11 @@ struct Source {
 /// What became of a line.
 #[derive(Clone, Debug)]
 pub(super) enum Noted {
-    /// It is the first of its bucket that waits: somebody must store it, and can be hurried.
+    /// The first pending line of its bucket: a task must store it, and can be hurried.
     First(Arc<Notify>),
     /// It waits with others.
     Waits,
-    /// There is no room for it. `true`: nor was there for the one before it.
+    /// There is no space for it. `true`: nor was there for the one before it.
     Lost(bool),
 }
 
@@ -101,7 +101,7 @@ impl Waiting {
         if is_new { Noted::First(Arc::clone(&source.hurry)) } else { Noted::Waits }
     }
 
-    /// Takes all lines of a bucket to be stored. If there are none, whoever stores them is done.
+    /// Takes all lines of a bucket to be stored. If there are none, the storing task is done.
     pub(super) fn take(&self, bucket: &BucketName) -> Vec<Batch> {
         let mut sources = self.sources();
         let batches = sources.all.get_mut(bucket).map(|source| std::mem::take(&mut source.batches)).unwrap_or_default();
@@ -111,7 +111,7 @@ impl Waiting {
         batches
     }
 
-    /// Lines that were taken are stored, or given up.
+    /// Lines that were taken are stored, or dropped.
     pub(super) fn done(&self, bucket: &BucketName, batch: &Batch, stored: bool) {
         let sources = &mut *self.sources();
         if let Some(source) = sources.all.get_mut(bucket) {
@@ -125,7 +125,7 @@ impl Waiting {
         self.sources().remove(bucket);
     }
 
-    /// Has everything stored at once.
+    /// Has everything stored now.
     pub(super) fn hurry(&self) {
         self.sources().all.values().for_each(|source| source.hurry.notify_one());
     }

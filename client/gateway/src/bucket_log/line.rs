@@ -1,8 +1,8 @@
 //! A line of the access log of a bucket, field by field as S3 has it ("Amazon S3 server access log format", Amazon S3 User Guide). What is not
 //! known is `-`.
 //!
-//! Most of a line is text of strangers. It is percent-encoded wherever it could end its field or the line, and signatures and tokens
-//! are left out: whoever may read the log may not do what they allow.
+//! Most of a line is untrusted text. It is percent-encoded wherever it could end its field or the line, and signatures and tokens
+//! are left out: a reader of the log must not gain the access that they give.
 
 use crate::access_log::Api;
 use crate::s3::{in_capitals, rest_name};
@@ -95,7 +95,7 @@ impl Line<'_> {
             known(self.tls.map(|tls| tls.version)),
             // There are no access points.
             "-".to_owned(),
-            // S3 has a region behind this by now, which is always the same here, and which programs do not expect that know the format of
+            // S3 has a region after this by now, which is always the same here, and which programs do not expect that know the format of
             // before, as Ceph writes it.
             if self.by_acl { "Yes" } else { "-" }.to_owned(),
         ]
@@ -113,7 +113,7 @@ fn known(value: Option<impl Display>) -> String {
     value.map_or_else(|| "-".to_owned(), |value| value.to_string())
 }
 
-/// Text of strangers, as a field of its own.
+/// Untrusted text, as a field of its own.
 fn bare(text: &[u8]) -> String {
     if text.is_empty() { "-".to_owned() } else { percent_encode(text, BARE).to_string() }
 }

@@ -1,8 +1,8 @@
 //! Access logs of buckets, as S3 has them: a line for each request, stored in a bucket that the owner chose.
 //!
-//! Whoever serves a request notes what its line needs ([`request`]). When the answer is over, the [`line`] waits in memory ([`collect`]), and is
+//! The handler of a request records what its line needs ([`request`]). When the response has ended, the [`line`] waits in memory ([`collect`]), and is
 //! stored with others within ten seconds ([`store`]), under a key that no other log has ([`key`]). So a process that crashes loses the lines of at most ten seconds, and
-//! one that is told to end stores them first.
+//! one that shuts down stores them first.
 //!
 //! No request waits for its line. As long as no bucket of the cluster has a log, none is noted either. Logs are stored without a request of their own,
 //! so a bucket can have its log in itself.
@@ -65,7 +65,7 @@ pub(crate) async fn is_taken(
     }
 }
 
-/// Takes note of a request that is over, if a bucket that it is about may have a log.
+/// Records a finished request, if a bucket that it concerns may have a log.
 pub(crate) fn note(context: &Arc<GatewayContext>, notes: &RequestNotes, over: &FinishedRequest<'_>) {
     for (bucket, line) in notes.lines(over, |bucket| context.may_have_log(bucket)) {
         match context.logs.waiting.add(&bucket, notes.day(), &line) {
@@ -76,7 +76,7 @@ pub(crate) fn note(context: &Arc<GatewayContext>, notes: &RequestNotes, over: &F
     }
 }
 
-/// Lines will never be stored. `told`: that was said before.
+/// Counts lost lines. `told`: the loss was already logged.
 fn lose(bucket: &BucketName, lines: u64, told: bool) {
     metrics::counter!("cairn_gateway_bucket_log_lines_total", "outcome" => "lost").increment(lines);
     if !told {

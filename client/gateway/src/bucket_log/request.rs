@@ -52,7 +52,7 @@ impl OtherObject {
     }
 }
 
-/// What is known of a request when it is over.
+/// What is known of a finished request.
 pub(crate) struct FinishedRequest<'a> {
     pub(crate) api: Api,
     pub(crate) peer: Option<IpAddr>,

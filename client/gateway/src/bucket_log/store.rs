@@ -1,6 +1,6 @@
-//! Stores the lines that wait: a task for each bucket that has some, which ends with them.
+//! Stores pending lines: one task per bucket that has some, which ends when none are left.
 //!
-//! A log that its bucket does not take is tried again, less and less often, until it is taken. Meanwhile lines wait, and no request does.
+//! A log that its bucket rejects is retried with backoff until it is accepted. Meanwhile lines wait, and no request does.
 
 use super::{key, lose};
 use crate::bucket_log::collect::Batch;
@@ -131,9 +131,9 @@ impl<'a> LogTask<'a> {
         true
     }
 
-    /// Stores a log, however often that must be tried. `false`: it is given up.
+    /// Stores a log, with as many retries as that takes. `false`: it is dropped.
     async fn store(&mut self, batch: &Batch) -> bool {
-        // The same whenever it is tried again, so that it is there once.
+        // The same on every retry, so that the log is stored once.
         let (unique, now_ms) = (format!("{:016X}", self.context.random.number()), self.context.clock.wall_ms());
         loop {
             let tried = match self.look().await {

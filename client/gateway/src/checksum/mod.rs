@@ -87,7 +87,7 @@ impl Algorithm {
     }
 }
 
-/// A checksum as S3 writes it: base64, behind a composite's value `-` and the number of its parts.
+/// A checksum as S3 writes it: base64, for a composite followed by `-` and the number of its parts.
 pub(crate) fn encode(checksum: &cairn_common::file::Checksum) -> String {
     let value = STANDARD.encode(&checksum.value);
     match checksum.parts {

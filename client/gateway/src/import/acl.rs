@@ -1,4 +1,4 @@
-//! Access control lists of the old store. What they allow everybody comes along as a canned list; accounts of that store mean nothing here.
+//! Access control lists of the old store. Public grants are imported as a canned list; accounts of that store mean nothing here.
 
 use super::{Applied, Importer, S3Bucket, Setting};
 use crate::limits::REMEMBERED_MS;

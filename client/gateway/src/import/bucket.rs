@@ -1,4 +1,4 @@
-//! A bucket of an S3 store, asked with patience.
+//! A bucket of an S3 store, accessed with retries.
 
 use crate::s3_client::{Element, S3Body, S3Call, S3Client, S3Failure};
 use base64::Engine as _;

@@ -1,4 +1,4 @@
-//! The listings of both sides, walked side by side. Memory: a page of each.
+//! The listings of both sides, walked in step. Memory: a page of each.
 
 use super::listing::{Listing, StoredKey};
 use super::{Difference, KeyState, S3Bucket};
@@ -7,7 +7,7 @@ use cairn_common::seam::{Clock as _, SystemClock};
 use futures::Stream;
 use std::sync::Arc;
 
-/// Two listings, side by side.
+/// Two listings, walked in step.
 pub struct Comparison {
     source: Listing,
     target: Listing,
@@ -37,7 +37,7 @@ impl Comparison {
         Comparison { target_side: None, ..self }
     }
 
-    /// The same for the keys behind one, up to and with another.
+    /// The same for the keys after one key, up to and including another.
     pub(super) fn between(self, after: &str, until: &str) -> Comparison {
         let (source, target) = (self.source.after(after).until(until), self.target.after(after).until(until));
         Comparison { source, target, last: Some(after.to_owned()), ..self }
@@ -52,7 +52,7 @@ impl Comparison {
             self.next.1 = self.target.next().await?;
         }
         let (versions, now_ms) = (self.versions, SystemClock::new().wall_ms());
-        // Some stores list folder by folder, in an order of their own: such a key is looked up.
+        // Some stores list directory by directory, in their own order: such a key is looked up.
         if let Some(there) = self.next.0.take_if(|there| Some(&there.key) <= self.last.as_ref()) {
             let here = match &self.target_side {
                 Some(target) => Listing::of_target(target, &there.key).find(&there.key).await?,
@@ -98,7 +98,7 @@ impl Comparison {
         Ok((gone, imported))
     }
 
-    /// All keys; it ends behind an error.
+    /// All keys; it ends after an error.
     pub fn into_stream(self) -> impl Stream<Item = Result<Difference, S3Failure>> + Send {
         futures::stream::try_unfold(self, |mut all| async move { Ok(all.next().await?.map(|next| (next, all))) })
     }

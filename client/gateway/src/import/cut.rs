@@ -1,4 +1,4 @@
-//! Where an object was cut that came in parts: cut in the same places, its bytes can be checked against its ETag.
+//! The part boundaries of a multipart object: split at the same offsets, its bytes can be checked against its ETag.
 
 use md5::{Digest as _, Md5};
 

@@ -35,7 +35,7 @@ pub struct Difference {
     pub missing: Vec<StoredVersion>,
     /// Objects that both sides have, there and here, the oldest first.
     pub(super) pairs: Vec<(StoredVersion, StoredVersion)>,
-    /// Versions that an import has brought and that are not there any more, the newest first.
+    /// Versions that an import has brought and that the old store no longer has, newest first.
     pub(super) gone: Vec<StoredVersion>,
     /// Versions there that cannot be copied, because later ones are here.
     left_out: u64,

@@ -68,7 +68,7 @@ impl StoredVersion {
         here.is_imported || self.modified_ms > here.modified_ms
     }
 
-    /// The time that it gets behind a version of `after_ms`.
+    /// The time that it gets after a version of `after_ms`.
     pub(super) fn time_here(&self, after_ms: u64, now_ms: u64) -> u64 {
         // With a time of 1970 every lifecycle rule would remove it.
         let own = if self.modified_ms == 0 { now_ms } else { self.modified_ms.min(now_ms) };
@@ -88,7 +88,7 @@ type Markers = Vec<(&'static str, String)>;
 /// A key, whether the version is its latest, and the version.
 type Entry = (String, bool, StoredVersion);
 
-/// A listing that goes on as far as it is read. Memory: a page, and the versions of one key.
+/// A listing that is fetched as it is read. Memory: a page, and the versions of one key.
 pub(super) struct Listing {
     side: Arc<S3Bucket>,
     prefix: String,
@@ -96,15 +96,15 @@ pub(super) struct Listing {
     headers: Headers,
     /// Of the next page; `None`: that was the last.
     next: Option<Markers>,
-    /// It ends at the first key behind this one.
+    /// It ends at the first key after this one.
     until: Option<String>,
     keys: VecDeque<StoredKey>,
     /// How many pages there were, and where one of them ended.
     pages: u64,
     seen: (String, String),
-    /// The highest key so far, if what lies behind it is asked for at the end.
+    /// The highest key so far, if the keys after it are requested at the end.
     highest: Option<String>,
-    /// The key behind which that was done last.
+    /// The key after which that was last done.
     doubted: String,
 }
 
@@ -136,7 +136,7 @@ impl Listing {
         Listing { highest: Some(String::new()), ..self }
     }
 
-    /// The same, beginning behind a key.
+    /// The same, beginning after a key.
     pub(super) fn after(self, key: &str) -> Listing {
         Listing { next: Some(self.behind(key)), ..self }
     }
@@ -158,7 +158,7 @@ impl Listing {
         Ok(self.next().await?.filter(|found| found.key == key).map(|found| found.versions).unwrap_or_default())
     }
 
-    /// The next key. One whose versions go on in the next page is held back until they are there.
+    /// The next key. One whose versions continue in the next page is held back until they arrive.
     pub(super) async fn next(&mut self) -> Result<Option<StoredKey>, S3Failure> {
         while self.keys.len() < 2 && self.next.is_some() {
             self.page().await?;
@@ -271,7 +271,7 @@ fn in_order(found: &mut [Entry]) {
 mod tests {
     use super::*;
 
-    /// `a5` is a version of the key `a` with the time 5, `A5` a delete marker; `*` behind it says that it is the latest.
+    /// `a5` is a version of the key `a` with the time 5, `A5` a delete marker; a trailing `*` says that it is the latest.
     fn ordered(page: &str) -> String {
         let entry = |word: &str| {
             let (modified_ms, is_marker) = (word[1..2].parse().unwrap(), word.starts_with(char::is_uppercase));

@@ -34,7 +34,7 @@ use listing::{Listing, StoredKey};
 use std::sync::Arc;
 use tokio::sync::OnceCell;
 
-/// Is told of so many bytes that were read from the old store; they go on when it is done.
+/// Called with the number of bytes read from the old store; they pass on when it is done.
 pub type Flow = Arc<dyn Fn(usize) -> BoxFuture<'static, ()> + Send + Sync>;
 
 /// Brings what one bucket has into another. All of its methods are cancel-safe.
@@ -56,7 +56,7 @@ pub(crate) struct Learnt {
     has_acls: OnceCell<bool>,
     /// Set once the bucket here allows them.
     allows_acls: OnceCell<()>,
-    /// Whether the bucket here encrypts everything by itself.
+    /// Whether the bucket here encrypts everything by default.
     encrypts_all: OnceCell<bool>,
 }
 
@@ -120,7 +120,7 @@ impl Importer {
         Ok(applied)
     }
 
-    /// Makes `current` of the old store the current version here, behind those before it that are missing.
+    /// Makes `current` of the old store the current version here, after the missing versions that precede it.
     pub(crate) async fn fetch(&self, key: &str, current: StoredVersion) -> Result<(), S3Failure> {
         let mut here = Listing::of_target(&self.target, key).find(key).await?;
         if self.options.versions {

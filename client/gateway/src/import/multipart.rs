@@ -1,6 +1,6 @@
-//! Copies an object part by part, cut as it was, and goes on with the parts that an interrupted copy has left.
+//! Copies an object part by part, with its original boundaries, and resumes from the parts that an interrupted copy has left.
 //!
-//! Uploads of imports are told from those of applications by a label: one more part, with the highest number, whose bytes are a hash of what is being
+//! A label distinguishes uploads of imports from those of applications: one more part, with the highest number, whose bytes are a hash of what is being
 //! copied. The end of the upload does not name that part, which removes it.
 
 use super::cut::{Cut, CutETag, etag_of_parts};
@@ -14,7 +14,7 @@ use futures::{StreamExt as _, TryStreamExt as _};
 use md5::{Digest as _, Md5};
 use std::collections::BTreeMap;
 
-/// Parts of one object that are copied at once.
+/// Parts of one object that are copied concurrently.
 const PARTS_AT_ONCE: usize = 4;
 /// The number of the part that is the label.
 const LABEL: u64 = PARTS_MAX as u64;
@@ -53,14 +53,14 @@ impl Importer {
         let cut = self.cut(transfer).await?;
         let upload = self.open_upload(transfer, cut, self.described(transfer, &about).await?).await?;
         let copied = self.fill_upload(transfer, cut, &upload).await;
-        // After a failure that passes, the next pass goes on with it.
+        // After a transient failure, the next pass resumes it.
         if copied.as_ref().map_or_else(|failure| !failure.passes(), |is_stored| !is_stored) {
             self.abort(key, &upload.id).await?;
         }
         copied
     }
 
-    /// Finds out where an object was cut. Where its store does not tell and several sizes are possible, it is read once more: its ETag tells.
+    /// Finds the part boundaries of an object. If its store does not report them and several sizes are possible, it is read again: its ETag decides.
     async fn cut(&self, transfer: &Transfer<'_>) -> Result<Cut, S3Failure> {
         let Transfer { key, version, .. } = transfer;
         let sizes = part_sizes(version.size, version.parts());

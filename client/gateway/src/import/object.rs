@@ -56,7 +56,7 @@ impl Transfer<'_> {
 }
 
 impl Importer {
-    /// Copies a version, or what is in its place by now, behind one of the time `after_ms`. Returns the time that it has got.
+    /// Copies a version, or what has replaced it by now, after one with the time `after_ms`. Returns the time that it got.
     pub(super) async fn copy(
         &self,
         key: &str,

@@ -1,6 +1,6 @@
-//! The header with which an import says what a version was in the old store: milliseconds since 1970, and behind a space its ETag.
+//! The header with which an import says what a version was in the old store: milliseconds since 1970, a space, and its ETag.
 //!
-//! It begins with `x-amz-`, so it counts only if it is signed: whoever was given a URL for an upload cannot add it.
+//! It begins with `x-amz-`, so it counts only if it is signed: the holder of a presigned upload URL cannot add it.
 
 use crate::s3_client::{S3Failure, parse_etag};
 use cairn_common::wire::command::Origin;

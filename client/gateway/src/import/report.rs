@@ -41,7 +41,7 @@ impl Importer {
     }
 }
 
-/// SHA-256 of a version; `None`: it is not there any more.
+/// SHA-256 of a version; `None`: it no longer exists.
 async fn digest(side: &S3Bucket, key: &str, version: &StoredVersion) -> Result<Option<Vec<u8>>, S3Failure> {
     let query = version.query();
     let read = || async {

@@ -1,5 +1,5 @@
-//! How a bucket is configured in the old store, set here as well. Documents go along as they are, so the gateway here judges them as it
-//! judges those of any client, and says what it cannot do.
+//! Copies a bucket's configuration from the old store. Documents are passed on unchanged, so the gateway here validates them like
+//! those of any client, and reports what it cannot do.
 
 use super::acl::KeptAcl;
 use super::{Importer, S3Bucket, patiently};
@@ -68,7 +68,7 @@ impl Setting {
         Setting::Logging,
     ];
 
-    /// What people call it.
+    /// Its display name.
     pub fn name(self) -> &'static str {
         match self {
             Setting::Versioning => "versioning",
@@ -143,11 +143,11 @@ impl Importer {
         }
         let original = setting.read(&self.source).await;
         if let Some(obstacle) = setting.obstacle() {
-            // Nobody needs the right to read what stays behind anyway.
+            // No right is needed to read what is not imported anyway.
             return Ok(original.ok().flatten().map(|_| SettingState::LeftOut(obstacle)));
         }
         let Some(original) = original? else {
-            // These let strangers in, or remove objects.
+            // These grant access to others, or delete objects.
             let is_risky = matches!(setting, Setting::Policy | Setting::Cors | Setting::Website | Setting::Lifecycle);
             return Ok((is_risky && setting.read(&self.target).await?.is_some()).then_some(SettingState::OnlyHere));
         };

@@ -1,6 +1,6 @@
-//! What a gateway does for imports that run in the cluster: it takes a task, does it, and says how far it is, one task at a time.
+//! A gateway's worker for imports that run in the cluster: it takes one task at a time, runs it, and reports its progress.
 //!
-//! A task that does not succeed, because a store is away, stays in its job and is taken again when its lease has ended. So an import outlasts
+//! A task that fails because a store is down stays in its job and is taken again when its lease has expired. So an import outlasts
 //! outages of either side, and the loss of any gateway.
 
 use super::listing::Listing;
@@ -22,9 +22,9 @@ use tokio::sync::oneshot;
 const PAUSE: Duration = Duration::from_secs(2);
 /// A range ends after so many keys, which one page of a listing has.
 const RANGE_KEYS: u64 = 990;
-/// Or after so many bytes, if it has an object for each that is copied at once.
+/// Or after so many bytes, if it has an object for each concurrent copy.
 const RANGE_BYTES: u64 = 1 << 30;
-/// Failures in a row that pass, after which a range is given up for now.
+/// Consecutive transient failures after which a range is abandoned for now.
 const HOPELESS: u32 = 16;
 
 /// Why a task did not succeed.
@@ -89,7 +89,7 @@ impl Worker<'_> {
         let writer = self.context.acting_as(Actor::Key(store.writer));
         let (end, ended) = oneshot::channel();
         let work = async {
-            // Whoever listens lives as long as this.
+            // The receiver lives as long as this.
             let _ = end.send(self.work(&task, (&importer, &writer), &pass).await);
             std::future::pending().await
         };
@@ -222,7 +222,7 @@ impl Worker<'_> {
         }
     }
 
-    /// Tells the masters what is new. `false`: the task is not this gateway's any more.
+    /// Reports progress to the masters. `false`: the task is no longer this gateway's.
     async fn tell(&self, task: &ImportTask, is_done: bool) -> Result<bool, Problem> {
         let news = std::mem::take(&mut *lock(&self.news));
         let change = |job: &mut ImportJob| {
@@ -277,7 +277,7 @@ impl Worker<'_> {
     }
 }
 
-/// The last key of the range that begins behind `after`; `None`: there is none.
+/// The last key of the range that begins after `after`; `None`: there is none.
 async fn end_of_range(importer: &Importer, after: &str, pass: &ImportPass) -> Result<Option<String>, S3Failure> {
     let mut listing = Listing::new(&importer.source, &importer.prefix, importer.options.versions).after(after);
     let (mut amount, mut last) = (Amount::default(), None);

@@ -1,4 +1,4 @@
-//! Who asks: HTTP Basic with an access key and its secret, or the same two as one Bearer token.
+//! Authentication: HTTP Basic with an access key and its secret, or the same two as one Bearer token.
 //!
 //! A Bearer token is `ACCESS.SECRET`: access keys have no dot in them, and what remains may have any letter that a token may
 //! (RFC 6750, section 2.1), so it can be put together in a shell without encoding anything.
@@ -20,8 +20,8 @@ use http::request::Parts;
 use http::{HeaderMap, Method, StatusCode, header};
 use std::sync::Arc;
 
-/// Finds out who asks, and by which link, if it is one. Nobody in particular may only read files, if their bucket shows them to
-/// everybody: everything else is refused here, before anything else of the request is looked at.
+/// Identifies the caller, and the link if it uses one. An anonymous caller may only read files that their bucket makes
+/// public: everything else is refused here, before anything else of the request is looked at.
 pub(crate) async fn authenticate(
     context: &GatewayContext,
     parts: &Parts,
@@ -50,7 +50,7 @@ pub(crate) async fn authenticate(
     Ok((identity(Some(context.credentials.check(&access, &secret).await?), parts), None))
 }
 
-/// Who asks, with what policies can ask about the request. Which action it is follows from what the masters are asked for.
+/// The caller, with the condition keys of the request. The action follows from the call to the masters.
 fn identity(credential: Option<Arc<AccessKey>>, parts: &Parts) -> Identity {
     Identity::new(credential, RequestContext { access: None, action: None, owner: None, facts: of_request(parts) })
 }
@@ -101,7 +101,7 @@ pub fn parse(text: &str) -> Option<(String, String, &'static str)> {
     (!access.is_empty() && !secret.is_empty()).then_some((access, secret, scheme))
 }
 
-/// Whether the caller may ask for this. The masters judge again.
+/// Whether the caller may request this. The masters authorize it again.
 pub(crate) async fn authorize(
     context: &GatewayContext,
     identity: &Identity,
@@ -109,7 +109,7 @@ pub(crate) async fn authorize(
     (target, query): (&Resource, &Query),
 ) -> Outcome<()> {
     if matches!(operation, Operation::GetFile | Operation::HeadFile) {
-        // The masters know what a bucket shows to everybody.
+        // The masters know what a bucket makes public.
         return Ok(());
     }
     if identity.is_nobody() {

@@ -41,7 +41,7 @@ struct BucketDocument {
     quota_bytes: Option<u64>,
     /// Files that it may hold; `null`: any number.
     quota_files: Option<u64>,
-    /// Prefixes below which anybody may read; `""`: all.
+    /// Prefixes that are publicly readable; `""`: all.
     public: Vec<String>,
     tags: Tags,
     /// For how long it can be read as it was.
@@ -113,7 +113,7 @@ struct NewBucketDocument {
     snapshot: Option<String>,
 }
 
-/// What is to be another way: a member that is not there stays as it is, one that is there is replaced whole, and `null` takes it back to what
+/// The settings to change: an absent member stays as it is, a present one is replaced whole, and `null` takes it back to what
 /// a new bucket has.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -124,7 +124,7 @@ pub(super) struct BucketPatch {
     quota_files: Option<Option<u64>>,
     #[serde(default, deserialize_with = "stated")]
     public: Option<Option<Vec<String>>>,
-    /// All labels that it is to have.
+    /// All tags that it is to have.
     #[serde(default, deserialize_with = "stated")]
     tags: Option<Option<Tags>>,
     #[serde(default, deserialize_with = "stated")]
@@ -135,7 +135,7 @@ pub(super) struct BucketPatch {
     access_log: Option<Option<AccessLogDocument>>,
 }
 
-/// A member that is there, be it `null`.
+/// A member that is present, even if `null`.
 pub(super) fn stated<'de, D: Deserializer<'de>, T: Deserialize<'de>>(value: D) -> Result<Option<Option<T>>, D::Error> {
     Option::deserialize(value).map(Some)
 }
@@ -174,7 +174,7 @@ fn seen(info: &BucketInfo) -> ExpectedSettings {
     ExpectedSettings { quota, public, tags, history_ms }
 }
 
-/// The tag of these settings. Its counts change with every file, and are in no tag: whoever changes settings does not mean them.
+/// The ETag of these settings. The counts change with every file and are in no ETag: a settings update is not about them.
 fn tag(seen: &ExpectedSettings) -> String {
     // Names, numbers and texts are never refused.
     let text = serde_json::to_vec(seen).unwrap_or_default();
@@ -186,7 +186,7 @@ async fn answer(client: &Client, status: StatusCode, name: &BucketName) -> Outco
     let (info, access, logging) = tokio::join!(client.bucket(name), client.bucket_access(name), client.logging(name));
     let info = info?;
     let tag = quoted(&tag(&seen(&info)));
-    // Masters of earlier releases do not tell, and others may not tell this key.
+    // Masters of earlier releases do not return it, and others may hide it from this key.
     let acls = access.ok().flatten().is_some_and(|access| access.has_acls());
     let logging = logging.ok().and_then(|(logged, _)| logged).map(|logged| logged.logging);
     let access_log = logging.map(|log| AccessLogDocument { bucket: log.target.into(), prefix: log.prefix });
@@ -228,7 +228,7 @@ pub(crate) async fn put(call: Call, body: IncomingBody, name: BucketName) -> Out
     answer(&client, status, &name).await
 }
 
-/// Makes a bucket of another one. One that is there already is never what was wanted.
+/// Makes a bucket of another one. An existing bucket is never what was wanted.
 async fn fork(client: &Client, wanted: NewBucketDocument, name: &BucketName) -> Outcome<Response> {
     let NewBucketDocument { replicas: None, fork: Some(from), snapshot } = wanted else {
         return Err(bad_request("A fork needs the bucket that it is made from, and has as many copies as that one."));
@@ -238,7 +238,7 @@ async fn fork(client: &Client, wanted: NewBucketDocument, name: &BucketName) -> 
     answer(client, StatusCode::CREATED, name).await
 }
 
-/// Configures a bucket. With `If-Match`: if its settings are those of that tag, which the commit judges.
+/// Configures a bucket. With `If-Match`: only if its settings have that ETag, which the commit checks.
 pub(crate) async fn patch(call: Call, body: IncomingBody, name: BucketName) -> Outcome<Response> {
     let mut change: BucketPatch = json::read(body).await?.unwrap_or_default();
     let mut condition = ConditionHeaders::HTTP.of_write(&call.headers)?;

@@ -1,5 +1,5 @@
 //! Where the chunks of a file are: for its owner, who wants to know whether it is safe. Nodes are named by their names; how they
-//! are reached is told to administrators only.
+//! are reached is shown to administrators only.
 
 use super::Call;
 use super::json;
@@ -22,7 +22,7 @@ struct ChunkLocationsDocument<'a> {
     /// Whether the masters keep the body themselves, as they do with small files.
     inline: bool,
     chunks: Vec<Chunk>,
-    /// To go on with: `?where&offset=`.
+    /// To continue with: `?where&offset=`.
     next_offset: Option<u64>,
 }
 
@@ -30,7 +30,7 @@ struct ChunkLocationsDocument<'a> {
 struct Chunk {
     offset: u64,
     size: u64,
-    /// BLAKE3 of the chunk; `null` for a stretch of zeros.
+    /// BLAKE3 of the chunk; `null` for a range of zeros.
     id: Option<String>,
     /// Nodes that should hold it.
     owners: Vec<Holder>,

@@ -1,4 +1,4 @@
-//! Changes of several files in one step: what was written under other names appears at once, or not at all.
+//! Changes of several files in one step: what was written under other names appears atomically, or not at all.
 
 use super::Call;
 use super::json;
@@ -114,7 +114,7 @@ fn on(tag: Option<String>, none: Option<Star>) -> Condition {
     Condition { if_match, if_none_match: none.map(|Star::Any| ETagCondition::Any), ..Condition::default() }
 }
 
-/// Makes all changes, or none. The masters judge for each whether the caller may make it.
+/// Makes all changes, or none. The masters authorize each one.
 pub(crate) async fn commit(call: Call, body: IncomingBody, bucket: BucketName) -> Outcome<Response> {
     // Long documents are read a few at a time.
     let is_short = content_length(&call.headers).is_some_and(|length| length <= JSON_MAX_BYTES as u64);
@@ -139,7 +139,7 @@ pub(crate) async fn commit(call: Call, body: IncomingBody, bucket: BucketName) -
     Ok(response)
 }
 
-/// The files that a change is made of, or whose state it goes by.
+/// The files that a change is made of, or whose state it depends on.
 fn looked_at(bucket: &BucketName, change: &BatchItem) -> Vec<FilePath> {
     let in_bucket = |key: &Key| FilePath { bucket: bucket.clone(), key: key.clone() };
     let target = |key: &Key, condition: &Condition| (!condition.is_empty()).then(|| in_bucket(key));

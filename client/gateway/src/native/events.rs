@@ -1,4 +1,4 @@
-//! What happened in a bucket, the oldest first: to be asked for again and again with the `next` of the page before.
+//! The events of a bucket, oldest first: clients poll with the `next` of the previous page.
 
 use super::Call;
 use super::json;
@@ -23,7 +23,7 @@ struct Event {
     time: String,
     /// A number beyond what JSON's readers keep exact.
     commit: String,
-    /// The version that is seen from then on, or the mark of its removal, where versions are kept.
+    /// The version that is current from then on, or the delete marker, where versions are kept.
     version: Option<String>,
     /// Of what is seen from then on; `null`: nothing is.
     size: Option<u64>,
@@ -47,13 +47,13 @@ impl From<FileEvent> for Event {
 #[derive(Serialize)]
 struct EventsDocument {
     events: Vec<Event>,
-    /// To go on with: `?after=`.
+    /// To continue with: `?after=`.
     next: String,
     /// Whether there may be more now.
     more: bool,
 }
 
-/// The events behind `?after=`; without it none, and where now is.
+/// The events after `?after=`; without it, none and the current position.
 pub(super) async fn list(call: Call, bucket: BucketName) -> Outcome<Response> {
     let after = match call.query.get("after").filter(|text| !text.is_empty()) {
         None => None,

@@ -1,4 +1,4 @@
-//! Files: stored, read, looked at, removed.
+//! Files: store, read, stat, delete.
 
 use super::Call;
 use super::digest;
@@ -85,7 +85,7 @@ pub(crate) fn made(path: &FilePath, committed: &Committed, digests: Option<&BTre
     (if committed.replaced { StatusCode::OK } else { StatusCode::CREATED }, headers).into_response()
 }
 
-/// Refuses, before the client is asked for its body, what the masters would refuse in the end. The commit judges again, and
+/// Refuses, before the client is asked for its body, what the masters would refuse in the end. The commit checks again, and
 /// exactly.
 pub(crate) async fn refuse_early(call: &Call, path: &FilePath, condition: &Condition) -> Outcome<()> {
     if condition.is_empty() {
@@ -99,7 +99,7 @@ pub(crate) async fn refuse_early(call: &Call, path: &FilePath, condition: &Condi
             bucket_exists(call, path).await?;
             None
         }
-        // It may write the file and not read it: then the commit judges alone.
+        // The caller may write the file but not read it: then only the commit checks.
         Err(cairn_client::Error::Master(MasterError::Denied)) => return Ok(()),
         Err(problem) => return Err(problem.into()),
     };
@@ -109,7 +109,7 @@ pub(crate) async fn refuse_early(call: &Call, path: &FilePath, condition: &Condi
     }
 }
 
-/// Whether the bucket is there. A key that may write files need not be one that may look at their bucket.
+/// Whether the bucket exists. A key that may write files may lack the right to look at their bucket.
 async fn bucket_exists(call: &Call, path: &FilePath) -> Outcome<()> {
     match call.client.bucket(&path.bucket).await {
         Ok(_) | Err(cairn_client::Error::Master(MasterError::Denied)) => Ok(()),
@@ -159,7 +159,7 @@ pub(crate) async fn head(call: Call, path: FilePath) -> Outcome<Response> {
     Ok(response)
 }
 
-/// Removes a file, or one of its versions for good. One that is not there is as good as removed, unless `?strict` asks. With `?now` nothing of it is kept,
+/// Deletes a file, or permanently one of its versions. A missing one counts as deleted, unless `?strict` is set. With `?now` nothing of it is kept,
 /// neither in the history nor as a version; of one version, nothing in the history.
 pub(crate) async fn delete(call: Call, path: FilePath) -> Outcome<Response> {
     let mut condition = ConditionHeaders::HTTP.of_write(&call.headers)?;
@@ -167,19 +167,19 @@ pub(crate) async fn delete(call: Call, path: FilePath) -> Outcome<Response> {
     let version = version(&call)?;
     let anything = strict && version.is_none() && (condition.is_empty() || condition.is_any());
     if anything {
-        // Where versions are kept, a file that is not there gets a mark all the same, unless it is asked for one that is there,
-        // and for more than that: of whatever time holds of every file and of no mark.
+        // Where versions are kept, a missing file still gets a delete marker, unless the condition requires an existing one,
+        // and more than that: "unmodified since any time" holds for every file and for no delete marker.
         let unmodified_since_ms = Some(u64::MAX);
         condition = Condition { if_match: Some(ETagCondition::Any), unmodified_since_ms, ..condition };
     }
     let (bucket, key) = (&path.bucket, path.key.clone());
     let now = call.query.has("now");
     if now {
-        // Who may not is told before anything is removed.
+        // A caller without the right is refused before anything is deleted.
         call.client.dry_run().purge(bucket, vec![key.clone()]).await?;
     }
     let deleted = match version {
-        // There is nothing to judge first.
+        // There is no condition to evaluate first.
         None if now && condition.is_empty() => Vec::new(),
         None => call.client.delete(bucket, vec![(key, condition)]).await?,
         Some(version) => call.client.delete_versions(bucket, vec![(key, version, condition)], false).await?,
@@ -220,7 +220,7 @@ fn not_modified(info: &FileInfo) -> Response {
     (StatusCode::NOT_MODIFIED, headers).into_response()
 }
 
-/// Where the chunks of a file are; for people who want to know whether it is safe.
+/// Where the chunks of a file are; for users who want to know whether it is safe.
 pub(crate) async fn locate(call: Call, path: FilePath) -> Outcome<Response> {
     let offset = match call.query.get("offset") {
         None => 0,

@@ -1,4 +1,4 @@
-//! Links: an address that lets whoever has it read or store one file, until a time.
+//! Links: a URL that lets its holder read or store one file, until it expires.
 //!
 //! A link carries the access key, its end, for storing the largest length, and a MAC under a key that is derived from the secret.
 //! It allows one method on one file and nothing else: no other parameter, no `X-Meta-` header, no other operation. It allows no
@@ -53,7 +53,7 @@ pub(crate) struct Link {
 impl Link {
     /// The link of a request, if its address is one.
     pub(crate) fn of(parts: &Parts) -> Outcome<Option<Link>> {
-        // Asking first: whoever comes without a link learns nothing about what an address may look like.
+        // Checked first: a caller without a link learns nothing about what a URL may look like.
         let mut names = parts.uri.query().unwrap_or_default().split('&').filter_map(|pair| pair.split('=').next());
         if !names.any(|name| name == SIGNATURE) {
             return Ok(None);
@@ -75,7 +75,7 @@ impl Link {
         Ok(Some(Link { access, allows, file, expires, most, mac }))
     }
 
-    /// The credential behind the link, if it made it and its time is not over. The MAC is compared in constant time.
+    /// The credential of the link, if it made the link and that has not expired. The MAC is compared in constant time.
     pub(crate) async fn check(&self, context: &GatewayContext) -> Outcome<Arc<AccessKey>> {
         let wrong = || unauthorized("The link is not as it was made, its key is gone, or its time is over.");
         let credential = match context.credentials.find(&self.access).await {
@@ -148,7 +148,7 @@ fn an_hour() -> u64 {
 #[derive(Debug, Serialize)]
 struct Made {
     method: LinkMethod,
-    /// To be put behind the address of any gateway.
+    /// To be appended to the address of any gateway.
     path: String,
     expires: String,
 }

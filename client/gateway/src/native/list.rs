@@ -45,7 +45,7 @@ struct FilesDocument<'a> {
     delimiter: Option<&'a str>,
     files: Vec<File>,
     prefixes: Vec<String>,
-    /// To go on with: `?cursor=`.
+    /// To continue with: `?cursor=`.
     cursor: Option<String>,
 }
 
@@ -107,7 +107,7 @@ fn next_link(request: &ListRequest, cursor: &str) -> String {
 }
 
 /// The whole listing, or its first `limit` entries, page after page as the client takes them. Ends with a line that says so: a
-/// listing without it was broken off.
+/// listing without it was interrupted.
 fn lines(call: Call, request: ListRequest, first: FilesPage, limit: Option<u32>) -> Response {
     let state = Some((Some(first), request));
     let pages = futures::stream::try_unfold((call, state), move |(call, state)| async move {
@@ -128,7 +128,7 @@ fn lines(call: Call, request: ListRequest, first: FilesPage, limit: Option<u32>)
     ([(header::CONTENT_TYPE, NDJSON)], Body::from_stream(pages)).into_response()
 }
 
-/// Entries of a page in order, files and prefixes mixed as they lie in the bucket.
+/// Entries of a page, files and prefixes mixed, in the order of the bucket.
 fn write_lines(page: FilesPage, last: bool) -> Bytes {
     let mut bytes = Vec::new();
     let mut prefixes = page.prefixes.into_iter().peekable();

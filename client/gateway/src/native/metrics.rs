@@ -1,4 +1,4 @@
-//! `/metrics`: those of the process, which says itself who may see them.
+//! `/metrics`: the metrics of the process, which authorizes access itself.
 
 use super::auth::parse;
 use super::problem::{Outcome, Problem, bad_request, unauthorized, unavailable};

@@ -93,7 +93,7 @@ async fn serve(State(context): State<Arc<GatewayContext>>, request: Request) -> 
 
 async fn answer(context: Arc<GatewayContext>, request: Request, log: &Arc<RequestLog>) -> Outcome<Response> {
     let (parts, body) = request.into_parts();
-    // Also of what is refused before anybody looks at what it is about.
+    // Also for requests that are refused before their resource is looked at.
     if let Some(notes) = log.notes()
         && let Ok((target, _)) = resource::read(&parts.uri)
         && let Some((bucket, key)) = target.place()
@@ -114,7 +114,7 @@ async fn answer(context: Arc<GatewayContext>, request: Request, log: &Arc<Reques
             answer => answer,
         };
     }
-    // Who asks comes first: strangers learn nothing about what there is, not even what there could be.
+    // Authentication comes first: unauthenticated clients learn nothing about what exists, or even could exist.
     let (identity, link) = auth::authenticate(&context, &parts, log).await?;
     let identity = identity.noted_by(log.notes());
     if let Some(notes) = log.notes() {
@@ -192,7 +192,7 @@ async fn dispatch(call: Call, body: IncomingBody, operation: Operation, target: 
     }
 }
 
-/// Reads a file as this API does, or looks at it, for who asks elsewhere.
+/// Serves GET or HEAD of a file as this API does, for callers outside it.
 pub(crate) async fn read(
     context: Arc<GatewayContext>,
     identity: Identity,

@@ -49,7 +49,7 @@ struct ProblemDocument<'a> {
 pub(crate) type Outcome<T> = Result<T, Problem>;
 
 impl Problem {
-    /// A problem of one kind. The kind and its title belong together for ever.
+    /// A problem of one kind. The title of a kind never changes.
     pub(crate) fn new(
         status: StatusCode,
         kind: &'static str,
@@ -116,19 +116,19 @@ pub(crate) fn bad_request(detail: impl Into<String>) -> Problem {
     Problem::new(StatusCode::BAD_REQUEST, "bad-request", "The request is not valid", detail)
 }
 
-/// Who asks is not known.
+/// The caller is unknown.
 pub(crate) fn unauthorized(detail: impl Into<String>) -> Problem {
     Problem::new(StatusCode::UNAUTHORIZED, "unauthorized", "An access key is needed", detail)
         .with(header::WWW_AUTHENTICATE, "Basic realm=\"cairn\", charset=\"UTF-8\", Bearer realm=\"cairn\"")
 }
 
-/// Who asks may not do this, whether or not what is named exists.
+/// The caller may not do this, whether or not the resource exists.
 pub(crate) fn forbidden() -> Problem {
     let detail = "Your access key does not allow this. Ask an administrator for a grant on this bucket or prefix.";
     Problem::new(StatusCode::FORBIDDEN, "forbidden", "Access denied", detail)
 }
 
-/// What is named is not there; `detail` says what.
+/// The resource does not exist; `detail` says which.
 pub(crate) fn not_found(detail: impl Into<String>) -> Problem {
     Problem::new(StatusCode::NOT_FOUND, "not-found", "No such resource", detail)
 }
@@ -138,7 +138,7 @@ pub(crate) fn conflict(detail: impl Into<String>) -> Problem {
     Problem::new(StatusCode::CONFLICT, "conflict", "It cannot be done as things are", detail)
 }
 
-/// Who asks may not administer the cluster.
+/// The caller has no admin rights.
 pub(crate) fn not_an_administrator() -> Problem {
     let detail =
         "Your access key may not administer the cluster. `cairn admin key create NAME --admin` makes one that may.";
@@ -186,7 +186,7 @@ pub(crate) fn no_such_file(name: impl std::fmt::Display) -> Problem {
     Problem::new(StatusCode::NOT_FOUND, "no-such-file", "The file does not exist", detail)
 }
 
-/// The range asked for does not lie in the file.
+/// The requested range is outside the file.
 pub(crate) fn unsatisfiable(length: u64) -> Problem {
     let detail = format!("The file has {length} bytes; the range asked for starts behind its end.");
     Problem::new(
@@ -224,7 +224,7 @@ impl From<AttributesError> for Problem {
 impl From<CredentialError> for Problem {
     fn from(problem: CredentialError) -> Problem {
         match problem {
-            // One answer for both: which keys exist is not told.
+            // One answer for both, so as not to reveal which keys exist.
             CredentialError::Unknown | CredentialError::WrongSecret => {
                 unauthorized("The access key or its secret is wrong, or the key has expired.")
             }
@@ -360,7 +360,7 @@ impl From<Refusal> for Problem {
                 reason => reason.into(),
             }
             .of_change(index),
-            // It does since a moment ago; whoever tries again is told so first.
+            // The setting is new; a retry learns that first.
             Refusal::MustEncrypt(_) => unavailable("The bucket has begun to encrypt what is stored in it; try again."),
             Refusal::Encrypted(_) => bad_request(format!("{refusal}.")),
             Refusal::SessionEnded => MasterError::Unknown.into(),
@@ -512,7 +512,7 @@ impl From<GetError> for Problem {
                 let detail = format!("No intact copy of all bytes of {path} was found. Restore it from elsewhere.");
                 Problem::new(StatusCode::INTERNAL_SERVER_ERROR, "file-damaged", "The file is damaged", detail)
             }
-            // Whoever reads here decrypts.
+            // Readers here always decrypt.
             GetError::Encrypted { .. } => internal(),
             GetError::Master(problem) => problem.into(),
         }

@@ -78,7 +78,7 @@ pub(crate) fn expected(headers: &HeaderMap) -> Outcome<ExpectedDigests> {
             }
         }
         if given && expected.checksums.is_empty() {
-            // Whoever sends a digest wants it checked.
+            // A client that sends a digest wants it checked.
             return Err(bad_request(format!("{name} states no sha-256, the only algorithm that is checked.")));
         }
     }
@@ -104,7 +104,7 @@ pub(crate) fn of_version(info: &FileInfo) -> HeaderMap {
     // What users store must not act as a page of this origin, where they sign in.
     put(header::X_CONTENT_TYPE_OPTIONS, Some(HeaderValue::from_static("nosniff")));
     put(header::CONTENT_SECURITY_POLICY, Some(HeaderValue::from_static("sandbox; default-src 'none'")));
-    // Whom a file is shown to is not for everybody whom it is shown to.
+    // Being able to read a file does not allow seeing who else can.
     let is_shown = |(name, value): &(&String, &String)| *name != Acl::KEY || value.parse::<Acl>().is_err();
     for (name, value) in attributes.user.iter().filter(is_shown) {
         let name = HeaderName::from_bytes(format!("{META}{name}").as_bytes());

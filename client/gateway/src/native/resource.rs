@@ -1,6 +1,6 @@
 //! What a request is about: path and query, read raw.
 //!
-//! A key is everything behind the bucket, percent-decoded once and taken literally: `..`, `//` and `%2F` are bytes of it. No
+//! A key is everything after the bucket, percent-decoded once and taken literally: `..`, `//` and `%2F` are bytes of it. No
 //! router looks at the path before, because routers fold and decode. In a query `+` stands for a space, as every tool that
 //! writes queries has it.
 
@@ -101,7 +101,7 @@ impl Query {
         self.0.iter().position(|(other, _)| other == name).map(|at| self.0.remove(at).1)
     }
 
-    /// Whether a parameter is there.
+    /// Whether a parameter is present.
     pub(crate) fn has(&self, name: &str) -> bool {
         self.get(name).is_some()
     }
@@ -182,7 +182,7 @@ fn uploads(rest: &str, query: &mut Query) -> Outcome<Resource> {
     }
 }
 
-/// The id behind its one text. Another text is that of an upload that does not exist.
+/// Parses an id from its one valid text. Any other text names an upload that does not exist.
 fn upload_id(text: &str) -> Outcome<UploadId> {
     let id = u64::from_str_radix(text, 16).ok().map(UploadId).filter(|id| format!("{:016x}", id.0) == text);
     id.ok_or_else(|| Refusal::NoSuchUpload(UploadId(0)).into())

@@ -1,4 +1,4 @@
-//! What can be asked for: method and resource together are an operation, with the parameters it takes and the rights it needs.
+//! The routes: a method and a resource make an operation, with the parameters it takes and the rights it needs.
 
 use super::admin;
 use super::problem::{Outcome, Problem, bad_request};
@@ -119,7 +119,7 @@ impl Operation {
     }
 }
 
-/// Finds the operation. HEAD is answered wherever GET is, by the same operation: whoever sends the answer leaves its body away. That of a file is one
+/// Finds the operation. HEAD is answered wherever GET is, by the same operation: the sender of the response omits its body. That of a file is one
 /// of its own, which reads nothing, and that of an upload says how far it is.
 pub(crate) fn resolve(method: &Method, target: &Resource, query: &Query) -> Outcome<Operation> {
     let is_own = matches!(target, Resource::Upload(..)) || matches!(target, Resource::File(_)) && !query.has("where");

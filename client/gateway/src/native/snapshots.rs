@@ -1,4 +1,4 @@
-//! What there was: `?at=`, and snapshots.
+//! History: `?at=`, and snapshots.
 
 use super::Call;
 use super::json;
@@ -57,7 +57,7 @@ struct Documents {
 /// The snapshots of a bucket.
 pub(super) async fn list(call: Call, bucket: BucketName) -> Outcome<Response> {
     let snapshots = call.client.snapshots(&bucket).await?;
-    // Who is shown the size of the bucket is shown theirs.
+    // A caller who sees the bucket's size sees theirs too.
     let shows_size = call.client.bucket(&bucket).await?.usage.visible().is_some();
     let snapshots = snapshots.into_iter().map(|snapshot| SnapshotDocument::new(snapshot, shows_size)).collect();
     Ok(json::answer(StatusCode::OK, &Documents { snapshots }))

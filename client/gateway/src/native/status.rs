@@ -1,4 +1,4 @@
-//! The cluster in figures.
+//! Cluster statistics.
 
 use super::Call;
 use super::json;
@@ -22,9 +22,9 @@ struct StatusDocument {
     files: u64,
     bytes: u64,
     pending_bytes: u64,
-    /// Manifests that no version needs any more and that wait to be let go.
+    /// Manifests that no version references and that wait to be released.
     releasing: u64,
-    /// Chunks known to lie off their owners.
+    /// Chunks known to be stored off their owners.
     misplaced_chunks: u64,
     nodes: Vec<NodeDocument>,
 }
@@ -53,7 +53,7 @@ struct VolumeDocument {
     fault: Option<String>,
 }
 
-/// The cluster in figures.
+/// Cluster statistics.
 pub(crate) async fn status(call: Call) -> Outcome<Response> {
     let status = call.client.status().await?;
     let Status { membership, usage, buckets, releasing, misplaced, leader, .. } = &status;

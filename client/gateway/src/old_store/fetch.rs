@@ -1,4 +1,4 @@
-//! Objects on their way from an old store into the bucket here: each is fetched once, whoever asks for it meanwhile.
+//! Fetches objects from an old store into the bucket here: each once, however many requests want it meanwhile.
 //!
 //! They are stored as a pass stores them, by S3 requests of this gateway to itself. The masters refuse what an application has changed since.
 
@@ -39,7 +39,7 @@ pub(crate) async fn fetch(context: &Arc<GatewayContext>, object: OldObject) -> R
     }
 }
 
-/// Has an object fetched and stored, whether or not somebody waits for it. `None`: too many are.
+/// Has an object fetched and stored, whether or not a request waits for it. `None`: too many fetches.
 pub(crate) fn begin(context: &Arc<GatewayContext>, object: OldObject) -> Option<watch::Receiver<Outcome>> {
     let OldStores { running, places, .. } = &context.old_stores;
     let mut all = lock(running);
@@ -53,7 +53,7 @@ pub(crate) fn begin(context: &Arc<GatewayContext>, object: OldObject) -> Option<
     all.insert(object.path.clone(), fetched.clone());
     let (context, places) = (Arc::clone(context), Arc::clone(places));
     tokio::spawn(async move {
-        // Nobody closes it.
+        // It is never closed.
         let _place = places.acquire_owned().await;
         let outcome = store(&context, &object).await;
         if let Err(problem) = &outcome {
@@ -78,7 +78,7 @@ async fn store(context: &Arc<GatewayContext>, object: &OldObject) -> Result<(), 
     })
 }
 
-/// A bucket behind the S3 API of this gateway, asked in the name of the key that named its old store.
+/// A bucket behind the S3 API of this gateway, accessed on behalf of the key that named its old store.
 pub(crate) async fn own_bucket(
     context: &Arc<GatewayContext>,
     name: &BucketName,

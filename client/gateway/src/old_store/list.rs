@@ -1,6 +1,6 @@
-//! Listings of a bucket that goes on with an old store: both in one, in the order of names, without what applications have removed here.
+//! Listings of a bucket that falls back to an old store: both merged, in name order, without what applications have deleted here.
 //!
-//! A page asks both sides behind the same name. As far as both are known, they are merged; the next page begins behind that, so nothing but a name goes from
+//! A page lists both sides after the same name. They are merged as far as both are known; the next page begins after that, so only a name is carried from
 //! page to page.
 
 use super::{OldBucket, OldStoreError, is_newer};
@@ -19,9 +19,9 @@ use cairn_common::name::Key;
 use cairn_common::wire::master::{EntryDetails, FilesPage, ListAfter, ListRequest, ListedFile};
 use std::cmp::Ordering;
 
-/// The root of an object that was not fetched yet: nobody knows it.
+/// The root of an object that was not fetched yet: it is unknown.
 pub(crate) const UNKNOWN_ROOT: Root = Root([0; 32]);
-/// Fewest names that are asked for at once.
+/// Minimum number of names per request.
 const PAGE_MIN: u32 = 100;
 
 /// Something that a listing shows.
@@ -40,7 +40,7 @@ impl Entry {
     }
 }
 
-/// What one store has behind a name.
+/// What one store has after a name.
 #[derive(Debug, Default)]
 struct Side {
     /// In the order of names.
@@ -126,7 +126,7 @@ fn choose(pair: Pair, changed: bool, deletes: bool, now_ms: u64) -> Chosen {
     }
 }
 
-/// A page of what a bucket and its old store have, if it has one, for whoever asks. `pending`: only what has to be taken over. `classes` gets
+/// A page of what a bucket and its old store have, if it has one, for the caller. `pending`: only what has to be taken over. `classes` gets
 /// the storage classes of the old store's objects.
 pub(crate) async fn list(
     context: &GatewayContext,
@@ -206,7 +206,7 @@ fn classes(page: &Element) -> Vec<EntryDetails> {
 }
 
 impl OldBucket {
-    /// What the old store has behind a name, as the request wants it.
+    /// What the old store has after a name, as the request wants it.
     async fn list(&self, request: &ListRequest) -> Result<Side, OldStoreError> {
         let ListRequest { prefix, delimiter, after, limit, .. } = request;
         let own = self.store.prefix.as_str();
@@ -223,7 +223,7 @@ impl OldBucket {
         let (after, behind) = match after {
             ListAfter::Start => (String::new(), None),
             ListAfter::Name(name) => (name.clone(), None),
-            // Behind all that begins with it: no name has this character.
+            // After all names with this prefix: no name has this character.
             ListAfter::Token(token) if is_folded(token) => (format!("{token}{}", char::MAX), Some(token.as_str())),
             ListAfter::Token(token) => (token.clone(), None),
         };
@@ -239,7 +239,7 @@ impl OldBucket {
         if is_truncated && end.as_deref().is_none_or(|end| behind.is_some_and(|behind| end <= behind)) {
             return Err(self.away(&S3Failure::local("its listing does not go on")));
         }
-        // Some stores show again what a listing is to go on behind.
+        // Some stores repeat the entry that a listing should start after.
         let is_new = |name: &str| behind.is_none_or(|behind| !name.starts_with(behind));
         let is_own = |entry: &Entry| match entry {
             Entry::File(file) => file.key.as_str().starts_with(own),

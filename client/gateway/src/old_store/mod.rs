@@ -1,8 +1,8 @@
-//! Buckets that go on with an old store: until their import is finished, what no application has changed here is as the old store has it.
+//! Buckets that fall back to an old store: until their import is finished, what no application has changed here is as the old store has it.
 //!
-//! The masters know which names were changed ([`GatewayContext::changed_names`]). For any other, both stores are asked ([`find`]). What is only there, or
-//! newer there, is fetched and stored ([`fetch`]) in the name of the key that switched the bucket, and then answered as everything is; a large
-//! object is answered from there meanwhile. Listings merge both sides ([`list`]). The old store is only ever read.
+//! The masters know which names were changed ([`GatewayContext::changed_names`]). For others, both stores are queried ([`find`]). What is only there, or
+//! newer there, is fetched and stored ([`fetch`]) on behalf of the key that switched the bucket, and then served like any other object; a large
+//! object is served from there meanwhile. Listings merge both sides ([`list`]). The old store is only ever read.
 
 mod fetch;
 mod list;
@@ -167,7 +167,7 @@ pub(crate) async fn settle(context: &Arc<GatewayContext>, path: &FilePath) -> Re
     }
 }
 
-/// Why something cannot be done in the name of the key that switched the bucket.
+/// Why something cannot be done on behalf of the key that switched the bucket.
 fn of_writer(old: &OldBucket, problem: Error) -> OldStoreError {
     match problem {
         Error::Master(MasterError::Denied) => {

@@ -21,7 +21,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, UNIX_EPOCH};
 use tokio::sync::Semaphore;
 
-/// The bucket that a bucket goes on with.
+/// The remote bucket that a bucket falls back to.
 pub(crate) struct OldBucket {
     pub(super) store: OldStore,
     pub(super) bucket: Arc<S3Bucket>,
@@ -49,7 +49,7 @@ impl From<InvalidStore> for OldStoreError {
     }
 }
 
-/// The bucket of an old store. `patience`: how long it may take to answer, if not as long as usual.
+/// The bucket of an old store. `patience`: its response timeout, if not the default.
 pub(crate) fn source_bucket(store: &OldStore, patience: Option<Duration>) -> Result<Arc<S3Bucket>, InvalidStore> {
     let trust = match store.certificates.as_str() {
         "" => TlsTrust::System,
@@ -86,7 +86,7 @@ impl OldBucket {
         }
     }
 
-    /// Sends a request without a body; a place is taken until the answer is read. `None`: what is asked for is not there.
+    /// Sends a request without a body; it holds a permit until the response is read. `None`: not found.
     pub(super) async fn ask(
         &self,
         method: &str,
@@ -94,7 +94,7 @@ impl OldBucket {
         query: &[(&str, &str)],
         headers: &[(String, String)],
     ) -> Result<Option<http::Response<BodyStream>>, OldStoreError> {
-        // Nobody closes it.
+        // It is never closed.
         let place = Arc::clone(&self.places).acquire_owned().await.ok();
         let call = S3Call { method, bucket: &self.store.bucket, key, query, headers };
         match self.bucket.client.send(&call, S3Body::none()).await {

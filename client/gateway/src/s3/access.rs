@@ -1,6 +1,6 @@
-//! Who asks, and whether they may: checked when the head of a request is known and before any of its body was read.
+//! Identifies and authorizes the caller: after the head of a request is known and before any of its body is read.
 //!
-//! What an operation is stands in the table of [`super::operation`]. `s3s` finds the operation by itself; where it finds another one than
+//! The table of [`super::operation`] defines the operations. `s3s` finds the operation on its own; where it finds another one than
 //! the table, nothing is done, so a new release of `s3s` opens nothing.
 
 use super::dto;
@@ -36,7 +36,7 @@ impl S3Auth for NoSecrets {
     }
 }
 
-/// Decides whether a request whose signature is right may go on.
+/// Decides whether a correctly signed request may proceed.
 pub(crate) struct Access(pub(crate) Arc<GatewayContext>);
 
 #[async_trait]
@@ -47,7 +47,7 @@ impl S3Access for Access {
             return Err(unsupported("A request that could be for two operations"));
         }
         let credential = match SignedRequest::of(context)?.access.as_ref() {
-            // Found a moment ago, for the signature; at most this repeats the question.
+            // Just looked up for the signature; at worst this repeats the lookup.
             Some(access) => Some(self.0.credentials.find(access).await.map_err(error::credential)?),
             None => None,
         };
@@ -91,7 +91,7 @@ impl S3Access for Access {
     }
 }
 
-/// Refuses what who asks may not do, as far as that can be said now, and a bucket that is not whose it should be.
+/// Refuses what the caller may not do, as far as is known now, and a bucket that lacks the expected owner.
 pub(super) async fn must(
     context: &GatewayContext,
     identity: &Identity,
@@ -119,7 +119,7 @@ fn prefix(query: &str) -> String {
     found.map(|(_, prefix)| prefix).unwrap_or_default()
 }
 
-/// Operations whose first question to the masters tells whether they are allowed: reading, which a bucket can show to everybody, and what
+/// Operations that their first call to the masters authorizes: reading, which a bucket can make public, and what
 /// a key does to several objects.
 fn is_judged_later(operation: &Operation, identity: &Identity) -> bool {
     matches!(operation.name, "GetObject" | "HeadObject") || (operation.is_batch() && !identity.is_nobody())

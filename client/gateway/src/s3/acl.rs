@@ -1,4 +1,4 @@
-//! Access control lists: as requests give them, and as answers show them. What they allow is judged by the masters ([`Acl`]).
+//! Access control lists: as requests give them, and as responses show them. The masters evaluate them ([`Acl`]).
 //!
 //! In most buckets they are disabled (`BucketOwnerEnforced`): the owner of the bucket owns all that is in it. Saying so is right there and
 //! changes nothing; anything else is refused, never ignored. ("Controlling ownership of objects and disabling ACLs for your bucket",
@@ -150,7 +150,7 @@ impl RequestedAcl {
 }
 
 /// The access control list that an object gets which is about to be stored, refused where its bucket has none. `writer`: whose key the request was
-/// signed with; `None`: nobody's.
+/// signed with; `None`: anonymous.
 pub(crate) async fn of_new(
     context: &GatewayContext,
     headers: &HeaderMap,
@@ -158,7 +158,7 @@ pub(crate) async fn of_new(
     bucket: &BucketName,
 ) -> S3Result<Acl> {
     let requested = RequestedAcl::of(headers)?;
-    // That the bucket is not there is for the masters to say.
+    // The masters report a missing bucket.
     let Some(access) = context.bucket_access(bucket).await.map_err(error::operation)? else {
         return Ok(Acl::private());
     };
@@ -187,7 +187,7 @@ pub(crate) async fn get_bucket(caller: &Caller, input: GetBucketAclInput) -> Ans
     Ok(S3Response::new(GetBucketAclOutput { grants, owner }))
 }
 
-/// The list of an object. Where lists are disabled, the owner of the bucket may do everything, and nobody else anything.
+/// The ACL of an object. Where ACLs are disabled, the bucket owner has full control, and there are no other grants.
 pub(crate) async fn get_object(caller: &Caller, input: GetObjectAclInput) -> Answer<GetObjectAclOutput> {
     let path = dto::path(&input.bucket, &input.key)?;
     let info = caller.stat_version(&path, dto::version(input.version_id.as_deref())?).await?;
@@ -200,7 +200,7 @@ pub(crate) async fn get_object(caller: &Caller, input: GetObjectAclInput) -> Ans
 
 /// Gives a bucket another list.
 pub(crate) async fn put_bucket(caller: &Caller, input: PutBucketAclInput) -> Answer<PutBucketAclOutput> {
-    // Also judges whether the caller may, if there is nothing to change.
+    // Also authorizes the caller, even if there is nothing to change.
     let bucket = look(caller, &input.bucket, input.expected_bucket_owner.as_deref()).await?.name;
     let access = access_now(caller, &bucket).await?;
     let wanted = wanted(&caller.headers, input.access_control_policy.as_ref(), &access, access.tenant, &bucket)?;
@@ -226,7 +226,7 @@ pub(crate) async fn put_object(caller: &Caller, input: PutObjectAclInput) -> Ans
     };
     let owner = owner.unwrap_or(access.tenant);
     if !access.has_acls() {
-        // Who may not change lists is not told that there are none.
+        // A caller who may not change ACLs does not learn that there are none.
         caller.owner_of(&path, Action::PutObjectAcl).await?;
     }
     if let Some(grants) = wanted(&caller.headers, input.access_control_policy.as_ref(), &access, owner, &path.bucket)? {
@@ -284,7 +284,7 @@ fn of_document(document: &AccessControlPolicy, owner: TenantId) -> S3Result<Vec<
     grants.collect()
 }
 
-/// Somebody by the id of an account, or a group by its name.
+/// A grantee: an account by its id, or a group by its name.
 fn named(id: Option<&str>, uri: Option<&str>, email: Option<&str>) -> S3Result<Grantee> {
     if email.is_some() {
         let message = "The e-mail address you provided does not match any account on record";

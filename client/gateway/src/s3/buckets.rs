@@ -1,4 +1,4 @@
-//! Buckets: made, looked at, listed, removed.
+//! Buckets: create, head, list, delete.
 
 use super::acl;
 use super::dto;
@@ -55,7 +55,7 @@ pub(crate) async fn create_bucket(caller: &Caller, input: CreateBucketInput) -> 
     Ok(S3Response::new(CreateBucketOutput { location: Some(format!("/{name}")) }))
 }
 
-/// Gives a bucket that was made for this request its labels and its access control list. Without them it is not what was asked for, so it goes
+/// Gives a bucket that was made for this request its tags and its access control list. Without them it is not what was asked for, so it goes
 /// again.
 async fn set_up(
     caller: &Caller,
@@ -113,7 +113,7 @@ pub(crate) async fn delete_bucket(caller: &Caller, input: DeleteBucketInput) -> 
     Ok(S3Response::new(DeleteBucketOutput::default()))
 }
 
-/// Gives up the open uploads of a bucket that is about to be removed: to S3 they are no content, and clients leave them behind.
+/// Aborts the open uploads of a bucket that is about to be deleted: to S3 they are no content, and clients leave them behind.
 /// The removal itself is still refused if a file was made meanwhile.
 async fn give_uploads_up(caller: &Caller, bucket: &BucketName) -> S3Result<()> {
     loop {
@@ -122,7 +122,7 @@ async fn give_uploads_up(caller: &Caller, bucket: &BucketName) -> S3Result<()> {
             let path = FilePath { bucket: bucket.clone(), key: info.key };
             match caller.client.abort_multipart(&MultipartRef { path, upload: info.upload }).await {
                 Ok(()) => {}
-                // Somebody ended it.
+                // It has ended meanwhile.
                 Err(problem) if problem.kind() == ErrorKind::NotFound => {}
                 Err(problem) => return Err(error::operation(problem)),
             }
@@ -133,7 +133,7 @@ async fn give_uploads_up(caller: &Caller, bucket: &BucketName) -> S3Result<()> {
     }
 }
 
-/// Whether a bucket is there.
+/// Whether a bucket exists.
 pub(crate) async fn head_bucket(caller: &Caller, input: HeadBucketInput) -> Answer<HeadBucketOutput> {
     look(caller, &input.bucket, input.expected_bucket_owner.as_deref()).await?;
     let mut response = S3Response::new(HeadBucketOutput::default());
@@ -175,7 +175,7 @@ pub(crate) async fn list_buckets(caller: &Caller, input: ListBucketsInput) -> An
     let mut page = caller.client.buckets_after(dto::bucket(&after).ok()).await.map_err(error::operation)?;
     loop {
         all.extend(page.buckets.into_iter().filter(wanted).map(|info| (info.name, info.created)));
-        // One more than is asked for tells that there are more.
+        // One entry more than requested shows that there are more.
         let Some(next) = page.next.filter(|_| all.len() <= limit) else { break };
         page = caller.client.buckets_after(Some(next)).await.map_err(error::operation)?;
     }
@@ -200,7 +200,7 @@ pub(crate) async fn list_buckets(caller: &Caller, input: ListBucketsInput) -> An
     }))
 }
 
-/// Changes settings of a bucket. What was remembered of them is not true any more.
+/// Changes settings of a bucket. The cached settings become stale.
 pub(crate) async fn set<T: Default>(caller: &Caller, name: &str, change: BucketChange) -> Answer<T> {
     let name = dto::bucket(name)?;
     let outcome = caller.client.set_bucket(&name, change).await;

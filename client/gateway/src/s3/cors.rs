@@ -1,6 +1,6 @@
-//! Cross-origin access: a bucket's rules, answers to what browsers ask first, and the headers that let scripts see an answer.
+//! CORS: a bucket's rules, responses to preflight requests, and the headers that let scripts see a response.
 //!
-//! What a browser asks first carries no signature, so it is answered for everybody, from rules that only the masters know. An
+//! A preflight request carries no signature, so it is answered for any client, from rules that only the masters know. An
 //! origin that no rule is for gets no headers, and the browser keeps the answer from its script.
 
 use super::buckets::{look, set};
@@ -106,7 +106,7 @@ impl CrossOrigin {
     pub(crate) fn to(parts: &Parts, bucket: impl FnOnce() -> Option<BucketName>) -> Option<CrossOrigin> {
         let text = |name: HeaderName| parts.headers.get(name).and_then(|value| value.to_str().ok());
         let origin = text(header::ORIGIN)?.to_owned();
-        // S3 goes by this header wherever it comes.
+        // S3 uses this header wherever it appears.
         let method = match text(header::ACCESS_CONTROL_REQUEST_METHOD) {
             None if CrossOrigin::is_question(parts) => return None,
             method => method.unwrap_or(parts.method.as_str()).to_owned(),

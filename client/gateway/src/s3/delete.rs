@@ -1,5 +1,5 @@
-//! DeleteObject and DeleteObjects: each removal by itself. Without a version an object is removed as its bucket has it, for good
-//! or under a mark; a version that is named is removed for good.
+//! DeleteObject and DeleteObjects: each delete is independent. Without a version id the bucket decides: the object is deleted
+//! permanently or gets a delete marker. A named version is deleted permanently.
 
 use super::dto;
 use super::error::{self, error, precondition_failed};
@@ -18,7 +18,7 @@ use s3s::dto::{
 };
 use s3s::{S3Error, S3ErrorCode, S3Response, S3Result};
 
-/// Removes an object or a version of it. One that is not there is as good as removed.
+/// Deletes an object or a version of it. A missing one counts as deleted.
 pub(crate) async fn delete_object(caller: &Caller, input: DeleteObjectInput) -> Answer<DeleteObjectOutput> {
     let version = dto::version(input.version_id.as_deref())?;
     let path = dto::path(&input.bucket, &input.key)?;
@@ -39,7 +39,7 @@ pub(crate) async fn delete_object(caller: &Caller, input: DeleteObjectInput) -> 
     Ok(S3Response::new(DeleteObjectOutput { delete_marker, version_id, ..DeleteObjectOutput::default() }))
 }
 
-/// Removes up to 1,000 objects and versions; each answer is by itself.
+/// Deletes up to 1,000 objects and versions; each has its own result.
 pub(crate) async fn delete_objects(caller: &Caller, input: DeleteObjectsInput) -> Answer<DeleteObjectsOutput> {
     let bucket = dto::bucket(&input.bucket)?;
     let quiet = input.delete.quiet.unwrap_or(false);
@@ -127,7 +127,7 @@ async fn run(
     Ok(outcomes)
 }
 
-/// Removes all at once; one by one, if the masters refuse them together because the policy denies some.
+/// Deletes all in one batch; one by one, if the masters refuse the batch because the policy denies some.
 async fn each(
     caller: &Caller,
     bucket: &BucketName,

@@ -1,5 +1,5 @@
-//! Documents of requests: whatever is in one and not known is refused. `s3s` passes over it, and somebody would count on a rule that is not
-//! there, lose the part that was misspelt, or delete the object where a version was meant. It also reads numbers up to what is no digit: a
+//! Request documents: anything unknown in one is refused. `s3s` ignores it, and a user would count on a rule that does not
+//! exist, lose the part that was misspelt, or delete the object where a version was meant. It also reads numbers up to the first non-digit: a
 //! rule for 3,650 days would be one for three.
 
 use super::error::{error, unsupported};
@@ -38,7 +38,7 @@ const DOCUMENTS: &[Elements] = &[
     ],
     &[
         ("CompleteMultipartUpload", &["Part"]),
-        // Some clients repeat here what ListParts told them.
+        // Some clients repeat here what ListParts returned.
         ("Part", &[
             "PartNumber", "ETag", "ChecksumCRC32", "ChecksumCRC32C", "ChecksumCRC64NVME", "ChecksumSHA1", "ChecksumSHA256",
             "Size", "LastModified",
@@ -143,7 +143,7 @@ const NUMBERS: &[&str] = &[
 type AllowedChildren = Option<&'static [&'static str]>;
 
 /// Refuses a document with anything in it that is not known. Whether anything is missing is not asked here; and what is none of these documents
-/// is for others to judge. Answers the labels of a bucket that is to be made, which `s3s` passes over.
+/// is checked elsewhere. Returns the tags of a bucket that is to be created, which `s3s` ignores.
 pub(super) fn check(document: &[u8]) -> S3Result<TagSet> {
     let mut reader = Reader::from_reader(document);
     reader.config_mut().expand_empty_elements = true;
@@ -211,7 +211,7 @@ fn which(reader: &mut Reader<&[u8]>) -> Option<Elements> {
     }
 }
 
-/// Blanks around it, and numbers that are too small, are for whoever reads it.
+/// Blanks around it, and numbers that are too small, are left to its reader.
 fn is_number(text: &[u8]) -> bool {
     let text = text.trim_ascii();
     text.strip_prefix(b"-").unwrap_or(text).iter().all(u8::is_ascii_digit)
@@ -307,7 +307,7 @@ mod tests {
         for good in GOOD {
             let good = good.replace("NS", "xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"");
             assert_eq!(code(&good), None, "{good}");
-            // Each element by itself, but for the document's own, which `s3s` compares.
+            // Each element separately, except the root, which `s3s` compares.
             let mut names: Vec<&str> = good.split("</").skip(1).filter_map(|rest| rest.split('>').next()).collect();
             names.pop();
             for name in names {

@@ -1,4 +1,4 @@
-//! Between the types of `s3s` and ours: names, times, conditions, attributes, checksums.
+//! Conversions between `s3s` types and ours: names, times, conditions, attributes, checksums.
 
 use super::error::{self, denied, error, unsupported};
 use super::{lock, tagging, unsupported};
@@ -59,7 +59,7 @@ pub(crate) fn time(stamp: Stamp) -> Timestamp {
 /// The last moment that S3 can write: the end of the year 9999.
 const TIME_MAX_MS: u64 = 253_402_300_799_999;
 
-/// Milliseconds since 1970 as a time; what lies behind the last one that S3 can write is shown as that.
+/// Milliseconds since 1970 as a time, capped at the last one that S3 can write.
 pub(crate) fn time_ms(ms: u64) -> Timestamp {
     (UNIX_EPOCH + Duration::from_millis(ms.min(TIME_MAX_MS))).into()
 }
@@ -97,7 +97,7 @@ pub(crate) fn stated_owner(headers: &HeaderMap, name: &str) -> Option<TenantId> 
     Some(tenant_of(owner.to_str().unwrap_or_default()))
 }
 
-/// Refuses a bucket that is not whose it must be. One that is not there is nobody's.
+/// Refuses a bucket that lacks the expected owner. A missing bucket has no owner.
 pub(crate) fn must_own(stated: Option<TenantId>, owner: Option<TenantId>) -> S3Result<()> {
     if stated.is_none() || owner.is_none() || stated == owner { Ok(()) } else { Err(denied()) }
 }

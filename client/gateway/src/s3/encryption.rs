@@ -1,8 +1,8 @@
 //! Server-side encryption as S3 has it: under the key of the cluster (SSE-S3), under keys that the gateways were given by name (SSE-KMS),
 //! and under those of customers (SSE-C).
 //!
-//! What a client asks for is read from the headers of its request, the same way for every operation; what is the case is shown in
-//! those of the answer. Keys of customers are taken over TLS alone.
+//! What a client asks for is read from the request headers, the same way for every operation; the actual encryption is shown in
+//! the response headers. Customer keys are accepted over TLS only.
 
 use super::buckets::{look, set};
 use super::error::{self, custom, error, unsupported};
@@ -37,7 +37,7 @@ pub(crate) fn wish(caller: &Caller) -> S3Result<EncryptionRequest> {
     wish_of(&caller.headers, caller.is_secure)
 }
 
-/// The customer's key that came with a request about an object that is there. A read does not say how it is to be encrypted.
+/// The customer's key that came with a request for an existing object. A read does not say how it is to be encrypted.
 pub(crate) fn key(caller: &Caller) -> S3Result<Option<CustomerKey>> {
     if caller.headers.contains_key(CLUSTER) || names_key(&caller.headers) {
         let message = "x-amz-server-side-encryption header is not supported for this operation";
@@ -106,7 +106,7 @@ fn invalid(message: impl Into<Cow<'static, str>>) -> S3Error {
     error(S3ErrorCode::InvalidArgument, message)
 }
 
-/// What is encrypted under a key with a name is shown to nobody who did not sign the request.
+/// What is encrypted under a named key is never served to an unsigned request.
 pub(crate) fn check_signed(caller: &Caller, info: &FileInfo) -> S3Result<()> {
     let holder = info.attributes.encryption.as_ref().map(|encryption| &encryption.holder);
     if caller.is_nobody() && matches!(holder, Some(KeyHolder::Gateways(GatewayKey::Named(_)))) {
@@ -217,7 +217,7 @@ pub(crate) async fn put_bucket(caller: &Caller, input: PutBucketEncryptionInput)
     }
     let bucket_key = rule.bucket_key_enabled.unwrap_or(false);
     let key = gateway_key(algorithm, by_default.kms_master_key_id.as_deref(), bucket_key)?;
-    // With a key that is not here, nothing could be stored any more.
+    // With a key that is not here, every write would fail.
     caller.context.gateway_key(&key).await.map_err(error::key)?;
     set(caller, &input.bucket, BucketChange { encrypts: Some(Some(key)), ..BucketChange::default() }).await
 }

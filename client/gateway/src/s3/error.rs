@@ -55,7 +55,7 @@ pub(crate) fn argument(name: &str, value: &str, message: impl Into<Cow<'static, 
     with_member(with_member(problem, "ArgumentName", name), "ArgumentValue", value)
 }
 
-/// As many requests are running as may: of all, or of who asks.
+/// Too many requests are running: in total, or of the caller.
 pub(crate) fn busy() -> S3Error {
     error(S3ErrorCode::SlowDown, "Too many requests are being served; please reduce your request rate")
 }
@@ -212,7 +212,7 @@ fn refused(refusal: Refusal) -> S3Error {
             return unavailable("The write could not be made durable now; try again");
         }
         Refusal::MustEncrypt(_) => {
-            // It does since a moment ago; whoever tries again is told so first.
+            // The setting is new; a retry learns that first.
             return unavailable("The bucket has begun to encrypt what is stored in it; try again");
         }
         Refusal::Encrypted(_) => S3ErrorCode::InvalidRequest,
@@ -299,7 +299,7 @@ fn source(problem: &std::io::Error) -> S3Error {
     }
 }
 
-/// A body larger than may be sent at once.
+/// A body too large for a single request.
 pub(crate) fn too_large() -> S3Error {
     error(
         S3ErrorCode::EntityTooLarge,
@@ -361,7 +361,7 @@ pub(crate) fn get(problem: GetError) -> S3Error {
             let message = format!("{} is damaged: no intact copy of all its bytes was found", path.key);
             error(S3ErrorCode::InternalError, message)
         }
-        // Whoever reads here decrypts.
+        // Readers here always decrypt.
         GetError::Encrypted { .. } => internal(),
         GetError::Master(problem) => master(problem),
     }
@@ -408,7 +408,7 @@ pub(crate) fn key(problem: KeyError) -> S3Error {
     }
 }
 
-/// The range asked for does not lie in the object.
+/// The requested range is outside the object.
 pub(crate) fn unsatisfiable(length: u64) -> S3Error {
     let mut error = error(S3ErrorCode::InvalidRange, "The requested range does not lie in the object");
     let range = HeaderValue::from_str(&format!("bytes */{length}"));

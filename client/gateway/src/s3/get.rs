@@ -86,7 +86,7 @@ async fn old_object(caller: &Caller, asked: &Asked<'_>, reads: bool) -> S3Result
     }
     match old_store::fetch(&caller.context, object.clone()).await {
         Ok(()) => Ok(None),
-        // It is there, whether or not it can be stored.
+        // It exists, whether or not it can be stored.
         Err(_) if may => Ok(Some(object)),
         Err(problem) => Err(error::old_store(problem)),
     }
@@ -303,7 +303,7 @@ async fn look(caller: &Caller, asked: &Asked<'_>) -> S3Result<(FileInfo, GetRang
         return Ok((info, range, bytes, PartsInRange::default()));
     }
     let options = asked.options();
-    // Where a part begins only the masters know; they say it to whoever opens the file.
+    // Only the masters know where a part begins; they return it when the file is opened.
     if let GetRange::Part(_) = asked.range {
         let opened = caller.client.get(&asked.path, options).await;
         return match opened.map_err(|problem| unread(problem, asked.range))? {
@@ -325,7 +325,7 @@ async fn look(caller: &Caller, asked: &Asked<'_>) -> S3Result<(FileInfo, GetRang
 }
 
 /// Does something with an object, and says with which version: the one that is named, or the current one if no other took its place meanwhile.
-/// Who may not look at the object is not told.
+/// A caller who may not see the object does not learn it.
 pub(crate) async fn with_version<T>(
     caller: &Caller,
     path: &FilePath,

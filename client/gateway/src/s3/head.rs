@@ -1,7 +1,7 @@
 //! What the head of an S3 request says about who signed what: read once, before anything else looks at the request.
 //!
 //! [`super::signature_v4`] and [`super::signature_v2`] verify signatures. This module refuses what no signature makes right: two ways
-//! of signing at once, other regions and algorithms, headers that should be signed and are not, URLs that are valid for longer than a week. Pure.
+//! of signing together, other regions and algorithms, headers that should be signed and are not, URLs that are valid for longer than a week. Pure.
 //! ("Authenticating requests (AWS Signature Version 4)", Amazon S3 API Reference.)
 
 use super::error::{MISMATCH, denied, error, unsupported};
@@ -73,7 +73,7 @@ impl Payload {
 /// Who signed a head, as stated; whether it is true is found out later.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Signer {
-    /// Nobody.
+    /// Unsigned.
     Nobody,
     /// An access key, by Signature Version 4.
     Version4(Signature),

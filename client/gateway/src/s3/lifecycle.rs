@@ -1,4 +1,4 @@
-//! The lifecycle of a bucket: rules are read whole or refused, and shown as they were given. What they end is the masters' work.
+//! The lifecycle of a bucket: rules are read whole or refused, and shown as they were given. The masters apply them.
 
 use super::buckets::{look, name_all, set};
 use super::dto;
@@ -85,7 +85,7 @@ fn size_varies() -> LifecycleRule {
     }
 }
 
-/// Tells the rules that were given from what is said about transitions.
+/// Separates the given rules from what is said about transitions.
 fn take_size(mut rules: Vec<LifecycleRule>) -> (Vec<LifecycleRule>, MinimumSize) {
     let varies = size_varies();
     let kept = rules.len();
@@ -97,7 +97,7 @@ fn take_size(mut rules: Vec<LifecycleRule>) -> (Vec<LifecycleRule>, MinimumSize)
     (rules, MinimumSize::from_static(size))
 }
 
-/// `x-amz-expiration`: when an object ends by itself, and by which rule. Only said of current versions, and where the rules can be had.
+/// `x-amz-expiration`: when an object expires, and by which rule. Only for current versions, and where the rules are available.
 pub(crate) async fn expiration(
     context: &GatewayContext,
     path: &FilePath,
@@ -111,7 +111,7 @@ pub(crate) async fn expiration(
     Some(format!("expiry-date=\"{date}\", rule-id=\"{rule}\""))
 }
 
-/// `x-amz-abort-date` and `x-amz-abort-rule-id`: when an open upload is given up, and by which rule.
+/// `x-amz-abort-date` and `x-amz-abort-rule-id`: when an open upload is aborted, and by which rule.
 pub(crate) async fn abortion(context: &GatewayContext, upload: &MultipartRef) -> (Option<Timestamp>, Option<String>) {
     let Ok(rules) = context.lifecycle(&upload.path.bucket).await else { return (None, None) };
     // The id of an upload is when it began.
@@ -119,7 +119,7 @@ pub(crate) async fn abortion(context: &GatewayContext, upload: &MultipartRef) ->
     end.map(|(end_ms, rule)| (dto::time_ms(end_ms), rule.to_owned())).unzip()
 }
 
-/// The same of an object that was made, and whose labels only the masters know.
+/// The same for a new object whose tags only the masters know.
 pub(crate) async fn expiration_of(caller: &Caller, path: &FilePath, committed: &Committed) -> Option<String> {
     if caller.context.lifecycle(&path.bucket).await.ok()?.is_empty() {
         return None;
@@ -165,7 +165,7 @@ fn read(rule: Rule) -> S3Result<LifecycleRule> {
     };
     let scope = match (rule.prefix, rule.filter) {
         (Some(_), Some(_)) => return Err(malformed()),
-        // Whoever left the filter out by mistake must not lose the bucket.
+        // A user who omits the filter by mistake must not lose the bucket.
         (None, None) => {
             let message = "A rule must say what it is for: with a Filter, which is empty if it is for the whole bucket";
             return Err(error(S3ErrorCode::MalformedXML, message));

@@ -1,7 +1,7 @@
 //! ListObjects in its two versions.
 //!
-//! A page is one question to the masters, answered out of one ordered range of keys (and one to the old store of a bucket, while it has one); a token holds the last name of the page, so
-//! it stays good whatever is written meanwhile.
+//! A page is one request to the masters, answered from one ordered range of keys (and one to the old store of a bucket, while it has one); a token holds the last name of the page, so
+//! it stays valid whatever is written meanwhile.
 
 use super::dto;
 use super::error;
@@ -88,7 +88,7 @@ pub(crate) async fn list_objects(caller: &Caller, input: ListObjectsInput) -> An
         ask(caller, &input.bucket, (prefix, delimiter), after, limit("max-keys", input.max_keys)?).await?;
     let output = ListObjectsOutput {
         is_truncated: Some(listed.next.is_some()),
-        // S3 gives it only with a delimiter; without one clients go on after the last key, which is the same.
+        // S3 gives it only with a delimiter; without one clients resume after the last key, which is the same.
         next_marker: listed.next.as_deref().map(|next| encoding.name(next)),
         common_prefixes: Some(prefixes(&listed.prefixes, encoding)),
         name: Some(input.bucket),
@@ -127,7 +127,7 @@ pub(crate) fn shown_delimiter(delimiter: Option<String>, encoding: Encoding) -> 
     delimiter.filter(|delimiter| !delimiter.is_empty()).map(|delimiter| encoding.name(&delimiter))
 }
 
-/// Where a listing goes on after a marker or `start-after`.
+/// Where a listing resumes after a marker or `start-after`.
 fn after_marker(marker: Option<&str>, prefix: Option<&str>, delimiter: Option<&str>) -> ListAfter {
     let Some(marker) = marker.filter(|marker| !marker.is_empty()) else { return ListAfter::Start };
     match common_prefix(marker, prefix, delimiter) {
@@ -136,7 +136,7 @@ fn after_marker(marker: Option<&str>, prefix: Option<&str>, delimiter: Option<&s
     }
 }
 
-/// The common prefix that a marker lies in. S3 shows none that is not greater than the marker, so the listing goes on behind all of it.
+/// The common prefix that contains a marker. S3 shows none that is not greater than the marker, so the listing resumes after all of it.
 pub(crate) fn common_prefix<'a>(marker: &'a str, prefix: Option<&str>, delimiter: Option<&str>) -> Option<&'a str> {
     let (prefix, delimiter) = (prefix.unwrap_or_default(), delimiter.filter(|delimiter| !delimiter.is_empty())?);
     let at = marker.strip_prefix(prefix)?.find(delimiter)?;

@@ -1,5 +1,5 @@
 //! The entries of a listing as XML. `s3s` writes the rest of the document. It would take as long for a thousand entries as everything else about a
-//! listing together, and would put all delete markers before all versions, whereas programs such as `mc` go by their order.
+//! listing together, and would put all delete markers before all versions, whereas programs such as `mc` rely on their order.
 
 use super::dto;
 use super::list::Encoding;

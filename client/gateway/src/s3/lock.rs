@@ -1,4 +1,4 @@
-//! Object Lock: of buckets, of versions, and as new versions ask for it. The masters judge every change and every removal.
+//! Object Lock: of buckets, of versions, and as new versions ask for it. The masters check every change and every delete.
 
 use super::buckets::{look, set};
 use super::dto;

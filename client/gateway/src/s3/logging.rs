@@ -1,4 +1,4 @@
-//! The access log of a bucket: where it is to be. [`crate::bucket_log`] writes it.
+//! The logging configuration of a bucket. [`crate::bucket_log`] writes the log.
 
 use super::buckets::look;
 use super::dto;
@@ -19,7 +19,7 @@ use s3s::{S3Error, S3ErrorCode, S3Response, S3Result};
 /// Where the log is; nothing is said of a bucket without one.
 pub(crate) async fn get(caller: &Caller, input: GetBucketLoggingInput) -> Answer<GetBucketLoggingOutput> {
     let info = look(caller, &input.bucket, input.expected_bucket_owner.as_deref()).await?;
-    // As it is now: whoever has just set it wants to see it.
+    // Uncached: a client that has just set it wants to see it.
     caller.context.forget_log(&info.name);
     let logged = caller.context.logged(&info.name).await.map_err(error::operation)?;
     let logging_enabled = logged.map(|logged| shown(&logged.logging));

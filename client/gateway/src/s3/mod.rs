@@ -1,4 +1,4 @@
-//! The S3 front door: `s3s` for routing, XML and headers; around it what it leaves to us.
+//! The S3 API: `s3s` for routing, XML and headers; around it what it leaves to us.
 //!
 //! A request goes through [`head`] (who signed what) and [`route`] (which [`operation`] it asks for), then its signature is verified ([`signed`]). `s3s`
 //! asks [`access`] whether the key may do this, and calls an operation of
@@ -117,7 +117,7 @@ fn config() -> S3Config {
     config
 }
 
-/// Bucket names are judged by the operations, with our rules and our words.
+/// The operations validate bucket names, with our rules and our messages.
 struct OurNames;
 
 impl NameValidation for OurNames {
@@ -133,7 +133,7 @@ async fn serve(State(door): State<Arc<S3State>>, request: Request) -> Response {
     observe(&door.context, Api::S3, request, |request, log| Box::pin(receive(&door, request, log)), busy).await
 }
 
-/// Answers what browsers ask first; tells their scripts whether they may see the answer to anything else.
+/// Answers CORS preflights; for other requests, tells scripts whether they may see the response.
 async fn receive(door: &S3State, request: Request, log: Arc<RequestLog>) -> Response {
     let (parts, body) = request.into_parts();
     let (script, asked) = (CrossOrigin::of(&parts, &door.domains), Asked::of(&parts, &door.domains));

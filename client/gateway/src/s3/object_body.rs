@@ -53,7 +53,7 @@ where
     }
 }
 
-/// Why an answer that had begun is broken off.
+/// Why a response that had begun is aborted.
 pub(super) trait BrokenBody: std::error::Error + Send + Sync + 'static {
     /// Logs it.
     fn report(&self);
@@ -81,7 +81,7 @@ where
     }
 }
 
-/// Logs why an answer that had begun is broken off.
+/// Logs why a response that had begun is aborted.
 pub(crate) fn report(error: &GetError) {
     if error.kind() == ErrorKind::Corrupt {
         tracing::error!(%error, "a file is damaged");

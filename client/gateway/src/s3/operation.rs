@@ -40,7 +40,7 @@ pub(crate) struct Operation {
     pub(crate) name: &'static str,
     pub(super) method: &'static str,
     pub(super) level: Level,
-    /// What must be there, separated by spaces: in the query, the sub-resource first, or as a header. With `?` behind it: what may be there.
+    /// What is required, separated by spaces: in the query, the sub-resource first, or as a header. A trailing `?` means optional.
     asks: &'static str,
     /// `x-amz-` headers that it may bring, beside those of every request. A `*` at the end stands for any end.
     headers: &'static [&'static [&'static str]],
@@ -136,7 +136,7 @@ const ELSEWHERE: &[(&str, Level)] = &[
     ("session", Level::Bucket),
 ];
 
-/// Parameters that decide what a browser takes an object for: for nobody to choose who did not sign.
+/// Parameters that decide how a browser treats an object: only signed requests may set them.
 const OVERRIDES: &[&str] = &[
     "response-cache-control",
     "response-content-disposition",
@@ -160,7 +160,7 @@ const fn change(name: &'static str, method: &'static str, asks: &'static str, ac
     Operation { name, method, level: Level::Object, asks, headers: &[], body: BodyKind::Document, action: Some(action) }
 }
 
-/// Of its body alone is a file that a browser sends with a form told from other requests.
+/// Only its body distinguishes a browser's form upload from other requests.
 pub(crate) static POST_OBJECT: Operation =
     Operation { level: Level::Bucket, ..change("PostObject", "POST", "", Action::PutObject).of(BodyKind::Form) };
 
@@ -244,7 +244,7 @@ impl Operation {
         matches!(action, Some(ListBucket | ListBucketVersions | ListBucketMultipartUploads))
     }
 
-    /// Whether it answers for each of several objects by itself.
+    /// Whether it answers for each of several objects separately.
     pub(crate) fn is_batch(&self) -> bool {
         self.name == "DeleteObjects"
     }
@@ -291,7 +291,7 @@ impl Operation {
     }
 
     /// Whether a parameter that the operation does not take asks for something else than the operation. In a read, that is a sub-resource
-    /// without a value: with one, it is somebody's own parameter that is called the same. In a write it is whatever could be a sub-resource,
+    /// without a value: with one, it is a client's own parameter of the same name. In a write it is whatever could be a sub-resource,
     /// also of an S3 that is newer than this table.
     fn is_meant(&self, name: &str, value: &str) -> bool {
         let rows = OPERATIONS.iter().filter_map(|row| Some((row.must().next()?, row.level)));
@@ -328,7 +328,7 @@ pub(crate) fn is_subresource(name: &str) -> bool {
     OVERRIDES.contains(&name) || matches!(name, "versionId" | "select-type") || is_row()
 }
 
-/// As much of a name that a stranger chose as an answer repeats.
+/// As much of an untrusted name as a response repeats.
 fn shown(name: &str) -> String {
     name.chars().take(64).collect()
 }
@@ -407,7 +407,7 @@ pub(crate) const OPERATIONS: &[Operation] = {
         get("ListObjectsV2", Bucket, "list-type=2", Some(A::ListBucket)),
         get("ListObjects", Bucket, "", Some(A::ListBucket)),
         Operation { method: "HEAD", ..get("HeadBucket", Bucket, "", Some(A::ListBucket)) },
-        // That something cannot be set is told only to those who might set it.
+        // Only a caller with the right to set it learns that it cannot be set.
         set("PutBucketAccelerateConfiguration", "PUT", "accelerate", Some(A::PutAccelerateConfiguration)),
         set("PutBucketAcl", "PUT", "acl", Some(A::PutBucketAcl)).with(&[ACL]),
         set("PutBucketAnalyticsConfiguration", "PUT", "analytics id?", Some(A::PutAnalyticsConfiguration)),

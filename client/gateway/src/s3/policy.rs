@@ -1,4 +1,4 @@
-//! The policy of a bucket: shown, given, taken off. What it does, the masters do.
+//! The policy of a bucket: get, put, delete. The masters evaluate it.
 
 use super::dto;
 use super::error::{self, error};
@@ -17,10 +17,10 @@ pub(crate) async fn get(caller: &Caller, input: GetBucketPolicyInput) -> Answer<
     Ok(S3Response::new(GetBucketPolicyOutput { policy: Some(policy) }))
 }
 
-/// Whether the policy shows the bucket to everybody.
+/// Whether the policy makes the bucket public.
 pub(crate) async fn status(caller: &Caller, input: GetBucketPolicyStatusInput) -> Answer<GetBucketPolicyStatusOutput> {
     let (bucket, policy) = of(caller, &input.bucket).await?;
-    // One that cannot be read any more lets nobody in.
+    // One that no longer parses grants no access.
     let is_public = Policy::parse(&policy, &bucket).is_ok_and(|policy| policy.is_public());
     let policy_status = Some(PolicyStatus { is_public: Some(is_public) });
     Ok(S3Response::new(GetBucketPolicyStatusOutput { policy_status }))
@@ -33,7 +33,7 @@ pub(crate) async fn put(caller: &Caller, input: PutBucketPolicyInput) -> Answer<
     Ok(S3Response::new(PutBucketPolicyOutput::default()))
 }
 
-/// Takes the policy off; one that is not there is as good as gone.
+/// Deletes the policy; a missing one counts as deleted.
 pub(crate) async fn delete(caller: &Caller, input: DeleteBucketPolicyInput) -> Answer<DeleteBucketPolicyOutput> {
     let bucket = dto::bucket(&input.bucket)?;
     caller.client.set_policy(&bucket, None).await.map_err(error::operation)?;

@@ -1,7 +1,7 @@
-//! What keeps a bucket from being shown to everybody, and who owns its objects.
+//! Block Public Access and Object Ownership of a bucket.
 //!
 //! The owner of a bucket owns all that is in it, which S3 calls `BucketOwnerEnforced`, unless it is said that objects belong to those who store
-//! them. A block of public access holds back in the masters what is shown to everybody.
+//! them. The masters enforce a public access block on what would be public.
 
 use super::acl::access_now;
 use super::buckets::{look, set};

@@ -87,7 +87,7 @@ pub(super) async fn store(
     }
 }
 
-/// Refuses what the masters would refuse in the end, before a large body is received. The commit judges again, and exactly.
+/// Refuses what the masters would refuse in the end, before a large body is received. The commit checks again, and exactly.
 async fn refuse_early(caller: &Caller, arrival: &PendingBody, path: &FilePath, condition: &Condition) -> S3Result<()> {
     let large = arrival.length().is_some_and(|length| length > INLINE_MAX_BYTES);
     if !large {
@@ -104,7 +104,7 @@ async fn refuse_early(caller: &Caller, arrival: &PendingBody, path: &FilePath, c
         Ok(ReadOutcome::Here(info)) => Some(info),
         Ok(ReadOutcome::NotModified(info)) => Some(*info),
         Err(cairn_client::Error::Master(problem)) if is_absent(&problem) => None,
-        // It may write the file and not read it: then the commit judges alone.
+        // The caller may write the file but not read it: then only the commit checks.
         Err(cairn_client::Error::Master(MasterError::Denied)) => return Ok(()),
         Err(problem) => return Err(error::operation(problem)),
     };

@@ -1,5 +1,5 @@
 //! `x-amz-` parameters of a query that count as the header of that name. SDKs put headers of a request whose URL they sign there (metadata,
-//! ACLs, tags), and whoever uses the URL sends none of them. The signature covers the query, so what stands there is as good as a header.
+//! ACLs, tags), and the user of the URL sends none of them. The signature covers the query, so what is in it is as good as a header.
 
 use super::error::error;
 use super::operation::{Query, is_header};

@@ -1,4 +1,4 @@
-//! Answers on their way out: request ids in errors, messages where `s3s` gives none, no body where HTTP allows none.
+//! Outgoing responses: request ids in errors, messages where `s3s` gives none, no body where HTTP allows none.
 
 use super::error::{MEMBER, MISMATCH};
 use super::head;
@@ -101,7 +101,7 @@ const CONDITIONS: [&str; 9] = [
 ];
 
 impl Asked {
-    /// Takes note of a request.
+    /// Records a request.
     pub(crate) fn of(parts: &Parts, domains: &BaseDomains) -> Asked {
         let host = parts.headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
         let path = percent_decode_str(parts.uri.path().trim_start_matches('/')).decode_utf8_lossy().into_owned();
@@ -208,7 +208,7 @@ fn code_of(document: &str) -> Option<&str> {
     Some(document.split_once("<Code>")?.1.split_once("</Code>")?.0)
 }
 
-/// What to tell people about errors that `s3s` finds. No character of these needs escaping in XML.
+/// Messages for the errors that `s3s` finds. No character of these needs escaping in XML.
 fn message(code: &str) -> &'static str {
     match code {
         "AccessDenied" => "Access Denied",

@@ -1,6 +1,6 @@
-//! A request in the words of bucket policies: which action it is, and what is known about it. The masters judge by it.
+//! A request in terms of bucket policies: its action, and what is known about it. The masters authorize it from that.
 //!
-//! The address is that of the connection's peer. What a proxy says of its own clients (`X-Forwarded-For`) is not believed: anybody
+//! The address is that of the peer. What a proxy says of its own clients (`X-Forwarded-For`) is not trusted: any client
 //! can write it.
 
 use super::dto;
@@ -37,7 +37,7 @@ fn action(operation: &Operation, of_version: bool) -> Option<Action> {
     Some(version.map_or(action, |(_, version)| *version))
 }
 
-/// Who asks for an operation, and how.
+/// The request context of an operation.
 pub(crate) fn of_operation(
     operation: &Operation,
     access: Option<&str>,
@@ -77,7 +77,7 @@ pub(crate) fn of_operation(
     RequestContext { access: access.map(str::to_owned), action, owner, facts }
 }
 
-/// Somebody who looks at a website.
+/// The context of a website visitor.
 pub(crate) fn anonymous_context(parts: &Parts) -> RequestContext {
     RequestContext { access: None, action: None, owner: None, facts: of_request(parts) }
 }

@@ -1,6 +1,6 @@
 //! Which operation a request asks for, found in the table of [`operation`](super::operation) before anything else looks at the request.
 //!
-//! `s3s` finds it again by itself, and takes a request with a sub-resource that it does not know for one without: `PUT /b/k?…` would store an
+//! `s3s` finds it again on its own, and takes a request with an unknown sub-resource for one without: `PUT /b/k?…` would store an
 //! empty object, `DELETE /b?…` remove the bucket. So such requests are refused here, and the two findings are compared ([`super::access`]).
 
 use super::error::unsupported;
@@ -11,7 +11,7 @@ use http::request::Parts;
 use percent_encoding::percent_decode_str;
 use s3s::S3Result;
 
-/// Finds the operation, and refuses a request for one that is not there, or for more than one.
+/// Finds the operation, and refuses a request for an unknown one, or for more than one.
 pub(crate) fn route(
     parts: &Parts,
     query: Query<'_>,

@@ -63,7 +63,7 @@ impl Caller {
         self.identity.key.principal.tenant.unwrap_or(TenantId::MASTERS)
     }
 
-    /// Whose key the request was signed with; `None`: nobody's.
+    /// Whose key the request was signed with; `None`: anonymous.
     pub(crate) fn signer(&self) -> Option<TenantId> {
         self.identity.key.principal.tenant.filter(|_| !self.is_nobody())
     }
@@ -73,7 +73,7 @@ impl Caller {
         self.log.as_ref()?.notes()
     }
 
-    /// Whether nobody signed the request.
+    /// Whether the request is anonymous.
     pub(crate) fn is_nobody(&self) -> bool {
         self.identity.is_nobody()
     }
@@ -88,7 +88,7 @@ impl Caller {
         self.renames
     }
 
-    /// The labels in the document of a bucket that is to be made.
+    /// The tags in the document of a bucket that is to be made.
     pub(crate) fn new_tags(&self) -> TagSet {
         let tags = self.document.as_ref().map(|document| document.1.lock().unwrap_or_else(PoisonError::into_inner));
         tags.map(|mut tags| std::mem::take(&mut *tags)).unwrap_or_default()
@@ -145,7 +145,7 @@ impl Caller {
         })
     }
 
-    /// Whether a bucket is there. A key that may write files need not be one that may look at their bucket.
+    /// Whether a bucket exists. A key that may write files may lack the right to look at their bucket.
     pub(crate) async fn bucket_exists(&self, bucket: &BucketName) -> S3Result<()> {
         match self.client.bucket(bucket).await {
             Ok(_) | Err(cairn_client::Error::Master(MasterError::Denied)) => Ok(()),

@@ -1,8 +1,8 @@
 //! Signature Version 2: an HMAC-SHA1 of a text with what decides what a request does. boto3 signs URLs and forms with it for `us-east-1` unless
-//! it is told otherwise ("Signing and authenticating REST requests", Amazon S3 User Guide).
+//! configured otherwise ("Signing and authenticating REST requests", Amazon S3 User Guide).
 //!
-//! `s3s` knows it too, but takes a URL to which somebody added a sub-resource that was not signed (`?retention`), and none with metadata in its
-//! query. So the signature is checked here, and the request then goes on without it ([`super::signed`]). What is read from the head is pure.
+//! `s3s` knows it too, but accepts a URL with an added sub-resource that was not signed (`?retention`), and none with metadata in its
+//! query. So the signature is checked here, and the request then proceeds without it ([`super::signed`]). What is read from the head is pure.
 
 use super::error::{self, MISMATCH, error};
 use super::head::{only, parse_date};
@@ -43,7 +43,7 @@ pub(crate) struct SignedText {
     /// `s3:authType` of policies.
     pub(crate) auth_type: &'static str,
     valid: Validity,
-    /// What must have been signed: one of these. A bucket alone may be signed with a slash behind it or without.
+    /// What must have been signed: one of these. A bucket alone may be signed with or without a trailing slash.
     texts: Vec<Vec<u8>>,
     signature: String,
 }
@@ -268,7 +268,7 @@ mod tests {
                 "8OsV7y66MuTXyaMUl8FFYBMgFLA%3D",
                 &[("content-md5", "1B2M2Y8AsgTpgAmY7PhCfg==")],
             ),
-            // It signs a slash behind the bucket that it does not send.
+            // It signs a slash after the bucket that it does not send.
             ("GET", "s3.test/photos?list-type=2&prefix=x%2F", "m7BnM%2BcyB51KvrZsms2QfenxcfU%3D", &[]),
             ("GET", "photos.s3.test/cat.jpg", "XydqJeJXAzC%2FeZOexF3GrZSe7As%3D", &[]),
         ];

@@ -42,7 +42,7 @@ const STORED: &[&str] = &[
     "x-amz-website-redirect-location",
 ];
 
-/// A request whose signature is right, or that nobody signed.
+/// A request with a valid signature, or an anonymous one.
 #[derive(Clone, Debug)]
 pub(crate) struct SignedRequest {
     /// The access key that signed it.
@@ -83,7 +83,7 @@ impl SignedRequest {
         Ok(SignedRequest { access, version_2, headers: joined(std::mem::take(&mut parts.headers)) })
     }
 
-    /// The request that is to be judged.
+    /// The request that is to be authorized.
     pub(crate) fn of(context: &mut S3AccessContext<'_>) -> S3Result<Arc<SignedRequest>> {
         context.extensions_mut().get().cloned().ok_or_else(error::denied)
     }
@@ -149,7 +149,7 @@ fn without_signature(uri: &Uri) -> Uri {
     without(uri, |name| name.starts_with("X-Amz-"))
 }
 
-/// An address without the parameters whose names `is_meant` tells.
+/// A URL without the parameters whose names match `is_meant`.
 pub(super) fn without(uri: &Uri, is_meant: impl Fn(&str) -> bool) -> Uri {
     let is_meant = |pair: &str| {
         let name = pair.split_once('=').map_or(pair, |(name, _)| name);

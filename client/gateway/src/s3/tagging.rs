@@ -1,4 +1,4 @@
-//! Tags of objects and buckets: labels that mean nothing to Cairn, for tools that account for costs or look for their own.
+//! Tags of objects and buckets. They mean nothing to Cairn; tools use them to account for costs or to find their own.
 //!
 //! The tags of an object belong to its version and go with its copies; changing them makes no new version.
 

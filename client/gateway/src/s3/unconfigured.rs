@@ -1,7 +1,7 @@
-//! Features that Cairn does not have, asked about: answered as S3 answers where they are not configured, so that tools that look
-//! at everything (Terraform, consoles) go on. Configuring them is refused.
+//! Queries about features that Cairn does not have: answered as S3 does where they are not configured, so that tools that look
+//! at everything (Terraform, consoles) continue. Configuring them is refused.
 //!
-//! The bucket or the object must be there: these answers say something about it.
+//! The bucket or the object must exist: these answers say something about it.
 
 use super::buckets::look;
 use super::dto;
@@ -14,7 +14,7 @@ use s3s::dto::{
 };
 use s3s::{S3ErrorCode, S3Response};
 
-/// Questions about a bucket, each with the answer for every bucket that is there.
+/// Queries about a bucket, each with the answer for every existing bucket.
 macro_rules! same_for_all {
     ($($(#[$doc:meta])* $name:ident($input:ident) -> $output:ident = $answer:expr;)*) => {$(
         $(#[$doc])*

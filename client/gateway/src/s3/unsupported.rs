@@ -15,8 +15,8 @@ use http::{HeaderMap, StatusCode};
 use s3s::{S3ErrorCode, S3Result};
 use std::collections::BTreeMap;
 
-/// How a write wants the object that it makes to be encrypted, and whom it shows it to, if all that it asks for can be had. What cannot is told
-/// only to who may write: anybody else is denied, whatever is asked for.
+/// The encryption and the ACL that a write requests for its object, if all that it asks for is supported. What is not is reported
+/// only to a caller who may write: any other is denied, whatever it asks for.
 pub(crate) async fn wishes(caller: &Caller, path: &FilePath) -> S3Result<(EncryptionRequest, Acl)> {
     let refusal = match asked(caller, path).await {
         Ok(wishes) => return Ok(wishes),

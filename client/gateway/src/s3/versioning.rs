@@ -84,7 +84,7 @@ pub(crate) async fn list(caller: &Caller, input: ListObjectVersionsInput) -> Ans
     Ok(entries.answer(output))
 }
 
-/// Where a page goes on. A marker of a version counts with that of its key only.
+/// Where a page continues. A version marker counts only with its key marker.
 fn after(key: Option<&str>, version: Option<&str>) -> S3Result<Option<(String, Option<VersionId>)>> {
     let key = key.filter(|key| !key.is_empty());
     let version = version.filter(|version| !version.is_empty());

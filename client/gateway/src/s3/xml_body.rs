@@ -20,7 +20,7 @@ use s3s::dto::TagSet;
 use s3s::{Body, S3Error, S3ErrorCode, S3Result};
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// Why a body failed, for the answer; and the labels in one that did not, which `s3s` passes over.
+/// Why a body failed, for the answer; and the tags in one that did not, which `s3s` ignores.
 #[derive(Clone, Default)]
 pub(crate) struct BodyFailure(Arc<Mutex<Option<S3Error>>>, pub(crate) Arc<Mutex<TagSet>>);
 
@@ -89,7 +89,7 @@ fn with_room(length: u64) -> u64 {
     length.saturating_add(length.saturating_mul(4).min(CDATA_GROWTH_MAX_BYTES))
 }
 
-/// The whole document, as `s3s` understands it, and of the length that it was told; and the labels in it that `s3s` passes over.
+/// The whole document, as `s3s` understands it, and of the length that it expects; and the tags in it that `s3s` ignores.
 async fn read(
     mut body: IncomingBody,
     kind: DocumentKind,
@@ -123,7 +123,7 @@ async fn read(
         if document.len() > length {
             return Err(answer(S3ErrorCode::MalformedXML, "The document has too much in CDATA"));
         }
-        // Blanks behind a document mean nothing.
+        // Blanks after a document mean nothing.
         document.resize(length, b' ');
     }
     Ok((document.into(), tags))

@@ -91,7 +91,7 @@ pub(super) fn written(document: &str) -> Cow<'_, str> {
     Cow::Owned(written)
 }
 
-/// Whether there may be such a character. Looks at many bytes at once: listings are long, and almost none has one.
+/// Whether there may be such a character. Checks many bytes at a time: listings are long, and almost none has one.
 fn may_have_wrong(document: &[u8]) -> bool {
     let is_control = |byte: &u8| *byte < b' ' && *byte != b'\t' && *byte != b'\n';
     let has_control = |bytes: &[u8]| bytes.iter().fold(false, |found, byte| found | is_control(byte));

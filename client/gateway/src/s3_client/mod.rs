@@ -1,4 +1,4 @@
-//! Any store that speaks S3, as a client sees it: requests with signed URLs, and answers that are bounded in time and, where they are
+//! A client for any S3 store: requests with signed URLs, and responses that are bounded in time and, where they are
 //! documents, in size.
 
 mod sigv4;
@@ -25,7 +25,7 @@ use tower::ServiceExt as _;
 
 /// How long a signed URL is good for, in seconds.
 const EXPIRES: u64 = 900;
-/// How long an answer may take, if nobody says another time.
+/// The default timeout for a response.
 const PATIENCE: Duration = Duration::from_secs(120);
 /// Slowest that a body is sent, in bytes a second.
 const PACE_BYTES: u64 = 64 << 10;
@@ -136,7 +136,7 @@ impl S3Failure {
         S3Failure { status: 0, code: String::new(), message: message.into(), name: "" }
     }
 
-    /// What an answer said cannot be true; asking again does not help.
+    /// The response cannot be true; retrying does not help.
     pub fn wrong(message: impl Into<String>) -> S3Failure {
         S3Failure { code: WRONG.to_owned(), ..S3Failure::local(message) }
     }
@@ -162,7 +162,7 @@ impl S3Failure {
         S3Failure::wrong("it has other bytes here than in the old store: remove the wrong one, and import again")
     }
 
-    /// The same, with a remark behind its message.
+    /// The same, with a remark after its message.
     pub(crate) fn noting(self, remark: &str) -> S3Failure {
         S3Failure { message: format!("{} ({remark})", self.message), ..self }
     }
@@ -184,7 +184,7 @@ impl S3Failure {
             || self.status == 0 && !self.is_wrong()
     }
 
-    /// Whether what was asked for is not there, or the store does not know of such things.
+    /// Whether the requested resource does not exist, or the store does not know of such things.
     pub fn is_absent(&self) -> bool {
         let code = self.code.as_str();
         // A bucket without rules for encryption is a bad request.
@@ -199,7 +199,7 @@ impl From<CallError> for S3Failure {
 }
 
 impl S3Client {
-    /// A store at `endpoint`, called `name` in messages, if they have to tell it from another. `None` for `signer`: what anybody may read.
+    /// A store at `endpoint`, called `name` in messages that must distinguish it from another. `None` for `signer`: anonymous access.
     pub fn new(
         trust: &TlsTrust,
         endpoint: Endpoint,
@@ -230,7 +230,7 @@ impl S3Client {
     /// Sends a request. `Ok`: it succeeded, and the body of its answer is still arriving; one that stands still ends with an error.
     pub async fn send(&self, call: &S3Call<'_>, body: S3Body) -> Result<http::Response<BodyStream>, S3Failure> {
         let path = match (call.bucket, call.key) {
-            // In an address they mean a folder, encoded or not.
+            // In a URL they mean a directory, encoded or not.
             (_, "." | "..") => return Err(S3Failure::wrong("no URL can name an object that is called `.` or `..`")),
             ("", _) => "/".to_owned(),
             (bucket, "") => format!("/{bucket}"),
@@ -346,7 +346,7 @@ async fn ask_own(
     Ok(answer.map(|body| body.into_data_stream().map_err(lost).boxed()))
 }
 
-/// A body that ends with an error when nothing of it comes any more. It can be asked again behind its end, as servers do.
+/// A body that ends with an error when it stalls. It can be polled again after its end, as servers do.
 fn steady(body: BodyStream, clock: Arc<SystemClock>, address: String, patience: Duration) -> BodyStream {
     let state = Some((body, clock, address));
     futures::stream::unfold(state, move |state| async move {

@@ -16,7 +16,7 @@ pub(crate) const UNRESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b
 /// In a path slashes stay as well.
 pub(crate) const UNRESERVED_IN_PATH: &AsciiSet = &UNRESERVED.remove(b'/');
 
-/// Where an S3 API is: scheme and authority, nothing behind.
+/// An S3 endpoint: scheme and authority, nothing more.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Endpoint {
     /// `http` or `https`.

@@ -1,4 +1,4 @@
-//! What a store says of an object with its bytes, and what another store has to be told to keep the object as it was.
+//! The attributes that a store returns with an object, and what to send to another store to preserve them.
 
 use super::S3Failure;
 use base64::Engine as _;
@@ -90,7 +90,7 @@ pub(crate) fn md5_of(headers: &HeaderMap) -> Option<String> {
     Some(STANDARD.encode(md5))
 }
 
-/// What an answer says that is stored with an object. Locks that have ended are left behind: they cannot be set.
+/// The attributes of an object in a response. Expired locks are dropped: they cannot be set.
 pub(crate) fn kept(answer: &HeaderMap, now_ms: u64) -> Headers {
     let mut headers = Headers::new();
     for (name, value) in answer {

@@ -1,4 +1,4 @@
-//! Documents of S3 as trees of elements: enough to read what a store answers.
+//! S3 documents as element trees: enough to read a store's responses.
 
 use cairn_common::bucket::Tags;
 use percent_encoding::percent_decode_str;
@@ -7,7 +7,7 @@ use quick_xml::events::Event;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-/// How deep elements may lie in each other. Those of S3 lie six deep.
+/// Maximum nesting depth of elements. S3's are nested six deep.
 const DEPTH_MAX: usize = 32;
 
 /// An element: its name without namespace, the text in it, and the elements in it.

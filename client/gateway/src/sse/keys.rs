@@ -18,7 +18,7 @@ const SALT_BYTES: usize = 16;
 /// The key of one object.
 pub(crate) struct ObjectKey(Secret);
 
-/// A key that a client sends with its requests, and nobody keeps.
+/// A key that a client sends with its requests. It is never stored.
 pub(crate) struct CustomerKey {
     key: Secret,
     /// Base64 of the key's MD5, as answers repeat it.

@@ -2,7 +2,7 @@
 //!
 //! Every object has a random key, sealed under the cluster's, a named one's ([`named`]) or a customer's ([`keys`]). Its bytes, or those of each of its
 //! parts, are one stream under a key of their own ([`stream`]): encryption keeps their length, so ranges, parts, copies and
-//! quotas are what they are of plain objects, and any byte can be decrypted by itself. Checksums and MD5 are of the plain bytes; the hashes
+//! quotas are what they are of plain objects, and any byte can be decrypted separately. Checksums and MD5 are of the plain bytes; the hashes
 //! in manifests are of the encrypted ones, which is what is checked before anything is decrypted (P3).
 //! docs/decisions/0020-encryption.md says why it is not an authenticated cipher for each segment.
 

@@ -1,7 +1,7 @@
-//! Keys that gateways are given under names (SSE-KMS, in the words of S3): by a file that whoever looks after keys puts there.
+//! Named keys (SSE-KMS in S3): gateways read them from a file that the key administrator provides.
 //!
-//! The masters and the chunkservers never have them, so the cluster's own key and all of its disks together open nothing that is
-//! sealed under one. Every gateway needs the same file. A key that is taken out of it takes with it whatever is sealed under it.
+//! Masters and chunkservers never have them, so the cluster's own key and all of its disks together decrypt nothing that is
+//! sealed under one. Every gateway needs the same file. Removing a key from it makes everything sealed under it unreadable.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -23,7 +23,7 @@ pub enum NamedKeysError {
         /// Counted from 1.
         line: usize,
     },
-    /// A name that is there already.
+    /// A duplicate name.
     #[error("line {line} names a key that an earlier line names")]
     Twice {
         /// Counted from 1.

@@ -55,7 +55,7 @@ pub(crate) async fn open(
     Ok(OpenOutcome::File(DecryptedReader { reader, opener, at }))
 }
 
-/// Whether whoever has `customer` (or no key) may know what is in an object, without reading it.
+/// Whether a caller with `customer` (or no key) may know what is in an object, without reading it.
 pub(crate) async fn check(
     context: &GatewayContext,
     info: &FileInfo,
@@ -64,7 +64,7 @@ pub(crate) async fn check(
     ObjectKey::of(context, info.attributes.encryption.as_ref(), customer).await.map(drop)
 }
 
-/// Where the streams that lie in what is read begin, and their salts.
+/// Where the streams in the range being read begin, and their salts.
 fn streams(reader: &FileReader, encryption: &Encryption) -> Result<Vec<(u64, StreamSalt)>, KeyError> {
     match reader.parts().streams.as_slice() {
         [] if matches!(reader.info().tags.s3, S3ETag::Multipart(_, 2..)) && reader.range().0 < reader.range().1 => {

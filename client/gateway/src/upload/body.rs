@@ -1,4 +1,4 @@
-//! A request body as it comes off the connection: counted, held to its pace, and not cut off when nobody wants its rest.
+//! A request body as it comes off the connection: counted, held to a minimum rate, and drained if its rest is not needed.
 
 use super::BodyError;
 use super::min_rate::MinimumRate;
@@ -24,7 +24,7 @@ pub(crate) struct Arrived {
     pub(crate) at_ms: AtomicU64,
 }
 
-/// A body that is given up when its client is too slow. A [`http_body::Body`] whose only errors are [`BodyError`]s.
+/// A body that is aborted when its client is too slow. A [`http_body::Body`] whose only errors are [`BodyError`]s.
 ///
 /// Dropping it before its end reads a bounded rest and throws it away, so that a client that is still sending sees the answer
 /// instead of a reset connection; unless the client waits for `100 Continue`, which a drop never causes.
@@ -37,7 +37,7 @@ pub(crate) struct IncomingBody {
     timer: Option<BoxFuture<'static, ()>>,
     counted: Arc<Arrived>,
     drain: Arc<Drain>,
-    /// Nothing is to be read any more, or may be.
+    /// Nothing more is to be read, or may be.
     over: bool,
 }
 
@@ -122,7 +122,7 @@ impl http_body::Body for IncomingBody {
                 Poll::Ready(None)
             }
             Poll::Pending => {
-                // Whoever asks for the first bytes has them asked for; from here on they are on their way.
+                // The first poll asks the client for the body; from here on it is on its way.
                 this.over = false;
                 if this.is_too_slow(context) {
                     this.over = true;
@@ -150,7 +150,7 @@ impl Drop for IncomingBody {
     }
 }
 
-/// Throws away what is left of bodies that nobody wants, a bounded number at a time.
+/// Discards the rest of unneeded bodies, a bounded number at a time.
 pub(crate) struct Drain {
     clock: Arc<dyn Clock>,
     permits: Arc<Semaphore>,
@@ -196,7 +196,7 @@ mod tests {
     const STALL: Duration = Duration::from_millis(BODY_STALL_MS);
     const SECOND: Duration = Duration::from_secs(1);
 
-    /// A clock that stands still until it is told to go on.
+    /// A clock that only advances manually.
     struct StoppedClock(tokio::sync::watch::Sender<Duration>);
 
     impl Clock for StoppedClock {

@@ -1,7 +1,7 @@
-//! Bodies in the form of browsers (`multipart/form-data`, RFC 7578): fields, then one file.
+//! Bodies of browser forms (`multipart/form-data`, RFC 7578): fields, then one file.
 //!
-//! `multer` takes them apart. It reads on for as long as there is something to read, so it is given a piece only when it cannot
-//! go on without one: a form holds one piece of the connection's buffer, and what its fields come to.
+//! `multer` parses them. It reads for as long as there is input, so it is given a piece only when it cannot
+//! continue without one: a form holds one piece of the connection's buffer, plus its fields.
 
 use super::{BodyError, IncomingBody};
 use crate::limits::{FORM_FIELDS_MAX, FORM_FIELDS_MAX_BYTES};
@@ -47,11 +47,11 @@ pub(crate) enum FormError {
     },
 }
 
-/// A form up to the first byte of its file. What comes behind the file is not looked at, as in S3.
+/// A form up to the first byte of its file. Anything after the file is ignored, as in S3.
 pub(crate) struct Form {
     /// The fields before the file: names in lower case.
     pub(crate) fields: BTreeMap<String, String>,
-    /// What the browser calls the file, without folders.
+    /// The browser's file name, without directories.
     pub(crate) file_name: Option<String>,
     pub(crate) file: FormFile,
 }
@@ -91,7 +91,7 @@ impl Form {
     }
 }
 
-/// Runs a step of the parser, which has another piece of the body only when it cannot go on without one.
+/// Runs a step of the parser, which gets another piece of the body only when it cannot continue without one.
 async fn sparingly<F: Future>(wanted: &AtomicBool, step: F) -> F::Output {
     let mut step = std::pin::pin!(step);
     let poll = |context: &mut Context<'_>| {

@@ -24,9 +24,9 @@ pub(crate) struct ExpectedDigests {
 pub(crate) enum ExpectedChecksum {
     /// This.
     Given(Vec<u8>),
-    /// What the trailer of this name says, which comes behind the body.
+    /// The value of the trailer of this name, which follows the body.
     InTrailer,
-    /// Whatever it comes to: nobody stated it.
+    /// Any value: the client stated none.
     Unstated,
 }
 
@@ -137,7 +137,7 @@ mod tests {
         for piece in BODY.chunks(4) {
             inspector.update(piece);
         }
-        // The trailers are known only behind the body.
+        // The trailers are known only after the body.
         let trailers = trailers.iter().map(|(algorithm, value)| (*algorithm, (*value).to_owned())).collect();
         slot.set(trailers).unwrap();
         let md5: [u8; 16] = hex::decode("25f9e794323b453885f5181f1b624d0b").unwrap().try_into().unwrap();

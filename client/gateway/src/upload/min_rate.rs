@@ -1,7 +1,7 @@
-//! How slowly a body may come: a client that stops, or trickles, must not hold buffers and a place among the running requests
-//! for ever.
+//! The minimum rate of a body: a client that stops, or trickles, must not hold buffers and a request permit
+//! indefinitely.
 //!
-//! Pure. Only time in which the client was waited for counts; while the gateway itself is busy, or waits for memory, the client
+//! Pure. Only time spent waiting for the client counts; while the gateway itself is busy, or waits for memory, the client
 //! is not to blame.
 
 use crate::limits::{BODY_PACE_BYTES, BODY_PACE_MS, BODY_STALL_MS};

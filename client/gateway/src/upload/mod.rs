@@ -1,4 +1,4 @@
-//! Bodies on their way in: from a connection, through the framing that S3 puts around them, to the client library.
+//! Incoming bodies: from a connection, through S3's framing, to the client library.
 //!
 //! Memory: a body holds one piece of the connection's buffer and at most [`PIECE_BYTES`] of small pieces
 //! copied together, whatever sizes its client sends. What is read further ahead is counted by the client library's budget.
@@ -92,7 +92,7 @@ impl UploadBody {
         UploadBody { origin, framing: None, input: Bytes::new(), small: BytesMut::new(), next: None, failed: None }
     }
 
-    /// A body in `aws-chunked` framing. `trailers` is told what came behind it.
+    /// A body in `aws-chunked` framing. `trailers` receives what follows it.
     pub(crate) fn chunked(incoming: IncomingBody, decoder: ChunkedDecoder, trailers: Trailers) -> UploadBody {
         UploadBody { framing: Some((decoder, trailers)), ..UploadBody::plain(incoming) }
     }
@@ -108,7 +108,7 @@ impl UploadBody {
                 Some(input) => self.input = input,
                 None => {
                     if let Some((decoder, trailers)) = self.framing.take() {
-                        // Nobody else sets it: a second value cannot be.
+                        // Nothing else sets it, so there is no second value.
                         let _ = trailers.set(decoder.finish()?);
                     }
                     return Ok(None);

@@ -37,7 +37,7 @@ impl std::fmt::Debug for ChunkSignatures {
 }
 
 impl ChunkSignatures {
-    /// The chain behind a head that was signed with `secret`.
+    /// The chain that follows a head signed with `secret`.
     pub(crate) fn new(secret: &str, head: SignedHead) -> ChunkSignatures {
         let SignedHead { time, region, signature } = head;
         let date = time.split('T').next().unwrap_or_default().to_owned();

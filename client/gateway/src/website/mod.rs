@@ -1,7 +1,7 @@
-//! Buckets as websites, on a port of their own: what anybody may read, at the root of the bucket's host.
+//! Buckets as websites, on a port of their own: what is publicly readable, at the root of the bucket's host.
 //!
-//! Every request is that of a visitor without credentials, so the port shows nothing that S3 would not show to everybody. Scripts of a page can do
-//! no more than the page's visitor, because nobody signs in here; so unlike the HTTP API it lets stored pages run.
+//! Every request is anonymous, so the port shows nothing that S3 would not show to an anonymous client. Scripts of a page can do
+//! no more than the page's visitor, because there is no sign-in here; so unlike the HTTP API it lets stored pages run.
 //!
 //! What the configuration says is decided in [`cairn_common::website`]; files are read as the HTTP API reads them.
 
@@ -41,7 +41,7 @@ async fn serve(State(context): State<Arc<GatewayContext>>, request: Request) -> 
         async move {
             log.set_operation("Visit");
             let (parts, body) = request.into_parts();
-            // Nobody asks for it; what comes of it is taken in and thrown away.
+            // It is never requested; what arrives of it is read and discarded.
             drop(context.body(&parts.headers, body, &log));
             answer(context, parts, &log).await.unwrap_or_else(|failure| failure.page(&log))
         }
@@ -107,7 +107,7 @@ impl WebsiteRequest {
         redirect(StatusCode::MOVED_PERMANENTLY, &format!("{scheme}://{host}{asked}"))
     }
 
-    /// The file that is asked for, or what the configuration has for who asks in vain.
+    /// The requested file, or what the configuration specifies for a failed request.
     async fn files(&self, index: &str, error: Option<&str>, rules: &[RoutingRule]) -> Result<Response, ErrorPage> {
         let path = self.parts.uri.path();
         let key = native::decode(path.strip_prefix('/').unwrap_or(path))?;
@@ -155,7 +155,7 @@ impl WebsiteRequest {
         redirect(status.unwrap_or(StatusCode::MOVED_PERMANENTLY), &address)
     }
 
-    /// A file, as anybody may read it.
+    /// A file, read anonymously.
     async fn read(&self, key: &str, headers: HeaderMap) -> Outcome<Response> {
         let path = FilePath { bucket: self.bucket.clone(), key: Key::new(key)? };
         let (context, visitor) = (Arc::clone(&self.context), self.visitor.clone());
@@ -166,7 +166,7 @@ impl WebsiteRequest {
         Ok(response)
     }
 
-    /// Whether there is a file that anybody may read.
+    /// Whether a publicly readable file exists.
     async fn shows(&self, key: &str) -> bool {
         let Ok(key) = Key::new(key) else { return false };
         let path = FilePath { bucket: self.bucket.clone(), key };
@@ -183,7 +183,7 @@ impl WebsiteRequest {
     }
 }
 
-/// Where a file sends who asks for it.
+/// The redirect location of a file.
 fn redirected(response: &Response) -> Option<Response> {
     let location = response.headers().get(REDIRECT)?;
     let location = location.to_str().ok().filter(|location| kept::is_location(location))?;

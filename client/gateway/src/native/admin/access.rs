@@ -1,4 +1,4 @@
-//! Who and what gets in: access keys, join tokens, names in certificates, and the key that all of them follow from.
+//! Access to the cluster: access keys, join tokens, names in certificates, and the key that all of them derive from.
 
 use super::{no_content, not_found, refused, secret};
 use crate::admin::{CertificateRecord, ClusterKeyRecord, KeyRecord, NewKeyRecord, find_node, parse_grant};
@@ -21,7 +21,7 @@ use time::format_description::well_known::Rfc3339;
 #[derive(Serialize)]
 struct KeysDocument {
     keys: Vec<KeyRecord>,
-    /// To go on with: `?cursor=`.
+    /// To continue with: `?cursor=`.
     cursor: Option<String>,
 }
 
@@ -29,7 +29,7 @@ struct KeysDocument {
 #[serde(deny_unknown_fields)]
 struct NewKeyDocument {
     name: String,
-    /// Never everything because somebody forgot to say what.
+    /// Leaving it out must never mean everything.
     grants: Vec<String>,
     #[serde(default)]
     cluster_admin: bool,
@@ -225,7 +225,7 @@ pub(super) async fn rotate_cluster_key(call: &Call) -> Outcome<Response> {
     if call.is_dry_run() { Ok(no_content()) } else { cluster_key(call).await }
 }
 
-/// Ends that: the old key is worth nothing any more.
+/// Ends that: the old key is no longer valid.
 pub(super) async fn retire_cluster_key(call: &Call, body: IncomingBody) -> Outcome<Response> {
     let RetireDocument { now } = json::read(body).await?.unwrap_or_default();
     call.client.retire_cluster_key(now).await.map_err(refused)?;

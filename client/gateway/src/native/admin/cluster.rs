@@ -1,4 +1,4 @@
-//! The cluster as a whole: how it is, how chunks move, what is removed, whether everything is there, and its backup.
+//! The cluster as a whole: status, rebalancing, collection, audit, and backup.
 
 use super::{no_content, not_found, refused};
 use crate::admin::{
@@ -29,7 +29,7 @@ struct ClusterDocument {
     alarms: Vec<String>,
     nodes: Vec<NodeRecord>,
     disks: Vec<VolumeRecord>,
-    /// What takes room beside files.
+    /// What takes space besides files.
     kept: Vec<KeptRecord>,
 }
 
@@ -163,7 +163,7 @@ pub(super) async fn patch_collection(call: &Call, body: IncomingBody) -> Outcome
     set_collection(call, paused, false, read_grace_ms).await
 }
 
-/// Lets it go on, also where it stopped because it would free more than a tenth of a node.
+/// Resumes it, also where it stopped because it would free more than a tenth of a node.
 pub(super) async fn run_collection(call: &Call) -> Outcome<Response> {
     set_collection(call, Some(false), true, None).await
 }
@@ -200,15 +200,15 @@ struct AuditRequest {
 
 #[derive(Serialize)]
 struct AuditDocument {
-    /// What this stretch looked at.
+    /// What this batch checked.
     audit: AuditRecord,
     findings: Vec<FindingRecord>,
     unreferenced: Vec<UnreferencedRecord>,
-    /// To go on with; `null`: that was all.
+    /// To continue with; `null`: that was all.
     cursor: Option<String>,
 }
 
-/// A stretch of an audit: some seconds of work.
+/// One batch of an audit: some seconds of work.
 pub(super) async fn audit(call: &Call, body: IncomingBody) -> Outcome<Response> {
     let AuditRequest { deep, unreferenced, cursor } = json::read(body).await?.unwrap_or_default();
     let from = cursor.as_deref().map_or(Ok(AuditCursor::default()), read_cursor)?;

@@ -1,4 +1,4 @@
-//! The masters' group. It follows a change by itself: an answer waits a while for that, and says by 202 that the group is not there yet.
+//! The Raft group. It follows a change automatically: the response waits a while for that, and is 202 if the group has not finished yet.
 
 use super::{no_content, not_found, refused};
 use crate::admin::{MasterRecord, find_node};

@@ -1,9 +1,9 @@
 //! What `cairn admin` does, as resources below `/v1/admin`.
 //!
-//! The masters are asked in the caller's name, never in the gateway's: they judge whether the key may administer the cluster, as they do for the command
+//! The masters are called on behalf of the caller, never of the gateway: they check whether the key has admin rights, as they do for the command
 //! line. One table ([`ROUTES`]) says which requests there are. Answers are the records that `cairn admin --json` prints ([`crate::admin`]).
 //!
-//! With `?dry_run` nothing is changed: the masters judge the change as if it were meant ([`cairn_client::Client::dry_run`]). The answer is 204 if it
+//! With `?dry_run` nothing is changed: the masters evaluate the change as if it were real ([`cairn_client::Client::dry_run`]). The answer is 204 if it
 //! would be made, what would move if that is known, or the error that the change would end with.
 
 mod access;
@@ -178,14 +178,14 @@ fn no_content() -> Response {
     StatusCode::NO_CONTENT.into_response()
 }
 
-/// An answer that holds a secret: nobody on its way keeps it.
+/// A response that holds a secret: it must not be cached.
 fn secret(document: &impl Serialize) -> Response {
     let mut response = json::answer(StatusCode::CREATED, document);
     response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
     response
 }
 
-/// `what` is not there; `see` says where to find those that are.
+/// `what` does not exist; `see` says where to find those that do.
 fn not_found(what: impl std::fmt::Display, see: &str) -> Problem {
     problem::not_found(format!("There is no {what}. GET /v1/admin/{see} shows what there is."))
 }

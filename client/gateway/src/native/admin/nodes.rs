@@ -59,7 +59,7 @@ pub(super) async fn list(call: &Call) -> Outcome<Response> {
     Ok(json::answer(StatusCode::OK, &NodesDocument { nodes }))
 }
 
-/// One that was removed is not there any more.
+/// A removed one counts as not found.
 pub(super) async fn get(call: &Call, name: &str) -> Outcome<Response> {
     let nodes = NodeRecord::all(&call.client.status().await?);
     let node = nodes.into_iter().find(|node| node.name == name && node.state != "removed");

@@ -1,4 +1,4 @@
-//! Where buckets can have events sent.
+//! Webhooks: targets for bucket events.
 
 use super::{no_content, not_found};
 use crate::admin::{WebhookChange, WebhookRecord};

@@ -16,7 +16,7 @@ const PART_BYTES: u64 = 64 << 20;
 /// How the bytes of one request become parts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AppendMode {
-    /// In parts; also what came before the body broke off.
+    /// In parts; also what arrived before the body was interrupted.
     InParts,
     /// In one part, if the whole body came: it is to match a checksum.
     SinglePart,
@@ -28,7 +28,7 @@ pub(crate) struct AppendBody {
     manner: AppendMode,
     /// Came, and belongs to the next part.
     ahead: Bytes,
-    /// Bytes that the upload still has room for.
+    /// Bytes that the upload can still take.
     room: u64,
     /// How the body ended, once it did.
     end: Option<BodyEnd>,
@@ -41,7 +41,7 @@ pub(crate) enum BodyEnd {
     Whole,
     /// Before its end.
     Broken(BodyError),
-    /// It has more bytes than the upload, or a part, has room for.
+    /// It has more bytes than the upload, or a part, can take.
     TooLong,
 }
 
@@ -76,7 +76,7 @@ impl AppendBody {
             AppendMode::InParts => part_bytes(length),
             AppendMode::SinglePart => PART_MAX_BYTES,
         };
-        // Behind these no byte may come: then the part does not count either.
+        // No byte may follow these: otherwise the part does not count either.
         let is_last = most >= self.room || self.manner == AppendMode::SinglePart;
         let left = most.min(self.room);
         Part { of: self, left, is_last }
@@ -131,7 +131,7 @@ mod tests {
     use cairn_common::seam::SystemClock;
     use std::sync::Arc;
 
-    /// A body of these pieces, broken off at the end if `breaks`.
+    /// A body of these pieces, interrupted at the end if `breaks`.
     fn arriving(pieces: &[&'static str], breaks: bool, manner: AppendMode, room: u64) -> AppendBody {
         let pieces = pieces.iter().map(|piece| Ok(Bytes::from_static(piece.as_bytes())));
         let end = breaks.then(|| Err(io::Error::other("reset")));

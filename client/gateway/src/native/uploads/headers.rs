@@ -202,7 +202,7 @@ pub(crate) fn of_progress(progress: &UploadProgress<'_>) -> HeaderMap {
     headers
 }
 
-/// `Upload-Expires` of an upload that goes on being open.
+/// `Upload-Expires` of an upload that stays open.
 fn expires(upload: UploadId) -> Option<HeaderValue> {
     HeaderValue::from_str(&http_date(Stamp(upload.0).ms().saturating_add(APPENDED_UPLOAD_MS))).ok()
 }

@@ -1,9 +1,9 @@
 //! Resumable uploads: tus 1.0, over an upload of the masters that is appended to.
 //!
-//! `POST /v1/uploads/BUCKET/KEY` begins one, `PATCH` appends, `HEAD` tells how far it is, `DELETE` gives it up. A gateway holds
-//! nothing of it, so any gateway goes on where another stopped. Two that append at the same place cannot both succeed: the masters
+//! `POST /v1/uploads/BUCKET/KEY` begins one, `PATCH` appends, `HEAD` returns its offset, `DELETE` aborts it. A gateway holds
+//! nothing of it, so any gateway resumes where another stopped. Two appends at the same offset cannot both succeed: the masters
 //! take parts in order, each once. The last byte makes the file, on the conditions that the upload was begun with: the masters keep
-//! them, so whoever comes to end it ends it as it was meant.
+//! them, so they apply whichever request completes the upload.
 //!
 //! ([`headers`]: what is said; [`append`]: how bytes become parts.)
 
@@ -91,8 +91,8 @@ pub(crate) async fn create(call: Call, bucket: BucketName, key: Option<Key>) -> 
     Ok((StatusCode::CREATED, made).into_response())
 }
 
-/// How far an upload is. One that has all of its bytes and is no file yet (whoever sent the last ones did not hear of it, nor
-/// did the masters) becomes one now: clients take it for done.
+/// The progress of an upload. One that has all of its bytes and is no file yet (neither the sender of the last ones nor
+/// the masters heard of it) becomes one now: clients consider it done.
 pub(crate) async fn head(call: Call, path: FilePath, upload: UploadId) -> Outcome<Response> {
     headers::check_version(&call.headers)?;
     no_conditions(&call.headers)?;
@@ -118,7 +118,7 @@ pub(crate) async fn head(call: Call, path: FilePath, upload: UploadId) -> Outcom
     Ok((StatusCode::OK, done(found, &named.path, &committed)).into_response())
 }
 
-/// Appends. What came is durable when the answer says so, also that of a body that broke off; a client that heard no answer asks
+/// Appends. What arrived is durable when the response says so, also from an interrupted body; a client that got no response asks
 /// with HEAD.
 pub(crate) async fn append(call: Call, body: IncomingBody, path: FilePath, upload: UploadId) -> Outcome<Response> {
     headers::check_version(&call.headers)?;
@@ -137,8 +137,8 @@ pub(crate) async fn append(call: Call, body: IncomingBody, path: FilePath, uploa
     }
     let manner = if checksum.is_some() { AppendMode::SinglePart } else { AppendMode::InParts };
     let arriving = AppendBody::new(UploadBody::plain(body), manner, room);
-    // A task of its own: it goes on to store what came when the connection, and with it this request, is gone. So it is
-    // counted by itself: requests that are gone are not.
+    // A task of its own: it keeps storing what arrived when the connection, and with it this request, is gone. So it is
+    // counted separately: requests that are gone are not.
     let sharer = Sharer::Key(call.identity.access().unwrap_or_default().to_owned());
     let place = call.context.appends.try_acquire(sharer).ok_or_else(busy)?;
     let key = ObjectKey::of(&call.context, state.encryption.as_ref(), None).await?;

@@ -1,4 +1,4 @@
-//! Uploads from forms of browsers: `POST` to a bucket, with a policy that was signed for whoever has the form ("POST Object" and
+//! Uploads from browser forms: `POST` to a bucket, with a policy that was signed for the holder of the form ("POST Object" and
 //! "Browser-based uploads using POST", Amazon S3 API Reference).
 //!
 //! `s3s` would keep the file in memory before it knows whose it is, so forms are taken apart here: the fields are read, the
@@ -125,7 +125,7 @@ pub(super) async fn post(
 const FILE_NAME: &str = "${filename}";
 
 /// `${filename}` in the key stands for what the browser calls the file. Conditions are about what results. How long that is must be known
-/// before it is made: anybody can send a key of nothing but names, and a long one for them all.
+/// before it is made: any client can send a key of nothing but names, and a long one for them all.
 fn fill_in_name(fields: &mut Fields, file_name: &str) -> S3Result<()> {
     let Some(key) = fields.get_mut("key") else { return Ok(()) };
     let names = key.matches(FILE_NAME).count();
@@ -163,7 +163,7 @@ struct Permission {
     length: (u64, u64),
 }
 
-/// Checks who signed the policy of a form, and the form against it. A form without policy is anybody's.
+/// Checks who signed the policy of a form, and the form against it. A form without policy is anonymous.
 async fn permit(
     context: &GatewayContext,
     fields: &Fields,
@@ -274,7 +274,7 @@ fn headers_of(fields: &Fields) -> S3Result<HeaderMap> {
     Ok(headers)
 }
 
-/// The request in the words of bucket policies.
+/// The request context for bucket policies.
 fn request_context(
     parts: &Parts,
     permission: &Permission,

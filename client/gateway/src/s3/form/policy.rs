@@ -1,4 +1,4 @@
-//! The policy of a form: until when, and what its fields and its file may be. Whoever signed it lets anybody upload what it allows.
+//! The policy of a form: its expiry, and what its fields and its file may be. Its signer lets any client upload what it allows.
 //!
 //! What is not understood is refused, and so is a field that the policy says nothing of ("Creating a POST policy", Amazon S3 API
 //! Reference). Pure.

@@ -1,4 +1,4 @@
-//! Multipart uploads: begun, listed, given up. Their parts are in [`parts`], their end in [`complete`].
+//! Multipart uploads: create, list, abort. Their parts are in [`parts`], completion in [`complete`].
 
 mod complete;
 mod parts;
@@ -189,7 +189,7 @@ fn upload_text(upload: UploadId) -> String {
     format!("{:016x}", upload.0)
 }
 
-/// The id behind its text. Another text is that of an upload that does not exist.
+/// Parses an id. Any other text names an upload that does not exist.
 fn upload_id(text: &str) -> S3Result<UploadId> {
     let id = u64::from_str_radix(text, 16).ok().map(UploadId).filter(|id| upload_text(*id) == text);
     let unknown =

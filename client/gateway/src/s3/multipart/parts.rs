@@ -1,4 +1,4 @@
-//! Parts: sent, made of other objects, listed.
+//! Parts: upload, copy, list.
 
 use super::{RequestedChecksum, initiator, reference};
 use crate::checksum::Algorithm;
@@ -35,7 +35,7 @@ pub(crate) async fn upload_part(caller: &Caller, input: UploadPartInput) -> Answ
     let upload = reference(dto::path(&input.bucket, &input.key)?, &input.upload_id)?;
     let customer = encryption::key(caller)?;
     let number = number(input.part_number)?;
-    // Also finds out that the upload is there before anything of the part was received.
+    // Also checks that the upload exists before anything of the part is received.
     let (wanted, encryption) = begun(caller, &upload, number).await?;
     let sealer = sealer(caller, encryption.as_ref(), customer.as_ref()).await?;
     let arrival = caller.arrival()?;
@@ -247,7 +247,7 @@ pub(super) async fn key_of(
                            appropriate encryption parameters.";
             error(S3ErrorCode::InvalidRequest, message)
         }
-        // Nothing can be read with it: who asks is told what is wrong.
+        // Nothing can be read with it: the caller learns what is wrong.
         KeyError::Wrong => {
             error(S3ErrorCode::InvalidRequest, "The provided encryption parameters did not match the ones used originally.")
         }

@@ -53,11 +53,11 @@ enum DecoderState {
     Head,
     /// In a chunk of which so many bytes are to come.
     Data { left: u64 },
-    /// In the line end behind a chunk.
+    /// In the line end after a chunk.
     DataEnd,
-    /// In the lines behind the last chunk.
+    /// In the lines after the last chunk.
     Trailers,
-    /// Behind everything.
+    /// After the end.
     End,
 }
 
@@ -141,7 +141,7 @@ impl ChunkedDecoder {
     pub(crate) fn finish(mut self) -> Result<BTreeMap<Algorithm, String>, ChunkedError> {
         match self.state {
             DecoderState::End => {}
-            // Some clients leave the line ends behind the trailers out.
+            // Some clients omit the line ends after the trailers.
             DecoderState::Trailers => {
                 if !self.line.is_empty() {
                     self.take_trailer_line()?;
@@ -246,7 +246,7 @@ impl ChunkedDecoder {
         let line = std::mem::take(&mut self.line);
         self.count_trailer_bytes(line.len().max(1))?;
         if line.is_empty() {
-            // Behind the last chunk some clients end the (empty) data with a line of its own before the trailers.
+            // After the last chunk some clients end the (empty) data with a line of its own before the trailers.
             let done = self.announced.iter().all(|announced| self.trailers.contains_key(announced));
             let lacks_signature = self.signatures.is_some() && self.trailer_signature.is_none();
             if done && (self.announced.is_empty() || !lacks_signature) {

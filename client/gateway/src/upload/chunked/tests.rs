@@ -25,7 +25,7 @@ fn unsigned(stated: u64) -> ChunkedDecoder {
     ChunkedDecoder::new(stated, None, vec![Algorithm::Crc32])
 }
 
-/// An unsigned body of chunks with a right CRC32 behind it.
+/// An unsigned chunked body with a correct CRC32 trailer.
 fn frame(chunks: &[&[u8]]) -> Vec<u8> {
     let mut body = Vec::new();
     for chunk in chunks {
