@@ -27,7 +27,7 @@ pub fn keys(view: &dyn MetaView) -> Result<Vec<KeyInfo>, QueryError> {
     Ok(keys)
 }
 
-/// What everybody who may see a key sees of it.
+/// The view of an access key without its secret.
 pub fn without_secret(record: KeyRecord) -> KeyInfo {
     let KeyRecord { access, name, sealed_secret: _, tenant, cluster_admin, grants, created, expires } = record;
     KeyInfo { access, name, tenant, cluster_admin, grants, created, expires }
@@ -85,7 +85,7 @@ pub fn certificate_names_of(view: &dyn MetaView, node: NodeId) -> Result<Option<
     Ok(view.row(&CertificateNamesKey(node))?)
 }
 
-/// A join token, by its public part. Whether it is used up or over is for the caller to see.
+/// A join token, by its public part. The caller checks whether it is used or expired.
 pub fn join_token(view: &dyn MetaView, id: &str) -> Result<Option<JoinTokenRow>, QueryError> {
     Ok(view.row(&JoinTokenKey(id.to_owned()))?)
 }

@@ -29,8 +29,8 @@ pub fn bucket(view: &dyn MetaView, members: &MembershipIndex, name: &BucketName)
     Ok(info(view, members, name, row)?)
 }
 
-/// Buckets of a tenant behind a name, by name, without their rules (lifecycle, cross-origin access, notifications) and websites: as many as one answer
-/// may have.
+/// Buckets of a tenant after a name, by name, without their rules (lifecycle, cross-origin access, notifications) and
+/// websites: as many as fit in one response.
 pub fn buckets(
     view: &dyn MetaView,
     members: &MembershipIndex,
@@ -42,7 +42,7 @@ pub fn buckets(
     let mut range = KeyRange::prefix(BucketOfTenantKey::of(tenant));
     if let Some(name) = after {
         range.start = BucketOfTenantKey { tenant, name: name.clone() }.encode().into_vec();
-        // The first key behind that one, whatever it is.
+        // The first key after that one, whatever it is.
         range.start.push(0);
     }
     let mut cursor = view.scan(Table::System, range, ScanDirection::Forward)?;
@@ -53,7 +53,7 @@ pub fn buckets(
         }
         let row = view.expect_row(&BucketKey(&name))?;
         let mut bucket = info(view, members, &name, row)?;
-        // Rules of many buckets would be more than an answer can have.
+        // The rules of many buckets would not fit in one response.
         bucket.settings.notifications = Vec::new();
         (bucket.settings.lifecycle, bucket.settings.cors, bucket.settings.website) = (Vec::new(), Vec::new(), None);
         bytes += weight(&bucket.settings);
@@ -63,13 +63,13 @@ pub fn buckets(
     Ok(BucketsPage { buckets, next: None })
 }
 
-/// What is of no fixed length in the settings of a bucket in a list, in bytes.
+/// The size of the variable-length settings of a listed bucket, in bytes.
 fn weight(settings: &BucketSettings) -> usize {
     let tags: usize = settings.tags.iter().map(|(name, value)| name.len() + value.len()).sum();
     tags + settings.public.iter().map(String::len).sum::<usize>()
 }
 
-/// Whether anybody may read a file of this name, be it there or not. In a bucket that is not there, nothing is public.
+/// Whether anonymous clients may read this key, whether or not it exists. In a missing bucket, nothing is public.
 pub fn is_public(view: &dyn MetaView, bucket: &BucketName, key: &str) -> Result<bool, QueryError> {
     let Some(row) = view.row(&BucketKey(bucket))? else { return Ok(false) };
     let policy = Policy::public(view.row(&PublicKey(row.id))?.unwrap_or_default());
@@ -80,19 +80,19 @@ pub fn is_public(view: &dyn MetaView, bucket: &BucketName, key: &str) -> Result<
     Ok(authorize(&everybody, Action::GetObject, &file, &Context::new([])).is_allowed())
 }
 
-/// The rules for cross-origin access of a bucket; none, if it is not there.
+/// A bucket's CORS rules; none if it does not exist.
 pub fn cors(view: &dyn MetaView, name: &BucketName) -> Result<Vec<CorsRule>, QueryError> {
     let Some(bucket) = view.row(&BucketKey(name))? else { return Ok(Vec::new()) };
     Ok(view.row(&CorsKey(bucket.id))?.unwrap_or_default())
 }
 
-/// The rules by which files of a bucket end; none, if it is not there.
+/// A bucket's lifecycle rules; none if it does not exist.
 pub fn lifecycle(view: &dyn MetaView, name: &BucketName) -> Result<Vec<LifecycleRule>, QueryError> {
     let Some(bucket) = view.row(&BucketKey(name))? else { return Ok(Vec::new()) };
     Ok(view.row(&LifecycleKey(bucket.id))?.unwrap_or_default())
 }
 
-/// Where lines about requests for a bucket go, if they go anywhere and it is there.
+/// A bucket's access log target, if the bucket exists and has one.
 pub fn logging(view: &dyn MetaView, name: &BucketName) -> Result<Option<LoggedBucket>, QueryError> {
     let Some(bucket) = view.row(&BucketKey(name))? else { return Ok(None) };
     let logging = view.row(&LoggingKey(bucket.id))?.flatten();
@@ -105,7 +105,7 @@ pub fn is_any_logged(view: &dyn MetaView) -> Result<bool, QueryError> {
     Ok(logged.row().is_some())
 }
 
-/// What a bucket encrypts everything under that is stored in it, if it does; of one that is not there: nothing.
+/// The key that a bucket encrypts all new files under, if it exists and does so.
 pub fn encrypts(view: &dyn MetaView, name: &BucketName) -> Result<Option<GatewayKey>, QueryError> {
     let Some(row) = view.row(&BucketKey(name))? else { return Ok(None) };
     Ok(encrypts_under(view, &row)?)
@@ -115,22 +115,22 @@ fn encrypts_under(view: &dyn MetaView, row: &BucketRow) -> Result<Option<Gateway
     if row.encrypts { Ok(Some(view.row(&EncryptionKey(row.id))?.unwrap_or_default())) } else { Ok(None) }
 }
 
-/// Who may do what with a bucket, as far as the bucket itself says.
+/// A bucket's own access rules.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BucketRules {
-    /// Its number.
+    /// Its id.
     pub id: BucketId,
     /// Its owner.
     pub tenant: TenantId,
     /// Its policy, as it was given.
     pub policy: Option<String>,
-    /// Whether what is public is for nobody but the owner.
+    /// Whether public grants are restricted to the owner.
     pub restricted: bool,
     /// Its access control lists, if they count.
     pub lists: Option<AccessLists>,
 }
 
-/// Who may do what with a bucket, if it is there.
+/// A bucket's access rules, if it exists.
 pub fn rules(view: &dyn MetaView, name: &BucketName) -> Result<Option<BucketRules>, QueryError> {
     let Some(row) = view.row(&BucketKey(name))? else { return Ok(None) };
     let policy = view.row(&PolicyKey(row.id))?.map(|policy| policy.text);
@@ -146,7 +146,7 @@ pub fn rules(view: &dyn MetaView, name: &BucketName) -> Result<Option<BucketRule
     Ok(Some(BucketRules { id: row.id, tenant: row.tenant, policy, restricted, lists }))
 }
 
-/// Whose a bucket and its objects are, and whom it is shown to; nothing, if it is not there.
+/// A bucket's owner, object ownership and access settings; nothing if it does not exist.
 pub fn bucket_access(view: &dyn MetaView, name: &BucketName) -> Result<Option<BucketAccess>, QueryError> {
     let Some(row) = view.row(&BucketKey(name))? else { return Ok(None) };
     let sharing = view.row(&SharingKey(row.id))?.unwrap_or_default();
@@ -183,7 +183,7 @@ pub fn policy(view: &dyn MetaView, name: &BucketName) -> Result<Option<String>, 
     Ok(view.row(&PolicyKey(find(view, name)?.id))?.map(|policy| policy.text))
 }
 
-/// The row of a bucket that must be there.
+/// The row of a bucket that must exist.
 pub(super) fn find(view: &dyn MetaView, name: &BucketName) -> Result<BucketRow, QueryError> {
     view.row(&BucketKey(name))?.ok_or_else(|| Refusal::NoSuchBucket(name.clone()).into())
 }

@@ -1,4 +1,4 @@
-//! The past of a bucket: its snapshots, and what happened in it.
+//! A bucket's history: its snapshots and changes.
 
 use super::{Names, QueryError, bucket};
 use crate::store::key::{BucketRow, ChangeKey, CurrentRow, HorizonKey, NoncurrentKey, RowKey, SnapshotKey, decode_row};
@@ -17,7 +17,7 @@ pub fn snapshots(view: &dyn MetaView, name: &BucketName) -> Result<Vec<Snapshot>
     let of_bucket = KeyRange::prefix(SnapshotKey::of(bucket::find(view, name)?.id));
     let mut cursor = view.scan(SnapshotKey::TABLE, of_bucket, ScanDirection::Forward)?;
     while let Some((SnapshotKey { stamp, .. }, row)) = decode_row(&*cursor)? {
-        // One without a name is there for its forks alone.
+        // An unnamed snapshot exists only for its forks.
         if let Some(name) = row.name {
             snapshots.push(Snapshot { name, stamp, files: row.files, bytes: row.bytes });
         }
@@ -26,8 +26,8 @@ pub fn snapshots(view: &dyn MetaView, name: &BucketName) -> Result<Vec<Snapshot>
     Ok(snapshots)
 }
 
-/// What happened in a bucket to some keys, the newest first, before a change that was shown already. Goes back as far as it is known what
-/// was there. Where a page ends is said without naming any other key. With each change that took others back: to when.
+/// A bucket's changes to some keys, newest first, before a change that was already shown. Reaches back as far as the history is complete.
+/// The page cursor reveals no other key. Each change that undid others carries the stamp that it restored.
 pub fn changes(
     view: &dyn MetaView,
     name: &BucketName,
@@ -40,7 +40,7 @@ pub fn changes(
     if !bucket.past.all {
         return Ok(page);
     }
-    // Of the change at that stamp itself it is not known any more what was there before.
+    // For the change at that stamp itself, the previous version is no longer known.
     let first = view.expect_row(&HorizonKey(bucket.id))?.exact_from.next(1);
     let at = |stamp, key: &str| ChangeKey { bucket: bucket.id, stamp, key: key.to_owned() }.encode().into_vec();
     let end = match before {
@@ -58,7 +58,7 @@ pub fn changes(
             let event = to_event(view, &bucket, change, cause.event)?;
             page.changes.extend(event.map(|event| (event, cause.back_to)));
         } else if place.0 > change.stamp.next(1) {
-            // Before all that comes later. One command makes fewer changes than a page looks at, so it goes on.
+            // Before all later changes. One command makes fewer changes than a page examines, so the cursor advances.
             place = (change.stamp.next(1), String::new());
         }
         cursor.advance()?;
@@ -70,7 +70,7 @@ pub fn changes(
     Ok(page)
 }
 
-/// A change, with what was there before and after it; `None`: nothing, for it came and went in one command.
+/// A change, with the versions before and after it; `None`: the version was created and removed in one command.
 pub(super) fn to_event(
     view: &dyn MetaView,
     bucket: &BucketRow,
@@ -98,7 +98,7 @@ pub(super) fn to_event(
     Ok(Some(FileEvent { stamp, key, cause, version, before: before.map(facts), after: after.map(facts) }))
 }
 
-/// The mark that a command put over a key, if it is still there.
+/// The delete marker that a command created for a key, if it still exists.
 fn mark(view: &dyn MetaView, bucket: &BucketRow, key: &str, stamp: Stamp) -> Result<Option<VersionId>, StoreError> {
     let place = NoncurrentKey { bucket: bucket.id, key: key.to_owned(), stamp };
     Ok(view.row(&place)?.filter(|row| row.file.is_none()).map(|row| place.id(&row)))

@@ -1,4 +1,4 @@
-//! The cluster in figures, and what its leader has to do.
+//! Cluster statistics, and work that is due for the leader.
 
 use super::QueryError;
 use crate::store::key::{
@@ -23,7 +23,7 @@ pub struct Counts {
     pub sessions: u64,
     /// Manifests in the release queue.
     pub releasing: u64,
-    /// Chunks known to lie off their owners.
+    /// Chunks known to be stored outside their owners.
     pub misplaced: u64,
     /// Stamp of the newest applied command.
     pub stamp: Stamp,
@@ -63,17 +63,17 @@ fn add(usage: &mut Usage, more: &Usage) {
 /// What buckets hold: some by name, and all others together.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct BucketSizes {
-    /// The buckets that hold most bytes, earlier versions and history included.
+    /// The buckets that hold most bytes, noncurrent versions and history included.
     pub largest: BTreeMap<BucketName, Usage>,
     /// All others; `None`: there are none.
     pub others: Option<Usage>,
 }
 
-/// The sizes of all buckets, of which `named` are told apart. Walks over two short rows of each bucket.
+/// The sizes of all buckets, the largest `named` individually. Scans two short rows of each bucket.
 pub fn bucket_sizes(view: &dyn MetaView, named: usize) -> Result<BucketSizes, QueryError> {
     let held = |usage: &Usage| usage.bytes + usage.version_bytes + usage.past_bytes;
     let mut others: Option<Usage> = None;
-    // Of buckets that hold as much, the oldest: so that the same ones are named each time.
+    // Among buckets of equal size, prefer the oldest, so that the same ones are named each time.
     let mut largest: BTreeMap<(u64, Reverse<BucketId>), Usage> = BTreeMap::new();
     let mut cursor = view.scan(Table::System, KeyRange::prefix(UsageKey::all()), ScanDirection::Forward)?;
     while let Some((UsageKey(id), usage)) = decode_row::<UsageKey>(&*cursor)? {
@@ -113,12 +113,12 @@ pub fn holds(view: &dyn MetaView) -> Result<Vec<Hold>, QueryError> {
     Ok(holds)
 }
 
-/// Nodes that left the ring because nothing was heard of them.
+/// Nodes that left the ring because they were unresponsive.
 pub fn left_silent(view: &dyn MetaView) -> Result<Vec<NodeId>, QueryError> {
     Ok(view.row(&SilentKey)?.unwrap_or_default())
 }
 
-/// Nodes whose place another one takes or has taken, each with that one.
+/// Nodes that are being or have been replaced, each with its replacement.
 pub fn replaced_nodes(view: &dyn MetaView) -> Result<Vec<(NodeId, NodeId)>, QueryError> {
     let mut replaced = Vec::new();
     let mut cursor = view.scan(Table::System, KeyRange::prefix(JoinTokenKey::all()), ScanDirection::Forward)?;

@@ -1,4 +1,4 @@
-//! Folding: keys that have a delimiter after the prefix of a listing are shown as one, up to the delimiter.
+//! Common prefixes: keys with a delimiter after the listing's prefix are folded into one entry, up to the delimiter.
 
 /// What a listing shows of keys.
 #[derive(Clone, Copy, Debug)]
@@ -13,7 +13,7 @@ impl<'a> CommonPrefixes<'a> {
         CommonPrefixes { prefix, delimiter: delimiter.filter(|delimiter| !delimiter.is_empty()) }
     }
 
-    /// The folded prefix that `key` lies in, if it does.
+    /// The common prefix that `key` is folded into, if any.
     pub(super) fn of<'k>(&self, key: &'k str) -> Option<&'k str> {
         let delimiter = self.delimiter?;
         let rest = key.strip_prefix(self.prefix)?;

@@ -1,4 +1,4 @@
-//! Events: what happened in a bucket, read forward from where a reader is; and the webhooks that are told of them.
+//! Events: a bucket's changes, read forward from a reader's position, and the webhooks that receive them.
 
 use super::changes::to_event;
 use super::{Names, QueryError, bucket};
@@ -19,17 +19,17 @@ use std::collections::BTreeSet;
 /// A batch of a bucket's events.
 struct EventBatch {
     changes: Vec<FileEvent>,
-    /// Where to go on.
+    /// Where to resume.
     next: EventPosition,
-    /// Whether there may be more at once.
+    /// Whether there may be more right now.
     more: bool,
     /// Whether anything was passed, be it among `changes` or not.
     passed: bool,
 }
 
-/// What happened in a bucket to some keys, the oldest first, behind a position; `None`: nothing yet, and where now is. Whoever goes on
-/// from where a page ends sees every change once: those of a command appear together, and each has a greater stamp than all before it. Where
-/// that is is said without naming any other key.
+/// A bucket's changes to some keys, oldest first, after a position; `None`: no changes, only the current position. A
+/// reader that resumes where a page ends sees every change once: those of a command appear together, and each has a
+/// greater stamp than all before it. The position reveals no other key.
 pub fn events(
     view: &dyn MetaView,
     name: &BucketName,
@@ -43,7 +43,7 @@ pub fn events(
     Ok(EventsPage { changes, next, more })
 }
 
-/// Behind everything that has happened.
+/// The position after all changes so far.
 fn now(view: &dyn MetaView) -> Result<EventPosition, StoreError> {
     Ok(EventPosition::after(view.row(&ClockKey)?.unwrap_or_default()))
 }
@@ -78,7 +78,7 @@ fn read(
             stretch.next = EventPosition { stamp: change.stamp, key: change.key.clone() };
             stretch.changes.extend(to_event(view, &row, change, cause.event)?);
         } else if stretch.next.stamp < change.stamp {
-            // Behind all that came before. One command makes fewer changes than a page looks at, so it goes on.
+            // After all earlier changes. One command makes fewer changes than a page examines, so the cursor advances.
             stretch.next = EventPosition { stamp: change.stamp, key: String::new() };
         }
         cursor.advance()?;
@@ -87,30 +87,30 @@ fn read(
     Ok(EventBatch { next, ..stretch })
 }
 
-/// The changes of a bucket behind a position.
+/// The changes of a bucket after a position.
 fn behind(bucket: BucketId, after: &EventPosition) -> KeyRange {
     let mut start = ChangeKey { bucket, stamp: after.stamp, key: after.key.clone() }.encode().into_vec();
-    // The first key behind that one, whatever it is; no key is empty.
+    // The first key after that one, whatever it is; no key is empty.
     start.push(0);
     KeyRange { start, end: successor(&ChangeKey::of(bucket)) }
 }
 
-/// What a webhook is to be told next of a bucket.
+/// A bucket's next events for a webhook.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Undelivered {
     /// Events, the oldest first, each with the id of the rule that asks for it.
     pub events: Vec<(String, FileEvent)>,
-    /// How far the webhook is when it has them.
+    /// The webhook's position after it has received them.
     pub next: EventPosition,
-    /// Whether there may be more at once.
+    /// Whether there may be more right now.
     pub more: bool,
-    /// Whether there was anything that it need not be told of.
+    /// Whether any change was scanned, even one that it does not need.
     pub passed: bool,
     /// Whether events before these were forgotten.
     pub lost: bool,
 }
 
-/// What a webhook is to be told next of a bucket. Where some of it was forgotten, that is all that is said, and from where on all is known.
+/// A bucket's next events for a webhook. If some have expired, returns only that fact and the position from which all are known.
 pub fn undelivered(view: &dyn MetaView, key: &DeliveryKey, row: &DeliveryRow) -> Result<Undelivered, QueryError> {
     let stretch = match read(view, &row.bucket, "".into(), &row.at, DELIVERED_AT_ONCE) {
         Err(QueryError::Refused(Refusal::EventsForgotten(_))) => {
@@ -129,7 +129,7 @@ pub fn undelivered(view: &dyn MetaView, key: &DeliveryKey, row: &DeliveryRow) ->
     Ok(Undelivered { events: changes.into_iter().filter_map(wanted).collect(), next, more, passed, lost: false })
 }
 
-/// How far each webhook is that is told of a bucket; none, if it is not there.
+/// The delivery position of each webhook of a bucket; none if the bucket does not exist.
 pub fn deliveries_of(view: &dyn MetaView, name: &BucketName) -> Result<Vec<(DeliveryKey, DeliveryRow)>, QueryError> {
     let Some(row) = view.row(&BucketKey(name))? else { return Ok(Vec::new()) };
     let rules = view.row(&NotificationsKey(row.id))?.unwrap_or_default();
@@ -142,7 +142,7 @@ pub fn deliveries_of(view: &dyn MetaView, name: &BucketName) -> Result<Vec<(Deli
     Ok(deliveries)
 }
 
-/// Buckets of which a webhook was not told everything, since some time.
+/// Webhooks and buckets with events lost since a stamp.
 pub fn lost_events(view: &dyn MetaView, since: Stamp) -> Result<Vec<(WebhookName, BucketName)>, QueryError> {
     let mut lost = Vec::new();
     let mut cursor = view.scan(DeliveryKey::TABLE, KeyRange::prefix(DeliveryKey::all()), ScanDirection::Forward)?;
@@ -172,7 +172,7 @@ pub fn webhook(view: &dyn MetaView, name: &WebhookName) -> Result<Option<Webhook
     Ok(view.row(&WebhookKey(name.clone()))?)
 }
 
-/// How far a webhook is with the events of each bucket that has notifications for it.
+/// A webhook's delivery position in each bucket that has notifications for it.
 pub fn deliveries(view: &dyn MetaView, webhook: &WebhookName) -> Result<Vec<(DeliveryKey, DeliveryRow)>, QueryError> {
     let mut deliveries = Vec::new();
     let mut cursor =

@@ -1,4 +1,4 @@
-//! Files: what they are, how to read them, and where they lie.
+//! Files: their metadata, how to read them, and where they are stored.
 
 use super::page::{self, ExtentPage, FlatManifestWalk, PageLimits};
 use super::parts;
@@ -48,10 +48,10 @@ pub enum FileBytes {
         domain: Domain,
         /// The manifest without its entries.
         head: ManifestHead,
-        /// The first stretches of the range.
+        /// The first extents of the range.
         page: ExtentPage,
     },
-    /// The range does not lie in the file.
+    /// The range is outside the file.
     Unsatisfiable,
 }
 
@@ -68,7 +68,7 @@ pub fn stat(
     })
 }
 
-/// Chunks that are good on no node. While there are any, [`stat`] looks through whole manifests for them.
+/// Chunks without a good replica. While there are any, [`stat`] scans whole manifests for them.
 pub fn lost(view: &dyn MetaView) -> Result<Vec<ChunkAddress>, QueryError> {
     Ok(view.row(&LostKey)?.unwrap_or_default())
 }
@@ -130,7 +130,7 @@ fn read(
     }
 }
 
-/// A version of a file, judged by a reader's condition.
+/// A version of a file, checked against a reader's condition.
 pub(super) fn find(
     view: &dyn MetaView,
     path: &FilePath,
@@ -149,22 +149,22 @@ pub(super) fn find(
     }
 }
 
-/// Where the chunks of a file are said to be.
+/// The expected locations of a file's chunks.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FileLocations {
     /// The version.
     pub info: FileInfo,
-    /// Copies of its chunks that are wanted now.
+    /// The current target replica count of its chunks.
     pub replicas: u8,
-    /// The manifest, if the bytes lie in chunks.
+    /// The manifest, if the bytes are in chunks.
     pub manifest: Option<ManifestId>,
-    /// Stretches from the offset asked for.
+    /// Extents from the requested offset.
     pub stretches: Vec<ExtentLocation>,
     /// Whether there are more.
     pub more: bool,
 }
 
-/// Where a chunk is said to be.
+/// The expected locations of a chunk.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExtentLocation {
     /// Where in the file it starts, in bytes.
@@ -173,13 +173,13 @@ pub struct ExtentLocation {
     pub entry: Entry,
     /// Its owners in the newest ring.
     pub owners: Vec<NodeId>,
-    /// Nodes off the ring that are known to have it.
+    /// Nodes outside its owners that are known to have it.
     pub misplaced: Vec<NodeId>,
     /// All nodes that may have it, in the order in which to ask them.
     pub nodes: Vec<NodeId>,
 }
 
-/// Where the chunks of a version of a file are said to be, from the byte at `offset` on.
+/// The expected locations of a version's chunks, from the byte at `offset` on.
 pub fn chunk_locations(
     view: &dyn MetaView,
     members: &MembershipIndex,

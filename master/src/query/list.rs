@@ -1,9 +1,9 @@
 //! Listings of files, as they are or as they were.
 //!
-//! A page of what there is reads one row for each file or folded prefix that it shows, and one more to know whether it is the last: what is
-//! folded is passed over by seeking behind it. So a page never loses or repeats a key, whatever is written between two pages,
-//! and never walks over more rows than it may show. Of what there was, it also looks at keys that are newer, and ends early where
-//! there are many of them.
+//! A page of current files reads one row for each file or folded prefix that it shows, and one more to know whether it
+//! is the last: a seek skips the folded keys. So a page never loses or repeats a key, whatever is written between two
+//! pages, and never walks over more rows than it may show. A page of a past state also examines keys that are newer,
+//! and ends early where there are many of them.
 
 use super::common_prefix::CommonPrefixes;
 use super::names::{Names, Shown};
@@ -63,7 +63,7 @@ fn page(files: &mut dyn FileWalk, fold: &CommonPrefixes<'_>, request: &ListReque
     Ok(listed)
 }
 
-/// Goes to where the page begins. `false`: behind everything.
+/// Seeks to the start of the page. `false`: past the last key.
 fn go_on(files: &mut dyn FileWalk, fold: &CommonPrefixes<'_>, after: &ListAfter) -> Result<bool, StoreError> {
     match after {
         ListAfter::Start => files.start().map(|()| true),

@@ -1,4 +1,4 @@
-//! Answers from the rows: everything that the masters can be asked and that changes nothing.
+//! Queries: all read-only requests to the masters, answered from the rows.
 //!
 //! Every function takes a view. Give it a snapshot of the store: what it reads in several steps then belongs together. Tokens
 //! and tickets are not made here; the API makes them from what these functions say.
@@ -60,13 +60,13 @@ use cairn_common::error::ErrorKind;
 use cairn_common::wire::command::Refusal;
 use cairn_common::wire::master::MasterError;
 
-/// Why a question has no answer.
+/// Why a query failed.
 #[derive(Debug, thiserror::Error)]
 pub enum QueryError {
-    /// What was asked about is not there, or a condition on it does not hold.
+    /// The requested item does not exist, or a condition on it does not hold.
     #[error(transparent)]
     Refused(#[from] Refusal),
-    /// The manifest of a ticket has been let go: its file was removed longer ago than the grace.
+    /// The manifest of a ticket has been released: its file was removed longer ago than the grace.
     #[error("the file was removed too long ago to be read on")]
     Gone,
     /// The store failed.

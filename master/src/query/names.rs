@@ -1,7 +1,7 @@
 //! Which keys a listing is about.
 //!
-//! A right on `a` is one on the file `a` and on all below `a/`, and on nothing beside them. So whoever has that alone and lists what starts
-//! with `a` is shown these, in two walks behind each other: what lies between is never looked at, and no mark of a page can name it.
+//! A right on `a` covers the file `a` and everything below `a/`, and nothing else. A caller with only that right who lists the prefix `a`
+//! gets these in two consecutive scans: keys in between are never read, so no page cursor can name them.
 
 use crate::store::{Cursor, KeyRange, MetaView, ScanDirection, StoreError, Table};
 use cairn_common::bucket::covers;
@@ -9,7 +9,7 @@ use cairn_common::bucket::covers;
 /// What a listing shows of the keys that start with its prefix.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Shown {
-    /// The file that is called like the prefix, and those below it.
+    /// The file named exactly like the prefix, and those below it.
     Below,
     /// All of them.
     All,
@@ -56,7 +56,7 @@ impl<'a> Names<'a> {
     }
 }
 
-/// A walk, and another behind it.
+/// Two cursors, chained.
 struct Both<'a>(Box<dyn Cursor + 'a>, Box<dyn Cursor + 'a>);
 
 impl Cursor for Both<'_> {

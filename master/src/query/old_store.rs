@@ -9,20 +9,20 @@ use cairn_common::limits::IMPORT_JOBS_MAX;
 use cairn_common::name::BucketName;
 use cairn_common::old_store::OldStore;
 
-/// With which old store a bucket goes on, as it is stored, and the number of the bucket; nothing, if it is not there.
+/// A bucket's id and its old store, as stored; nothing if either does not exist.
 pub fn old_store(view: &dyn MetaView, name: &BucketName) -> Result<Option<(BucketId, OldStore)>, QueryError> {
     let Some(bucket) = view.row(&BucketKey(name))? else { return Ok(None) };
     Ok(view.row(&OldStoreKey(bucket.id))?.flatten().map(|store| (bucket.id, store)))
 }
 
-/// Whether any bucket goes on with an old store.
+/// Whether any bucket has an old store.
 pub fn is_any_with_old_store(view: &dyn MetaView) -> Result<bool, QueryError> {
     let stores = view.scan(Table::System, KeyRange::prefix(OldStoreKey::all()), ScanDirection::Forward)?;
     Ok(stores.row().is_some())
 }
 
-/// Of each name whether an application has changed it since; with `true` the name is a prefix, of which any key counts. `None`: the bucket goes on with no old
-/// store.
+/// For each name, whether an application has changed it since; with `true` the name is a prefix, and any key under it
+/// counts. `None`: the bucket has no old store.
 pub fn changed_names(
     view: &dyn MetaView,
     bucket: &BucketName,
@@ -39,7 +39,7 @@ pub fn changed_names(
     names.iter().map(is_changed).collect::<Result<_, _>>().map(Some)
 }
 
-/// The last import that gateways made into a bucket, or make.
+/// The latest import by gateways into a bucket, finished or running.
 pub fn import_job(view: &dyn MetaView, name: &BucketName) -> Result<Option<ImportJob>, QueryError> {
     Ok(view.row(&ImportJobKey(bucket::find(view, name)?.id))?)
 }

@@ -8,10 +8,10 @@ use crate::store::{EntryWalk, MetaView, StoreError};
 use cairn_common::ids::{ManifestId, NodeId};
 use cairn_common::manifest::{Entry, Extent};
 
-/// How much an answer may have.
+/// Size limits of a response.
 #[derive(Clone, Copy, Debug)]
 pub struct PageLimits {
-    /// Stretches of a file.
+    /// Extents of a file.
     pub entries: usize,
     /// Nodes named for each chunk.
     pub nodes: usize,
@@ -37,8 +37,8 @@ pub struct ExtentPage {
     pub more: bool,
 }
 
-/// The stretches of a manifest that have bytes `offset..end`, up to the limits. For tickets: also of a manifest whose file was
-/// removed, until it is let go.
+/// The extents of a manifest that have bytes `offset..end`, up to the limits. For tickets: also of a manifest whose
+/// file was removed, until it is released.
 pub fn page(
     view: &dyn MetaView,
     members: &MembershipIndex,
@@ -81,12 +81,12 @@ pub(super) fn of_row(
     Ok(page)
 }
 
-/// A walk over a manifest that goes into the ranges it has of others.
+/// A walk over a manifest that descends into its ranges of other manifests.
 pub(super) struct FlatManifestWalk<'a> {
     view: &'a dyn MetaView,
     outer: EntryWalk<'a>,
     inner: Option<RangeWalk<'a>>,
-    /// Where the walk began: what lies before it in the first range is passed over.
+    /// Where the walk began: earlier entries of the first range are skipped.
     from: u64,
 }
 
@@ -109,7 +109,7 @@ impl<'a> FlatManifestWalk<'a> {
         Ok(FlatManifestWalk { view, outer: EntryWalk::at(view, manifest, row, from)?, inner: None, from })
     }
 
-    /// The next stretch and where in the file it starts.
+    /// The next extent and where in the file it starts.
     pub(super) fn next(&mut self) -> Result<Option<(u64, Entry)>, StoreError> {
         loop {
             if let Some(inner) = &mut self.inner {

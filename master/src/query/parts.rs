@@ -49,7 +49,7 @@ fn of_the_only_one(info: &FileInfo) -> Option<PartChecksums> {
     Some(PartChecksums { algorithm: algorithm.clone(), values: sum.value.clone() })
 }
 
-/// First byte of a stretch of a version, one past its last, and what is needed of the parts that it lies in.
+/// First byte of a range of a version, one past its last, and what is needed of the parts that it overlaps.
 pub(super) type Touched = ((u64, u64), PartsInRange);
 
 /// The bytes that are asked for of a version, and what is needed of its parts to read them; `None`: there are no such bytes.
@@ -77,8 +77,8 @@ pub(super) fn touched(
     Ok(Some((range, PartsInRange { streams: streams(&parts, range), sums })))
 }
 
-/// Where the streams of a file that lie in a range begin, and their salts: at most 10,000, and few beside the bytes unless the file was
-/// appended to in small pieces.
+/// Where the streams of a file that overlap a range begin, and their salts: at most 10,000, and few beside the bytes
+/// unless the file was appended to in small pieces.
 fn streams(parts: &FilePartsRow, (start, end): (u64, u64)) -> Vec<(u64, StreamSalt)> {
     let mut next = 0;
     let begins = parts.lengths.iter().map(|length| {
@@ -104,7 +104,7 @@ fn parts(view: &dyn MetaView, row: &CurrentRow) -> Result<Option<FilePartsRow>, 
     let parts = match row.body {
         _ if count == 1 => without_sums(vec![row.length]),
         BodyLocation::Empty => without_sums(vec![0; count.min(PARTS_MAX) as usize]),
-        // Parts but the last are larger than what is kept so.
+        // All parts but the last are too large to be inline.
         BodyLocation::Inline(_) => return Err(unknown().into()),
         BodyLocation::Manifest(id) => match view.row(&FilePartsKey(id))? {
             Some(parts) => parts,

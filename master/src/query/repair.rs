@@ -1,4 +1,4 @@
-//! What chunkservers ask so that every chunk lies where it belongs: what they should hold, what is referred to, and where.
+//! Queries for repair: which chunks a chunkserver should hold, which are referenced, and where they belong.
 
 use super::replica_order::ReplicaLocator;
 use super::{QueryError, oldest_window};
@@ -13,12 +13,12 @@ use cairn_common::limits::REPLICAS_MAX;
 use cairn_common::ring::{Ring, SLOTS};
 use cairn_common::wire::repair::{CompareSlots, Rebalance, ReferencePage, ReferencedChunk, SlotsDiff};
 
-/// One moment of the state, as far as collection goes by it.
+/// The stamps of one state that collection relies on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CollectHorizon {
     /// The stamp of the newest command.
     pub stamp: Stamp,
-    /// Start of the oldest open window, or the moment itself.
+    /// Start of the oldest open window, or else `stamp`.
     pub horizon: Stamp,
 }
 
@@ -34,7 +34,7 @@ impl CollectHorizon {
 /// Where a chunk belongs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChunkOwners {
-    /// Copies that are wanted.
+    /// The target replica count.
     pub copies: u8,
     /// Its owners in the newest ring.
     pub owners: Vec<NodeId>,
@@ -75,7 +75,7 @@ pub fn compare(
     Ok(if all == asked.digest { SlotsDiff::Equal } else { SlotsDiff::Differs(digests) })
 }
 
-/// Up to `limit` references of a slot, behind `after`.
+/// Up to `limit` references of a slot, after `after`.
 pub fn references(
     view: &dyn MetaView,
     members: &MembershipIndex,
@@ -106,7 +106,7 @@ pub fn references(
     Ok(page)
 }
 
-/// Where chunks belong, and the moment that this is of. `None`: nothing refers to the chunk.
+/// Where chunks belong, and the horizon of that state. `None`: nothing refers to the chunk.
 pub fn place_chunks(
     view: &dyn MetaView,
     members: &MembershipIndex,
@@ -123,7 +123,7 @@ pub fn place_chunks(
     Ok((CollectHorizon::of(view)?, placed))
 }
 
-/// Up to `limit` chunks that are said to lie off their owners, behind `after`, with their ring.
+/// Up to `limit` chunks recorded as misplaced, after `after`, with their ring.
 pub fn misplaced(
     view: &dyn MetaView,
     members: &MembershipIndex,
@@ -149,12 +149,12 @@ pub fn misplaced(
     Ok((members.membership.epoch(), found))
 }
 
-/// How chunks move when the ring has changed.
+/// The rebalancing settings.
 pub fn rebalance(view: &dyn MetaView) -> Result<Rebalance, QueryError> {
     Ok(view.row(&RebalanceKey)?.unwrap_or_default())
 }
 
-/// How collection goes.
+/// The collection settings.
 pub fn collection(view: &dyn MetaView) -> Result<Collection, QueryError> {
     Ok(view.row(&CollectionKey)?.unwrap_or_default())
 }

@@ -12,7 +12,7 @@ use cairn_common::seam::seeded_bug;
 pub(super) struct ReplicaLocator<'a> {
     view: &'a dyn MetaView,
     members: &'a MembershipIndex,
-    /// Whether there is any row that says a chunk is misplaced: mostly there is none, and nobody need look.
+    /// Whether any chunk is recorded as misplaced. Usually none is, and lookups are skipped.
     any_misplaced: bool,
 }
 
@@ -27,7 +27,7 @@ impl<'a> ReplicaLocator<'a> {
         self.members.owners(slot, replicas)
     }
 
-    /// Nodes off the ring that are known to have the chunk.
+    /// Nodes outside the chunk's owners that are known to have it.
     pub(super) fn misplaced(&self, slot: Slot, address: ChunkAddress) -> Result<Vec<NodeId>, StoreError> {
         if !self.any_misplaced {
             return Ok(Vec::new());
@@ -35,8 +35,8 @@ impl<'a> ReplicaLocator<'a> {
         Ok(self.view.row(&MisplacedKey(ReferenceKey { slot, address }))?.unwrap_or_default())
     }
 
-    /// Up to `limit` nodes, in the order in which to ask them: the owners; those of earlier rings, whose moves are unfinished;
-    /// those that are known to have it though they own it in no ring; and then everyone else.
+    /// Up to `limit` nodes, in the order in which to ask them: the owners; those of earlier rings, whose moves are
+    /// unfinished; those that are known to have it though they own it in no ring; and then all others.
     pub(super) fn nodes(&self, address: ChunkAddress, replicas: u8, limit: usize) -> Result<Vec<NodeId>, StoreError> {
         let slot = address.slot();
         let mut nodes: Vec<NodeId> = Vec::with_capacity(limit.min(16));

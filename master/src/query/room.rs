@@ -1,4 +1,4 @@
-//! What is kept beside files, and could be given up for its room; and which chunks were let go.
+//! Data kept besides files that could be discarded to free space, and which chunks were released.
 
 use super::{QueryError, bucket};
 use crate::state::is_in_snapshot;
@@ -22,7 +22,7 @@ pub struct HeldByBucket {
     pub tenant: TenantId,
     /// Bytes of files, versions, uploads and history.
     pub bytes: u64,
-    /// The oldest change that its history has, if giving it up could free anything on a disk.
+    /// The oldest change that its history has, if discarding it could free anything on a disk.
     pub oldest: Option<Stamp>,
 }
 
@@ -42,7 +42,7 @@ pub fn held_by_buckets(view: &dyn MetaView) -> Result<Vec<HeldByBucket>, QueryEr
     Ok(all)
 }
 
-/// Changes of a bucket that were neither looked through nor given up yet.
+/// Changes of a bucket that were neither scanned nor discarded yet.
 fn kept_changes(view: &dyn MetaView, bucket: BucketId) -> Result<KeyRange, StoreError> {
     let looked_to = view.row(&HorizonKey(bucket))?.unwrap_or_default().looked_to;
     let given_up = view.row(&ShortenedKey(bucket))?.map_or(Stamp::ZERO, |to| to.next(1));
@@ -55,8 +55,8 @@ fn first_change(view: &dyn MetaView, bucket: BucketId) -> Result<Option<Stamp>, 
     Ok(decode_row::<ChangeKey>(&*cursor)?.map(|(change, _)| change.stamp))
 }
 
-/// Up to which change the history of a bucket must go to free `wanted` bytes, or as much as can be told at once, and how many that frees.
-/// Nothing after `floor` goes. `None`: there is nothing to give up.
+/// The stamp up to which a bucket's history must be discarded to free `wanted` bytes, or as many as one scan finds, and
+/// the bytes freed. Nothing after `floor` is discarded. `None`: there is nothing to discard.
 pub fn history_to_give_up(
     view: &dyn MetaView,
     bucket: BucketId,
@@ -103,7 +103,7 @@ pub fn holds_back(view: &dyn MetaView, purpose: &str) -> Result<bool, QueryError
     Ok(false)
 }
 
-/// How far the history of a bucket goes back, and when something of it ends next.
+/// How far back a bucket's history reaches, and when part of it expires next.
 pub fn kept_history(view: &dyn MetaView, name: &BucketName) -> Result<KeptHistory, QueryError> {
     let row = bucket::find(view, name)?;
     let horizon = view.expect_row(&HorizonKey(row.id))?;
@@ -122,7 +122,7 @@ pub fn released(view: &dyn MetaView, chunks: &[ChunkAddress]) -> Result<Vec<bool
     chunks.iter().map(is_released).collect()
 }
 
-/// Up to `limit` chunks that were let go before a stamp, of `looks` rows behind `after`; and behind which to go on.
+/// Up to `limit` chunks released before a stamp, among `looks` rows after `after`, and where to resume.
 pub fn released_before(
     view: &dyn MetaView,
     after: Option<ChunkAddress>,

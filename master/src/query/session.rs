@@ -22,7 +22,7 @@ pub fn session(view: &dyn MetaView, session: SessionId) -> Result<Option<Session
     Ok(row.map(|row| SessionInfo { owner: row.owner, expires: row.expires }))
 }
 
-/// Up to `limit` sessions whose time is over at `now`. Walks over all sessions, which are bounded.
+/// Up to `limit` sessions that have expired at `now`. Walks over all sessions, which are bounded.
 pub fn sessions_due(view: &dyn MetaView, now: Stamp, limit: usize) -> Result<Vec<SessionId>, QueryError> {
     let mut due = Vec::new();
     let mut cursor = view.scan(Table::Sessions, KeyRange::prefix(SessionKey::all()), ScanDirection::Forward)?;
@@ -37,7 +37,7 @@ pub fn sessions_due(view: &dyn MetaView, now: Stamp, limit: usize) -> Result<Vec
     Ok(due)
 }
 
-/// When an open window of a session ends; `None`: it is not open (any more).
+/// When an open window of a session ends; `None`: it is not or no longer open.
 pub fn window_end(view: &dyn MetaView, session: SessionId, window: WindowId) -> Result<Option<Stamp>, QueryError> {
     let open = view.row(&WindowKey { session, window })?.is_some();
     Ok(open.then(|| Stamp(window.0).plus_ms(WINDOW_MAX_MS)))

@@ -71,9 +71,9 @@ pub fn parts(
     Ok(page)
 }
 
-/// Open multipart uploads of a bucket whose keys start with `prefix`, as far as `shown` says, by key and then by id, at most `limit` of them and folded
-/// prefixes together. `after`: behind that upload of that key; without an upload, behind all of that key, or of that
-/// folded prefix.
+/// Open multipart uploads of a bucket whose keys start with `prefix`, as far as `shown` says, by key and then by id, at
+/// most `limit` of them and folded prefixes together. `after`: after that upload of that key; without an upload, after
+/// all of that key, or of that folded prefix.
 pub fn uploads(
     view: &dyn MetaView,
     bucket: &BucketName,
@@ -121,7 +121,7 @@ pub fn uploads(
     Ok(page)
 }
 
-/// The first key behind `after`; `None`: there is none.
+/// The first key after `after`; `None`: there is none.
 fn behind(bucket: BucketId, fold: &CommonPrefixes<'_>, after: &(String, Option<UploadId>)) -> Option<Vec<u8>> {
     let (key, upload) = after;
     match upload {

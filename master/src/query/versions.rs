@@ -1,7 +1,7 @@
-//! Listings of versions: the current rows and the earlier ones, walked side by side.
+//! Listings of versions: a merged walk over the current and the noncurrent rows.
 //!
-//! A page reads one row for each version or folded prefix that it shows, and one more; like a listing of files it never loses
-//! or repeats a version that is there all the time, whatever is written between two pages.
+//! A page reads one row for each version or folded prefix that it shows, and one more; like a listing of files it never
+//! loses or repeats a version that exists throughout, whatever is written between two pages.
 
 use super::common_prefix::CommonPrefixes;
 use super::names::{Names, Shown};
@@ -53,7 +53,7 @@ pub fn versions(view: &dyn MetaView, request: &ListVersions, shown: Shown) -> Re
     Ok(page)
 }
 
-/// Goes behind what the page before ended with. `false`: nothing is there.
+/// Seeks past the end of the previous page. `false`: nothing follows.
 fn go_on(
     view: &dyn MetaView,
     bucket: &BucketRow,
@@ -68,7 +68,7 @@ fn go_on(
             walk.behind(key, Stamp::ZERO).map(|()| true)
         };
     };
-    // A version that is gone since, and was the `null` one, left no trace of where it was: then its key is shown again.
+    // A `null` version that was deleted since left no trace of its position: its key is then listed again.
     let stamp = match (version, locate(view, bucket, key, Some(*version))?) {
         (VersionId::At(stamp), _) => *stamp,
         (VersionId::Null, VersionLookup::File(found)) => found.row.stamp,
@@ -82,7 +82,7 @@ struct VersionWalk<'a> {
     bucket: BucketId,
     current: Box<dyn FileWalk + 'a>,
     history: Box<dyn Cursor + 'a>,
-    /// The key whose newest version lies behind us.
+    /// The key whose newest version was already passed.
     begun: Option<String>,
 }
 
@@ -104,7 +104,7 @@ impl<'a> VersionWalk<'a> {
     fn here(&self) -> Result<Option<Version>, StoreError> {
         let (current, end) = (self.current.here()?, self.current.ended_early());
         let history = decode_row::<NoncurrentKey>(&*self.history)?;
-        // Behind the end of the one nobody knows what comes before the next of the other.
+        // Past the early end of the current walk, it is unknown what precedes the next noncurrent row.
         let history = history.filter(|(place, _)| end.is_none_or(|end| place.key.as_str() <= end));
         Ok(match (current, history) {
             (Some((key, row)), Some((place, _))) if key <= place.key => Some(self.of_current(key, &row)?),
@@ -126,7 +126,7 @@ impl<'a> VersionWalk<'a> {
         Ok(Version { key: name(place.key)?, id, stamp, latest, file })
     }
 
-    /// Goes behind the version that is here.
+    /// Moves past the version at the cursor.
     fn advance(&mut self, version: &Version) -> Result<(), StoreError> {
         let key = version.key.as_str();
         let is_current = self.current.here()?.is_some_and(|(current, _)| current == key);
@@ -136,7 +136,7 @@ impl<'a> VersionWalk<'a> {
         if is_current { self.current.advance() } else { self.history.advance() }
     }
 
-    /// Goes behind the version of `key` with this stamp.
+    /// Seeks past the version of `key` with this stamp.
     fn behind(&mut self, key: &str, stamp: Stamp) -> Result<(), StoreError> {
         let place = NoncurrentKey { bucket: self.bucket, key: key.to_owned(), stamp };
         self.history.seek(&[&place.encode()[..], &[0]].concat())?;
@@ -149,7 +149,7 @@ impl<'a> VersionWalk<'a> {
         Ok(())
     }
 
-    /// Goes behind all keys that start with `prefix`. `false`: there are none.
+    /// Seeks past all keys that start with `prefix`. `false`: nothing follows.
     fn behind_prefix(&mut self, prefix: &str) -> Result<bool, StoreError> {
         let Some(behind) = successor(&NoncurrentKey::prefix(self.bucket, prefix)) else { return Ok(false) };
         self.history.seek(&behind)?;

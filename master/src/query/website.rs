@@ -1,9 +1,9 @@
-//! Whose website a host shows.
+//! Maps hosts to website buckets.
 //!
-//! Where the operator names a domain of websites, a host below it names the bucket that is called like its first part, and every other host
-//! the one that is called like it. Without such a domain a host names the bucket that is called like it, and else the one that is called like
-//! what stands before its first dot. So two buckets can mean the same host. Of one tenant the longer name wins; of two tenants the bucket
-//! that was there first, and no website is begun that would take the place of another's.
+//! If the operator sets a website domain, a host below it maps to the bucket named like its first part, and any other host to the bucket
+//! named like the whole host. Without such a domain a host maps to the bucket of the same name, or else to the one named like the part before
+//! its first dot. So two buckets can match one host. Within a tenant the longer name wins; between tenants the older bucket wins, and a
+//! website that would displace another tenant's is refused.
 
 use super::QueryError;
 use crate::store::key::{BucketKey, BucketRow, WebsiteKey};
@@ -11,8 +11,8 @@ use crate::store::{KeyRange, MetaView, ScanDirection, StoreError, Table};
 use cairn_common::name::BucketName;
 use cairn_common::website::{Website, is_below};
 
-/// What a bucket shows as a website to who asks for the host of its name; nothing, if it is not there, or the host is another's. `domain`:
-/// that of websites.
+/// A bucket's website, for requests to the host of its name; nothing if it does not exist, or the host belongs to
+/// another bucket. `domain`: the website domain.
 pub fn website(view: &dyn MetaView, name: &BucketName, domain: Option<&str>) -> Result<Option<Website>, QueryError> {
     let Some((bucket, website)) = site(view, name)? else { return Ok(None) };
     if let Some(domain) = domain {
@@ -48,7 +48,7 @@ pub fn hidden_websites(view: &dyn MetaView, limit: usize) -> Result<Vec<(BucketN
     Ok(hidden)
 }
 
-/// Without a domain of websites: the bucket of another tenant whose website would not be shown any more where it is, if this bucket became one.
+/// Without a domain of websites: the bucket of another tenant whose website would be displaced if this bucket became a website.
 pub fn displaced(view: &dyn MetaView, name: &BucketName) -> Result<Option<BucketName>, QueryError> {
     let Some(bucket) = view.row(&BucketKey(name))? else { return Ok(None) };
     if site(view, name)?.is_some() {

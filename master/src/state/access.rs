@@ -24,7 +24,7 @@ pub(super) fn create_key(tx: &mut Tx<'_>, record: &KeyRecord) -> ApplyResult<Com
 
 pub(super) fn delete_key(tx: &mut Tx<'_>, access: &str) -> ApplyResult<CommandOutput> {
     let key = AccessKeyKey(access);
-    // One whose record cannot be read is removed like any other (S18 of docs/faults.md).
+    // A key whose record cannot be read is removed like any other (S18 of docs/faults.md).
     if tx.view().get(AccessKeyKey::TABLE, &key.encode())?.is_none() {
         return Err(Refusal::NoSuchKey(access.to_owned()).into());
     }
@@ -41,7 +41,7 @@ pub(super) fn delete_key(tx: &mut Tx<'_>, access: &str) -> ApplyResult<CommandOu
     Ok(CommandOutput::Nothing)
 }
 
-/// Whether a key administers the cluster, and no other does. One that is over, or whose record cannot be read, does not.
+/// Whether a key is the only cluster admin key. Expired keys and keys with unreadable records do not count.
 fn is_last_administrators(tx: &Tx<'_>, access: &str) -> Result<bool, StoreError> {
     let administers = |record: &[u8]| {
         let key = KeyRecord::from_slice(record);
@@ -62,7 +62,7 @@ fn is_last_administrators(tx: &Tx<'_>, access: &str) -> Result<bool, StoreError>
     Ok(is_one)
 }
 
-/// Stores a join token, and forgets those whose time is over.
+/// Stores a join token and deletes expired ones.
 pub(super) fn create_join_token(
     tx: &mut Tx<'_>,
     id: &str,

@@ -36,7 +36,7 @@ pub(super) fn set(tx: &mut Tx<'_>, name: &BucketName, change: &AclChange) -> App
         }
         AclChange::Object { key, version, grants } => set_object(tx, name, (key, *version), grants)?,
     }
-    // What was judged by the lists before is judged again.
+    // Commands authorized under the previous ACLs must be authorized again.
     bucket::note_rules(tx, name)?;
     Ok(CommandOutput::Nothing)
 }
@@ -62,7 +62,7 @@ fn check(grants: &[AclGrant]) -> Result<(), Refusal> {
     if grants.len() > ACL_GRANTS_MAX { Err(reason()) } else { Ok(()) }
 }
 
-/// The lists of a bucket do not count any more, or never did: its owner owns everything in it.
+/// Disables a bucket's ACLs, if they were enabled: its owner owns everything in it.
 pub(super) fn switch_off(tx: &mut Tx<'_>, bucket: &BucketRow) -> Result<(), StoreError> {
     if let Some(row) = tx.get(&BucketAclKey(bucket.id))? {
         set_row(tx, &BucketAclKey(bucket.id), &BucketAclRow { ownership: ObjectOwnership::default(), ..row });
@@ -70,7 +70,7 @@ pub(super) fn switch_off(tx: &mut Tx<'_>, bucket: &BucketRow) -> Result<(), Stor
     Ok(())
 }
 
-/// What a copy has of the attributes of its source: whom that is shown to and whether it was held, nobody has said of the copy.
+/// The attributes that a copy inherits from its source. The ACL and a lifted legal hold are not inherited.
 pub(super) fn of_copy(tx: &Tx<'_>, mut attributes: Attributes) -> Result<Attributes, StoreError> {
     let was_held = attributes.user.get(Lock::HOLD_KEY).is_some_and(|value| value == Lock::HOLD_OFF);
     if (was_held || Acl::of(&attributes).is_some()) && tx.all_have_level(LEVEL)? {

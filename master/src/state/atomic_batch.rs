@@ -1,8 +1,8 @@
-//! Several changes in one step: all of them, or none.
+//! Atomic batches: all changes are applied, or none.
 //!
-//! Each is what the command of its name does. That one which is refused takes back those before it is no work of this module: a
-//! command that is refused changes nothing. All of them have one stamp, and a stamp stands for one state of a key; so what one of them writes
-//! no later one may name, and each finds what was there before the commit, which is also what its rights were judged by.
+//! Each change runs as the command of the same name. This module does not roll back when one is refused: a refused command changes nothing.
+//! All changes share one stamp, and a stamp identifies one state of a key. So no change may name a key that an earlier one wrote, and each
+//! sees the state before the commit, against which it was also authorized.
 
 use super::tx::{Abort, ApplyResult, Tx};
 use cairn_common::limits::CHANGES_MAX;
@@ -38,7 +38,7 @@ fn note_keys<'a>(written: &mut BTreeSet<&'a Key>, bucket: &BucketName, change: &
 
 fn one(tx: &mut Tx<'_>, bucket: &BucketName, change: &BatchItem) -> ApplyResult<CommandOutput> {
     let done = super::dispatch_noted(tx, &change.to_command(bucket))?;
-    // A batch of removals goes on behind one that is not made; here nothing does.
+    // A batch delete continues after a failed item; an atomic batch does not.
     if let (CommandOutput::Deleted(deleted), BatchItem::Delete { key, condition }) = (&done, change) {
         let path = FilePath { bucket: bucket.clone(), key: key.clone() };
         match deleted[..] {

@@ -1,4 +1,4 @@
-//! Where the bytes of versions are, and who holds them.
+//! Where the bytes of versions are stored, and their reference counts.
 
 use super::manifest;
 use super::tx::{ApplyResult, Tx};
@@ -17,11 +17,11 @@ pub(super) struct StoredBody {
     pub(super) body: BodyLocation,
     pub(super) root: Root,
     pub(super) length: u64,
-    /// Durable copies of the least copied chunk (inline: masters that hold the log entry).
+    /// Durable replicas of the least replicated chunk (inline: masters that hold the log entry).
     pub(super) copies: u8,
 }
 
-/// Keeps a small body, held once.
+/// Stores an inline body with one reference.
 pub(super) fn store_inline(tx: &mut Tx<'_>, bytes: &Bytes, root: Root, length: u64) -> ApplyResult<StoredBody> {
     let have = bytes.len() as u64;
     if have > INLINE_MAX_BYTES {
@@ -61,7 +61,7 @@ pub(super) fn of_manifest(id: ManifestId, row: &ManifestRow) -> StoredBody {
     StoredBody { body, root: row.root, length: row.length, copies: row.copies }
 }
 
-/// Adds a holder; answers how many durable copies there are.
+/// Adds a reference; returns the number of durable replicas.
 pub(super) fn add_ref(tx: &mut Tx<'_>, body: BodyLocation) -> Result<u8, StoreError> {
     match body {
         BodyLocation::Empty => Ok(tx.members().log_copies()),
@@ -73,8 +73,8 @@ pub(super) fn add_ref(tx: &mut Tx<'_>, body: BodyLocation) -> Result<u8, StoreEr
     }
 }
 
-/// Takes a holder away. A manifest without any waits in the release queue, for whoever is reading it. A small body is gone at
-/// once: readers were given all of it when they opened it.
+/// Drops a reference. An unreferenced manifest waits in the release queue, so that readers can finish. An inline body
+/// is deleted immediately: readers received all of it when they opened it.
 pub(super) fn drop_ref(tx: &mut Tx<'_>, body: BodyLocation) -> Result<(), StoreError> {
     drop_ref_for(tx, body, None)
 }
@@ -99,7 +99,7 @@ pub(super) fn add_holder(tx: &mut Tx<'_>, key: HoldersKey) -> Result<(), StoreEr
     Ok(())
 }
 
-/// Takes a holder away; answers whether there is none left.
+/// Drops a reference; returns whether it was the last.
 pub(super) fn was_last_holder(tx: &mut Tx<'_>, key: HoldersKey) -> Result<bool, StoreError> {
     match tx.get(&key)? {
         None => return Ok(true),

@@ -43,7 +43,7 @@ pub(super) fn create(
         true => (Versioning::Enabled, Some(ObjectLock::default())),
         false => (Versioning::Off, None),
     };
-    // The masters' own bucket has backups in it, which are replaced so that they do not take room.
+    // The masters' own bucket holds backups, which are replaced so that they do not use up space.
     let window_ms = if tenant == TenantId::MASTERS { 0 } else { HISTORY_MS };
     let past = HistoryPolicy { all: window_ms > 0, snapshot: None };
     let created = tx.stamp();
@@ -58,8 +58,8 @@ pub(super) fn create(
     Ok(CommandOutput::Bucket { bucket: id })
 }
 
-/// Removes a bucket without files, earlier versions, snapshots, forks and open multipart uploads. A staged upload into it can no longer be committed and ends in
-/// its time.
+/// Removes a bucket without files, noncurrent versions, snapshots, forks and open multipart uploads. A staged upload
+/// into it can no longer be committed and expires later.
 pub(super) fn delete(tx: &mut Tx<'_>, name: &BucketName) -> ApplyResult<CommandOutput> {
     let row = find(tx, name)?;
     old_store::close(tx, name, row.id)?;
@@ -93,7 +93,7 @@ pub(super) fn delete(tx: &mut Tx<'_>, name: &BucketName) -> ApplyResult<CommandO
     Ok(CommandOutput::Nothing)
 }
 
-/// Configures a bucket. A setting that says nothing has no row.
+/// Configures a bucket. A setting at its default has no row.
 pub(super) fn set(tx: &mut Tx<'_>, name: &BucketName, change: &BucketChange) -> ApplyResult<CommandOutput> {
     change.check()?;
     let row = find(tx, name)?;
@@ -150,7 +150,7 @@ pub(super) fn set(tx: &mut Tx<'_>, name: &BucketName, change: &BucketChange) -> 
     Ok(CommandOutput::Nothing)
 }
 
-/// Gives a bucket a policy, or takes it off. One that is not understood, or that its block of public access refuses, is never kept.
+/// Sets or removes a bucket's policy. A policy that does not parse, or that its public access block refuses, is never stored.
 pub(super) fn set_policy(tx: &mut Tx<'_>, name: &BucketName, policy: Option<&str>) -> ApplyResult<CommandOutput> {
     let row = find(tx, name)?;
     let text = policy.unwrap_or_default().to_owned();
@@ -166,7 +166,7 @@ pub(super) fn set_policy(tx: &mut Tx<'_>, name: &BucketName, policy: Option<&str
     Ok(CommandOutput::Nothing)
 }
 
-/// Has requests for a bucket logged into another one of its tenant, or into itself. Whether that takes the logs is judged whenever one is stored.
+/// Directs a bucket's access logs to itself or another bucket of its tenant. Whether the target accepts logs is checked each time one is stored.
 pub(super) fn set_logging(
     tx: &mut Tx<'_>,
     name: &BucketName,
@@ -188,15 +188,15 @@ pub(super) fn set_logging(
     Ok(CommandOutput::Nothing)
 }
 
-/// Who may do what with a bucket is changed: what was judged before is judged again.
+/// Records that a bucket's permissions changed: earlier authorizations become stale.
 pub(super) fn note_rules(tx: &mut Tx<'_>, name: &BucketName) -> ApplyResult<()> {
     let row = find(tx, name)?;
     tx.put(&BucketKey(name), &BucketRow { ruled: tx.stamp(), ..row });
     Ok(())
 }
 
-/// Switches versioning, Object Lock, encryption and history. The first two only ever come: a bucket that kept versions has some that it must
-/// go on showing.
+/// Switches versioning, Object Lock, encryption and history. The first two cannot be switched off: a bucket that kept
+/// versions must continue to show them.
 fn set_versioning(tx: &mut Tx<'_>, name: &BucketName, row: BucketRow, change: &BucketChange) -> ApplyResult<()> {
     let versioning = change.versioning.unwrap_or(row.versioning);
     let lock = change.lock.or(row.lock);
@@ -215,7 +215,7 @@ fn set_versioning(tx: &mut Tx<'_>, name: &BucketName, row: BucketRow, change: &B
     Ok(())
 }
 
-/// Stores a setting; one that says nothing has no row.
+/// Stores a setting; a default value has no row.
 pub(super) fn set_row<K: RowKey>(tx: &mut Tx<'_>, key: &K, row: &K::Row)
 where
     K::Row: Default + PartialEq,
@@ -223,7 +223,7 @@ where
     if *row == K::Row::default() { tx.delete(key) } else { tx.put(key, row) }
 }
 
-/// The bucket of a name, if the command was judged by the rules that the bucket has now.
+/// Looks up a bucket by name, if the command was authorized under the bucket's current rules.
 pub(super) fn find(tx: &Tx<'_>, name: &BucketName) -> ApplyResult<BucketRow> {
     let row = tx.get(&BucketKey(name))?.ok_or_else(|| Refusal::NoSuchBucket(name.clone()))?;
     tx.check_judged(row.ruled)?;
@@ -264,8 +264,8 @@ impl UsageChange {
     }
 }
 
-/// Changes the counters of a bucket for something that makes it larger, if its quota has room for it. Whatever the same command
-/// takes away must have been counted before.
+/// Updates a bucket's counters for a change that grows it, if its quota allows. Anything that the same command removes
+/// must be counted first.
 pub(super) fn grow(tx: &mut Tx<'_>, bucket: BucketId, change: UsageChange) -> ApplyResult<()> {
     if change.all_bytes() > 0 || change.all_files() > 0 {
         let quota = tx.get(&QuotaKey(bucket))?.unwrap_or_default();
@@ -292,8 +292,8 @@ fn check_quota(quota: Quota, usage: Usage, bucket: BucketId, change: UsageChange
     }
 }
 
-/// Changes the counters of a bucket, whatever its quota. One that is gone has none. A counter never falls below zero: that would be a broken
-/// invariant, which [`check()`](super::check()) finds, and no reason to stop every master.
+/// Changes the counters of a bucket, ignoring its quota. A deleted bucket has none. A counter never falls below zero:
+/// that would be a broken invariant, which [`check()`](super::check()) finds, and no reason to stop every master.
 pub(super) fn count(tx: &mut Tx<'_>, bucket: BucketId, change: UsageChange) -> Result<(), StoreError> {
     let Some(usage) = tx.get(&UsageKey(bucket))? else { return Ok(()) };
     let usage = Usage {
@@ -316,7 +316,7 @@ pub(super) fn signed(bytes: u64) -> i64 {
     i64::try_from(bytes).expect("files are far below 8 EiB")
 }
 
-/// What is new in a bucket is encrypted if the bucket says so. What was there before it did is not touched.
+/// New files must be encrypted if the bucket requires it. Files from before that setting are not affected.
 pub(super) fn check_encryption(row: &BucketRow, name: &BucketName, attributes: &Attributes) -> Result<(), Refusal> {
     if row.encrypts && attributes.encryption.is_none() { Err(Refusal::MustEncrypt(name.clone())) } else { Ok(()) }
 }

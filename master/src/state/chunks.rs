@@ -1,18 +1,18 @@
 //! From receipts to references: the one place where a chunk comes under the masters' protection.
 //!
-//! A chunk gets a reference on receipts from a write quorum of the copies that its bucket is configured for, never of the
-//! nodes alive (P1, I3). A receipt counts if its volume is in service in the run that gave it, and its window is open and of
-//! the same session; each node counts once; and where the ring has two zones, copies in one do not do, unless an earlier ring
-//! that is still kept spread them: healing moves them as it moves all that was stored under that ring. The API has checked the
-//! MACs before the log: here, receipts are what they say.
+//! A chunk gets a reference on receipts from a write quorum of its bucket's configured replica count, never of the live
+//! nodes (P1, I3). A receipt counts if its volume is in service in the run that issued it, and its window is open and
+//! of the same session. Each node counts once. If the ring has two zones, replicas in one zone are not enough, unless
+//! an earlier ring that is still kept spread them: repair moves them like everything else stored under that ring. The
+//! API checked the MACs before the log, so receipts are trusted here.
 //!
-//! A staged upload need not bring receipts for a chunk that it referred to before: its own reference protects the copies. The
-//! reference row names the last manifest that referred to the chunk, which is how that is known without an index. If another
-//! upload came in between, new receipts are asked for, as for any chunk.
+//! A staged upload need not bring receipts for a chunk that it referred to before: its own reference protects the
+//! replicas. The reference row names the last manifest that referred to the chunk, which is how that is known without
+//! an index. If another upload came in between, new receipts are required, as for any chunk.
 //!
-//! An upload that replaces a file may name chunks of it without any receipts. Such a chunk gets another reference on the strength of
-//! those that it has, as in a copy within Cairn. The API lets only those name chunks that way who may read all that the tenant has
-//! (P5).
+//! An upload that replaces a file may name chunks of it without any receipts. Such a chunk gets another reference based
+//! on its existing ones, as in a copy within Cairn. The API allows this only for callers that may read all of the
+//! tenant's data (P5).
 
 use super::tx::{ApplyResult, Tx};
 use super::{MembershipIndex, window};
@@ -27,34 +27,34 @@ use cairn_common::quorum::write_quorum;
 use cairn_common::seam::seeded_bug;
 use cairn_common::wire::command::{ChunkReceipts, CommandOutput, Refusal};
 
-/// What a bucket asks of its chunks.
+/// A bucket's replication requirements.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ReplicationPolicy {
     /// Whose chunks they are.
     pub(super) domain: Domain,
-    /// How many copies are wanted.
+    /// The target replica count.
     pub(super) replicas: u8,
-    /// How many its bucket asks for; `None`: the cluster's number.
+    /// The bucket's own replica count; `None`: the cluster default.
     asked: Option<u8>,
     /// How many must be durable before anything refers to a chunk.
     quorum: usize,
 }
 
 impl ReplicationPolicy {
-    /// What a bucket of `tenant` that asks for `replicas` asks of its chunks now.
+    /// The current policy of a bucket of `tenant` that requests `replicas`.
     pub(super) fn of(members: &MembershipIndex, tenant: TenantId, asked: Option<u8>) -> ReplicationPolicy {
         let replicas = members.replicas(asked);
         let quorum = if seeded_bug("commit-below-quorum") { 1 } else { write_quorum(replicas) };
         ReplicationPolicy { domain: tenant.domain(), replicas, asked, quorum }
     }
 
-    /// Whether a chunk is kept in as many copies already, for what refers to it.
+    /// Whether a chunk's existing references already require this many replicas.
     fn is_met_by(&self, members: &MembershipIndex, row: &ReferenceRow) -> bool {
         row.copies(members.membership.replicas) >= self.replicas
     }
 }
 
-/// A chunk in a list of entries: entries of the same chunk side by side are one run, and hold one reference together.
+/// A chunk in a list of entries: adjacent entries of the same chunk form one run and share one reference.
 #[derive(Clone, Copy)]
 struct Run {
     address: ChunkAddress,
@@ -76,8 +76,8 @@ pub(super) fn runs(entries: &[Entry]) -> impl Iterator<Item = ChunkAddress> {
     })
 }
 
-/// Gives `manifest` references to the chunks of a segment (or of a tail). Answers how many durable copies the least copied one
-/// of them has; `None` if there is none that was not referred to before.
+/// Gives `manifest` references to the chunks of a segment (or of a tail). Returns the durable replica count of the
+/// least replicated one; `None` if there is none that was not referred to before.
 pub(super) fn add_references(
     tx: &mut Tx<'_>,
     policy: &ReplicationPolicy,
@@ -177,7 +177,7 @@ impl<'a> ByAddress<'a> {
 #[derive(Default)]
 struct ReceiptHolders {
     nodes: Vec<NodeId>,
-    /// Whether a receipt was turned down because its window has ended.
+    /// Whether a receipt was rejected because its window has ended.
     window_ended: bool,
 }
 
@@ -227,7 +227,7 @@ impl UnderQuorum {
         self.window_ended |= holders.window_ended;
     }
 
-    /// That the window ended is said first: touching the chunks again would not help under the same window.
+    /// An ended window is reported first: touching the chunks again would not help under the same window.
     fn refuse(self) -> Result<(), Refusal> {
         match self {
             UnderQuorum { chunks, .. } if chunks.is_empty() => Ok(()),
@@ -262,7 +262,7 @@ fn note_misplaced(
     Ok(())
 }
 
-/// Chunks that were found with all their owners at `epoch` lie nowhere else that matters.
+/// Clears the misplaced hints of chunks that were found on all their owners at `epoch`.
 pub(super) fn forget_misplaced(tx: &mut Tx<'_>, epoch: Epoch, chunks: &[ChunkAddress]) -> ApplyResult<CommandOutput> {
     if chunks.len() > INVENTORY_PAGE_MAX {
         return Err(Refusal::Invalid(format!("at most {INVENTORY_PAGE_MAX} chunks at a time")).into());
@@ -284,7 +284,7 @@ fn forget(tx: &mut Tx<'_>, key: ReferenceKey) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Forgets of chunks that they were let go, if that was long ago.
+/// Deletes the release records of chunks that were released long ago.
 pub(super) fn forget_released(tx: &mut Tx<'_>, chunks: &[ChunkAddress]) -> ApplyResult<CommandOutput> {
     if chunks.len() > RELEASED_FORGOTTEN_MAX {
         return Err(Refusal::Invalid(format!("at most {RELEASED_FORGOTTEN_MAX} chunks at a time")).into());
@@ -298,7 +298,7 @@ pub(super) fn forget_released(tx: &mut Tx<'_>, chunks: &[ChunkAddress]) -> Apply
     Ok(CommandOutput::Nothing)
 }
 
-/// Drops one reference to a chunk. A chunk without references can be collected, and it is known for a time that it was let go.
+/// Drops one reference to a chunk. A chunk without references can be collected, and its release is recorded for a time.
 pub(super) fn drop_reference(tx: &mut Tx<'_>, address: ChunkAddress) -> Result<(), StoreError> {
     let key = ReferenceKey::of(address);
     let row = tx.expect(&key)?;

@@ -1,6 +1,6 @@
-//! The cluster's keys, while one replaces the other.
+//! Rotation of the cluster key.
 //!
-//! Every change is also one of the membership, so that masters take note of it as they do of nodes.
+//! Every change also updates the membership, so that masters notice it as they notice node changes.
 
 use super::membership;
 use super::tx::{ApplyResult, Tx};
@@ -75,7 +75,7 @@ pub(super) fn reseal(tx: &mut Tx<'_>, secrets: &[ResealedSecret]) -> ApplyResult
 
 pub(super) fn end(tx: &mut Tx<'_>) -> ApplyResult<CommandOutput> {
     let row = rotating(tx)?;
-    // A node that joined since the leader looked was given the key that ends here.
+    // A node that joined since the leader checked was given the key being retired.
     let mut nodes = tx.members().membership.nodes.values().filter(|node| node.state != NodeState::Removed);
     if let Some(node) = nodes.find(|node| row.confirmed.binary_search(&node.id).is_err()) {
         let reason = format!("node {} does not have the next key yet, and would be locked out", node.name);

@@ -1,5 +1,5 @@
-//! What an administrator says about collection, and about moves. Both are done by chunkservers; they are told by the leader. And what
-//! they tell it: which chunks are lost.
+//! Admin settings for collection and rebalancing. Chunkservers do both and get the settings from the leader. Also
+//! records the lost chunks that they report to it.
 
 use super::tx::{ApplyResult, Tx};
 use crate::store::key::{CollectionKey, Due, DueKey, LostKey, RebalanceKey};
@@ -7,14 +7,14 @@ use cairn_common::chunk::ChunkAddress;
 use cairn_common::limits::{LOST_KNOWN_MAX, OPEN_TICKET_TTL_MS};
 use cairn_common::wire::command::{CommandOutput, Refusal};
 
-/// Pauses or resumes it, lets what stopped go on, and sets how long references are kept of what left its place.
+/// Pauses or resumes collection, approves one that stopped, and sets how long references of removed data are kept.
 pub(super) fn set(
     tx: &mut Tx<'_>,
     paused: Option<bool>,
     approve: bool,
     read_grace_ms: Option<u64>,
 ) -> ApplyResult<CommandOutput> {
-    // More than a year is a slip of the keyboard; a bucket that keeps history is the way to keep things.
+    // More than a year is a typo; a bucket that keeps history is the way to keep things.
     if read_grace_ms.is_some_and(|grace_ms| grace_ms > 366 * OPEN_TICKET_TTL_MS) {
         return Err(Refusal::Invalid("references of what was removed are kept for a year at most".to_owned()).into());
     }
@@ -44,7 +44,7 @@ pub(super) fn set_rebalance(
     Ok(CommandOutput::Nothing)
 }
 
-/// Keeps in mind which chunks are good on no node, so that every master can say which files are damaged.
+/// Records the chunks without a good replica, so that every master can report damaged files.
 pub(super) fn set_lost(tx: &mut Tx<'_>, chunks: &[ChunkAddress]) -> ApplyResult<CommandOutput> {
     if chunks.len() > LOST_KNOWN_MAX || !chunks.is_sorted() {
         return Err(Refusal::Invalid(format!("at most {LOST_KNOWN_MAX} lost chunks are noted, in order")).into());

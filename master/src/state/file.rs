@@ -1,7 +1,7 @@
 //! Files: making, copying, moving and removing versions.
 //!
-//! Conditions are judged here, against the row that the command replaces, so they are exact. Copy and move are steps of
-//! constant size: a version refers to its bytes, and only who holds them changes.
+//! Conditions are evaluated here, against the row that the command replaces, so they are exact. Copy and move are steps
+//! of constant size: a version refers to its bytes, and only the references change.
 
 use super::body::{self, StoredBody};
 use super::bucket::{self, UsageChange, signed};
@@ -26,7 +26,7 @@ pub(super) fn commit(tx: &mut Tx<'_>, commit: &CommitFile) -> ApplyResult<Comman
     judge(&commit.condition, place.current.as_ref(), &commit.path)?;
     commit.attributes.check()?;
     if matches!(commit.tag, S3ETag::Multipart(..)) {
-        // Answers go by the number of parts in it.
+        // Responses rely on the part count in it.
         return Err(Refusal::Invalid("a file of parts is made by completing a multipart upload".to_owned()).into());
     }
     let without_bytes = tx.is_dry_run()
@@ -44,7 +44,7 @@ pub(super) fn commit(tx: &mut Tx<'_>, commit: &CommitFile) -> ApplyResult<Comman
     let cause = if commit.posted { EventKind::Post } else { EventKind::Put };
     let committed = place.put(tx, &stored, commit.tag, &commit.attributes, cause)?;
     if without_bytes {
-        // Last: who is refused for this alone has the bytes stored by a gateway.
+        // Checked last: a client refused only for this stores the bytes through a gateway.
         check_encryption()?;
     }
     Ok(CommandOutput::Committed(committed))
@@ -68,7 +68,7 @@ pub(super) fn copy(tx: &mut Tx<'_>, copy: &CopyFile) -> ApplyResult<CommandOutpu
             }
             attributes.clone()
         }
-        // A file that becomes again what it was is shown to whom it was.
+        // A file restored onto its own key keeps its ACL.
         None if copy.from == copy.to => Attributes { lock: Lock::default(), ..source.attributes },
         None => acl::of_copy(tx, Attributes { lock: Lock::default(), ..source.attributes })?,
     };
@@ -103,9 +103,9 @@ pub(super) fn rename(
         }));
     }
     let attributes = Attributes { lock: Lock::default(), ..found.attributes };
-    // Held at its new place before it leaves the old one: its count never falls to zero on the way.
+    // Reference the body at the new key before dropping the old one, so the count never reaches zero.
     let stored = hold(tx, &source)?;
-    // Before it is counted at its new place: a move within a full bucket takes no room.
+    // Delete before counting the new key: a move within a full bucket needs no extra quota.
     delete_or_mark(tx, &bucket, CurrentKey { bucket: bucket.id, key: from.key.as_str() }, &source, EventKind::Delete)?;
     Ok(CommandOutput::Committed(place.put(tx, &stored, source.tags.s3, &attributes, EventKind::Copy)?))
 }
@@ -130,7 +130,7 @@ pub(super) fn delete(tx: &mut Tx<'_>, bucket: &BucketName, files: &[(Key, Condit
     Ok(CommandOutput::Deleted(outcomes))
 }
 
-/// Removes files with all that the history keeps of them. Versions are removed by their ids, so that none goes that is locked.
+/// Removes files with all that the history keeps of them. Versions are removed by their ids, so that no locked one is removed.
 pub(super) fn purge(tx: &mut Tx<'_>, bucket: &BucketName, keys: &[Key]) -> ApplyResult<CommandOutput> {
     if keys.len() > LIST_MAX_KEYS as usize {
         return Err(Refusal::Unsupported(format!("at most {LIST_MAX_KEYS} files are removed at once")).into());
@@ -152,7 +152,7 @@ pub(super) fn purge(tx: &mut Tx<'_>, bucket: &BucketName, keys: &[Key]) -> Apply
     Ok(CommandOutput::Purged { files: outcomes, more })
 }
 
-/// Changes the labels of a version. Its stamp and tag stay: its bytes and headers are what they were.
+/// Changes the tags of a version. Its stamp and ETag stay, because its bytes and headers are unchanged.
 pub(super) fn set_tags(
     tx: &mut Tx<'_>,
     path: &FilePath,
@@ -171,7 +171,7 @@ pub(super) fn public_version_id(bucket: &BucketRow, row: &CurrentRow) -> Option<
     (bucket.versioning != Versioning::Off).then(|| row.id())
 }
 
-/// For what writes, a version that is not modified fails the condition like any other.
+/// For writes, "not modified" fails the condition like any other mismatch.
 pub(super) fn judge(condition: &Condition, current: Option<&CurrentRow>, path: &FilePath) -> Result<(), Refusal> {
     match condition.evaluate(current.map(CurrentRow::facts)) {
         ConditionOutcome::Holds => Ok(()),
@@ -186,7 +186,7 @@ pub(super) fn attributes_of(tx: &Tx<'_>, key: CurrentKey<'_>, current: &CurrentR
     if current.attributes { tx.expect(&AttributesKey(key)) } else { Ok(Attributes::default()) }
 }
 
-/// Adds a holder to the bytes of a version.
+/// Adds a reference to the bytes of a version.
 fn hold(tx: &mut Tx<'_>, version: &CurrentRow) -> Result<StoredBody, StoreError> {
     let copies = body::add_ref(tx, version.body)?;
     Ok(StoredBody { body: version.body, root: version.tags.root, length: version.length, copies })
@@ -197,7 +197,7 @@ fn copies(tx: &Tx<'_>, version: &CurrentRow) -> Result<u8, StoreError> {
     Ok(manifest.map_or_else(|| tx.members().log_copies(), |(_, row)| row.copies))
 }
 
-/// Removes a file as its bucket has it: for good, or under a mark. `cause`: why, if it were for good.
+/// Deletes a file permanently or with a marker, as its bucket requires. `cause`: the event if permanent.
 pub(super) fn delete_or_mark(
     tx: &mut Tx<'_>,
     bucket: &BucketRow,
@@ -212,7 +212,7 @@ pub(super) fn delete_or_mark(
     Ok(DeleteOutcome::Marked(noncurrent::put_delete_marker(tx, bucket, key, Some(current), cause.marked())?))
 }
 
-/// Removes a current version for good.
+/// Removes a current version permanently.
 pub(super) fn remove(
     tx: &mut Tx<'_>,
     bucket: &BucketRow,
@@ -229,7 +229,7 @@ pub(super) fn remove(
     bucket::count(tx, key.bucket, change)
 }
 
-/// Where a new version goes, and what is there now.
+/// The key that a new version is written to, and its current version.
 pub(super) struct CommitTarget<'a> {
     bucket: BucketRow,
     key: CurrentKey<'a>,
@@ -243,8 +243,8 @@ impl<'a> CommitTarget<'a> {
         Ok(CommitTarget { bucket: *bucket, key, current: tx.get(&key)? })
     }
 
-    /// Puts a new version there, whose holder of the bytes is in place; the one that was current becomes an earlier one or is let
-    /// go of. It gets the lock that it asks for, or its bucket's.
+    /// Writes a new version whose body is already referenced. The previous version becomes noncurrent or is released.
+    /// The new one gets the lock that it requests, or its bucket's default.
     pub(super) fn put(
         &self,
         tx: &mut Tx<'_>,

@@ -1,8 +1,8 @@
-//! Forks: buckets that begin as a moment of another one. To make one costs the same whatever is in the bucket.
+//! Forks: buckets that start from another bucket at a point in time. Creating one has constant cost.
 //!
-//! A fork reads through a snapshot of the bucket that it was made from, wherever nothing was done to a key in it. Before something is,
-//! the key gets rows of its own, which share the bytes, and a mark that it is not looked up there any more ([`copy_up`]). So every command
-//! finds in a fork what it finds in any bucket.
+//! A fork reads through a snapshot of its source bucket for every key that it has not modified. Before the first
+//! change, the key gets its own rows, which share the bytes, and a marker that stops lookups in the source
+//! ([`copy_up`]). So every command sees a fork like any other bucket.
 
 use super::tx::{ApplyResult, Tx};
 use super::{body, bucket, snapshot};
@@ -16,7 +16,7 @@ use cairn_common::name::{BucketName, SnapshotName};
 use cairn_common::wire::command::{CommandOutput, Refusal};
 use cairn_common::wire::master::Usage;
 
-/// Makes a bucket of what is in another one now, or was at a snapshot. It encrypts as that one does; whatever else was configured is not taken over.
+/// Creates a bucket from another one's current contents or from a snapshot. It inherits the source's encryption, but no other configuration.
 pub(super) fn make(
     tx: &mut Tx<'_>,
     from: &BucketName,
@@ -44,7 +44,7 @@ pub(super) fn make(
     Ok(done)
 }
 
-/// How many buckets a key may have to be looked up in behind this one.
+/// How many ancestor buckets a key lookup may have to visit.
 fn depth(tx: &Tx<'_>, bucket: BucketId) -> Result<usize, StoreError> {
     let (mut depth, mut below) = (0, bucket);
     while let Some(fork) = tx.get(&ForkKey(below))? {
@@ -53,7 +53,7 @@ fn depth(tx: &Tx<'_>, bucket: BucketId) -> Result<usize, StoreError> {
     Ok(depth)
 }
 
-/// Gives a key of a fork rows of its own, as every other bucket has them: something is to be done to it.
+/// Gives a key of a fork its own rows, as in any other bucket, before it is modified.
 pub(super) fn copy_up(tx: &mut Tx<'_>, bucket: &BucketRow, key: &str) -> Result<(), StoreError> {
     if !bucket.forked {
         return Ok(());
@@ -69,19 +69,19 @@ pub(super) fn copy_up(tx: &mut Tx<'_>, bucket: &BucketRow, key: &str) -> Result<
     Ok(())
 }
 
-/// A fork is removed. Its marks are let go of with its past ([`forget_marks`]).
+/// Removes a fork. Its own-key markers are released with its history ([`forget_marks`]).
 pub(super) fn end(tx: &mut Tx<'_>, name: &BucketName, bucket: BucketId) -> Result<(), StoreError> {
     let row = tx.expect(&ForkKey(bucket))?;
     tx.delete(&ForkKey(bucket));
     snapshot::leave(tx, &row.name, row.at, name)
 }
 
-/// Whether a fork, or what was one, has keys that were brought.
+/// Whether a fork, or a deleted fork, has keys that were copied up.
 pub(super) fn has_own_keys(tx: &Tx<'_>, bucket: BucketId) -> Result<bool, StoreError> {
     Ok(!marks(tx, bucket, 1)?.is_empty())
 }
 
-/// Removes marks of a bucket that is gone; answers whether there may be more than `limit` of them.
+/// Removes own-key markers of a deleted bucket; returns whether there may be more than `limit` of them.
 pub(super) fn forget_marks(tx: &mut Tx<'_>, bucket: BucketId, limit: usize) -> Result<bool, StoreError> {
     let marks = marks(tx, bucket, limit)?;
     for (key, _) in &marks {

@@ -1,7 +1,7 @@
-//! Stamps whose state somebody still needs: a backup refers to the chunks of all files that were there when it was made.
+//! Holds on stamps whose state is still needed: a backup refers to the chunks of all files that existed at its stamp.
 //!
-//! While a stamp is held, references of what was there then and has left its place since are kept (`release_queue.rs`), so that a
-//! restored state finds its bytes. Every hold ends by itself: one that is forgotten keeps bytes for a time only.
+//! While a stamp is held, references of files that existed then and were removed since are kept (`release_queue.rs`),
+//! so that a restored state finds its bytes. Every hold expires, so a forgotten one keeps bytes only for a time.
 
 use super::tx::{ApplyResult, Tx};
 use crate::store::key::{Due, DueKey, HoldKey, HoldRow};
@@ -10,7 +10,7 @@ use cairn_common::ids::Stamp;
 use cairn_common::limits::{HOLD_MAX_MS, HOLDS_MAX, TEXT_MAX_BYTES};
 use cairn_common::wire::command::{CommandOutput, Refusal};
 
-/// Holds a stamp for `ttl_ms` from now on, for however long it was held before; for none: no more.
+/// Holds a stamp for `ttl_ms` from now, replacing any earlier expiry. Zero releases the hold.
 pub(super) fn set(tx: &mut Tx<'_>, stamp: Stamp, ttl_ms: u64, purpose: &str) -> ApplyResult<CommandOutput> {
     let key = HoldKey(stamp);
     if ttl_ms == 0 {
@@ -48,7 +48,7 @@ pub(super) struct HeldStamp {
 /// The stamps that are held now.
 pub(super) fn in_force(tx: &Tx<'_>) -> Result<Vec<HeldStamp>, StoreError> {
     let rows = tx.list::<HoldKey>(KeyRange::prefix(HoldKey::all()), HOLDS_MAX)?;
-    // Before, one whose time was over held until its row was gone.
+    // Below this level, an expired hold stayed in force until its row was deleted.
     let over = if tx.all_have_level(3)? { tx.stamp() } else { Stamp::ZERO };
     let held = rows.into_iter().map(|(key, row)| HeldStamp { stamp: key.0, until: row.until });
     Ok(held.filter(|held| held.until > over).collect())
@@ -60,7 +60,7 @@ pub(super) fn all(tx: &Tx<'_>) -> Result<Vec<Stamp>, StoreError> {
     Ok(rows.into_iter().map(|(key, _)| key.0).collect())
 }
 
-/// Ends a hold whose time is over. It may have been given more.
+/// Ends a hold if it has expired. It may have been extended.
 pub(super) fn end_if_over(tx: &mut Tx<'_>, stamp: Stamp) -> Result<(), StoreError> {
     let key = HoldKey(stamp);
     if tx.get(&key)?.is_some_and(|row| row.until <= tx.stamp()) {

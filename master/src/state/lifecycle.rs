@@ -1,7 +1,7 @@
-//! Lifecycle: what the rules of a bucket end, and ending it.
+//! Lifecycle: finds what a bucket's rules expire, and removes it.
 //!
-//! The leader looks for keys of which something has ended, and proposes them. The command judges each of them again, by the rules
-//! and the rows as they are then and by its own stamp, so whatever changed meanwhile counts. It never ends a locked version.
+//! The leader scans for keys with something expired, and proposes them. The command evaluates each key again, with the
+//! current rules and rows and its own stamp, so changes in between count. It never removes a locked version.
 
 use super::bucket;
 use super::tx::{ApplyResult, Tx};
@@ -20,17 +20,17 @@ use cairn_common::name::{BucketName, FilePath, Key};
 use cairn_common::version::{VersionId, Versioning};
 use cairn_common::wire::command::{CommandOutput, MultipartRef};
 
-/// What has ended of a key.
+/// An expired version of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExpiredVersion {
-    /// Its current version: removed as its bucket has it, for good or under a mark.
+    /// The current version: deleted permanently or with a delete marker, as its bucket requires.
     Current,
-    /// An earlier version, or a mark: removed for good.
+    /// A noncurrent version or a delete marker: deleted permanently.
     Version(VersionId),
 }
 
-/// What has ended of a key by now, at most [`EXPIRED_AT_ONCE_MAX`] versions of it. Versions behind the newest
-/// [`LIFECYCLE_WALK_MAX`] are not looked at.
+/// The expired versions of a key, at most [`EXPIRED_AT_ONCE_MAX`]. Versions beyond the newest [`LIFECYCLE_WALK_MAX`]
+/// are not examined.
 pub fn ended(
     view: &dyn MetaView,
     bucket: &BucketRow,
@@ -54,7 +54,7 @@ pub fn ended(
     }
     let mut cursor =
         view.scan(NoncurrentKey::TABLE, KeyRange::prefix(NoncurrentKey::of(bucket.id, key)), ScanDirection::Forward)?;
-    // When the version that is looked at was replaced; the newest of a key without a current version is a mark, and was not.
+    // When the examined version was replaced. Without a current version, the newest is a delete marker and was not replaced.
     let mut replaced = current.map(|row| row.stamp);
     let (mut newer, mut walked, mut lonely) = (0, 0, None);
     while walked < LIFECYCLE_WALK_MAX
@@ -83,7 +83,7 @@ pub fn ended(
     Ok(ended)
 }
 
-/// The labels of a current version; not read where no rule asks for any.
+/// The tags of a current version; not read if no rule filters by tags.
 fn tags_of(
     view: &dyn MetaView,
     place: CurrentKey<'_>,
@@ -113,8 +113,8 @@ fn ends_earlier(
     !locked && rules.iter().any(|rule| rule.ends_noncurrent(subject, replaced, newer, at))
 }
 
-/// Ends what has ended of these keys and uploads: at most [`EXPIRED_AT_ONCE_MAX`] versions, and as many uploads as fit into an
-/// entry. The leader names the others again.
+/// Removes what has expired among these keys and uploads: at most [`EXPIRED_AT_ONCE_MAX`] versions, and as many uploads
+/// as fit into an entry. The leader proposes the others again.
 pub(super) fn expire(
     tx: &mut Tx<'_>,
     name: &BucketName,

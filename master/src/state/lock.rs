@@ -1,7 +1,7 @@
-//! Object Lock: what keeps a version from being removed, and who may change that. Judged by the stamp of the command alone.
+//! Object Lock: what keeps a version from being removed, and who may change that. Evaluated by the command's stamp alone.
 //!
-//! A lock is kept with the attributes of its version; rows that cannot be read stop the node, so a lock that cannot be read is
-//! never taken for none.
+//! A lock is kept with the attributes of its version; rows that cannot be read stop the node, so a lock that cannot be
+//! read is never treated as absent.
 
 use super::acl;
 use super::noncurrent;
@@ -53,7 +53,7 @@ pub(super) fn holds(tx: &Tx<'_>, attributes: &Attributes, bypass: bool) -> bool 
     attributes.lock.holds(tx.stamp(), bypass)
 }
 
-/// Whether a new version may ask for this lock.
+/// Whether a new version may request this lock.
 pub(super) fn check(tx: &Tx<'_>, bucket: &BucketRow, name: &BucketName, wanted: Lock) -> Result<(), Refusal> {
     if wanted == Lock::default() {
         return Ok(());

@@ -1,4 +1,4 @@
-//! Manifests: closing them, counting who refers to them, and taking ranges of them.
+//! Manifests: closing them, counting their references, and taking ranges of them.
 //!
 //! A manifest is counted by versions, parts, and ranges of other manifests. Ranges name manifests of chunks only, never ranges
 //! of ranges: reading stays two steps deep, and a range of a composite manifest is cut into ranges of what that one names.
@@ -40,32 +40,31 @@ pub(super) fn length_of(entries: &[Entry]) -> u64 {
     entries.iter().map(|entry| entry.length).sum()
 }
 
-/// Adds a holder of a manifest.
+/// Adds a reference to a manifest.
 pub(super) fn hold(tx: &mut Tx<'_>, id: ManifestId) -> Result<ManifestRow, StoreError> {
     body::add_holder(tx, HoldersKey::Manifest(id))?;
     tx.expect(&ManifestKey(id))
 }
 
-/// Takes a holder of a manifest away, which left at `left`. Without any, it goes into the release queue, to be let go at
-/// `due`.
+/// Drops a manifest reference that was removed at `left`. After the last, the manifest is queued for release at `due`.
 pub(super) fn drop_at(tx: &mut Tx<'_>, id: ManifestId, left: Stamp, due: Stamp) -> Result<(), StoreError> {
     if body::was_last_holder(tx, HoldersKey::Manifest(id))? { queue(tx, id, left, due) } else { Ok(()) }
 }
 
-/// Takes a holder of a manifest away, now. Whoever reads it may go on for the grace (P4), and for `most_ms` at most, if that is given.
+/// Drops a manifest reference now. Readers may continue for the grace period (P4), capped at `most_ms` if given.
 pub(super) fn drop_one(tx: &mut Tx<'_>, id: ManifestId, most_ms: Option<u64>) -> Result<(), StoreError> {
     let grace_ms = tx.get(&CollectionKey)?.unwrap_or_default().read_grace_ms.min(most_ms.unwrap_or(u64::MAX));
     drop_at(tx, id, tx.stamp(), tx.stamp().plus_ms(grace_ms))
 }
 
-/// Puts a manifest without holders into the release queue.
+/// Puts an unreferenced manifest into the release queue.
 pub(super) fn queue(tx: &mut Tx<'_>, id: ManifestId, left: Stamp, due: Stamp) -> Result<(), StoreError> {
     tx.put(&DueKey { due, what: Due::Release(id) }, &left);
     tx.totals(|totals| totals.releasing += 1)
 }
 
-/// Bytes `start..end` of a manifest, as ranges of manifests of chunks, each of which gets a holder more. Costs one step for
-/// each part that the range touches.
+/// Bytes `start..end` of a manifest, as ranges of manifests of chunks, each of which gets one more reference. Costs one
+/// step for each part that the range touches.
 pub(super) fn ranges(tx: &mut Tx<'_>, id: ManifestId, start: u64, end: u64) -> ApplyResult<Vec<Entry>> {
     let row = tx.expect(&ManifestKey(id))?;
     assert!(start < end && end <= row.length, "{start}..{end} lies in {id}");
@@ -97,13 +96,13 @@ pub(super) fn too_many_ranges() -> Refusal {
     Refusal::Unsupported(format!("a file consists of at most {RANGES_MAX} ranges of others"))
 }
 
-/// A stretch of a manifest of chunks.
+/// A range of a manifest of chunks.
 pub(super) fn range_of(manifest: ManifestId, root: Root, offset: u64, length: u64) -> Entry {
     let extent = Extent::Range { manifest, root, offset };
     Entry { extent, length, profile: PlacementProfile::REPLICATED }
 }
 
-/// What of `entry`, which starts at `offset`, lies in `start..end`.
+/// The part of `entry`, which starts at `offset`, that is within `start..end`.
 fn clip(entry: Entry, offset: u64, start: u64, end: u64) -> Entry {
     let skipped = start.saturating_sub(offset);
     let kept = (offset + entry.length).min(end) - offset.max(start);
@@ -114,7 +113,7 @@ fn clip(entry: Entry, offset: u64, start: u64, end: u64) -> Entry {
     Entry { extent, length: kept, ..entry }
 }
 
-/// A manifest of ranges, held once. The holders that the ranges need are there already.
+/// Creates a manifest of ranges with one reference. The references that the ranges need already exist.
 pub(super) fn compose(tx: &mut Tx<'_>, id: ManifestId, parts: Composite, entries: Vec<Entry>) -> ManifestRow {
     let row = ManifestRow {
         root: RootHasher::of(&entries),
@@ -131,7 +130,7 @@ pub(super) fn compose(tx: &mut Tx<'_>, id: ManifestId, parts: Composite, entries
     row
 }
 
-/// What a manifest of ranges takes over from its bucket and its parts.
+/// What a manifest of ranges inherits from its bucket and its parts.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Composite {
     pub(super) domain: cairn_common::ids::Domain,

@@ -11,7 +11,7 @@ use std::sync::Arc;
 /// the life of a cluster, says which membership it is.
 #[derive(Clone, Debug)]
 pub struct MembershipIndex {
-    /// Who is in the cluster.
+    /// The cluster's nodes.
     pub membership: Membership,
     stamp: Stamp,
     /// Oldest first, as in the membership.
@@ -71,7 +71,7 @@ impl MembershipIndex {
         self.rings.iter().rev()
     }
 
-    /// Copies that a bucket or a manifest wants which asked for `replicas`.
+    /// The effective replica count of a bucket or a manifest that requested `replicas`.
     pub fn replicas(&self, replicas: Option<u8>) -> u8 {
         replicas.unwrap_or(self.membership.replicas).max(1)
     }
@@ -81,8 +81,8 @@ impl MembershipIndex {
         self.ring().map_or_else(Vec::new, |ring| ring.owners(slot, usize::from(replicas)).collect())
     }
 
-    /// Whether copies on `nodes` are as far apart as a kept ring asks for: over two zones, if it has two. Under the newest alone, an
-    /// upload would fail whose nodes came to share a zone while it ran.
+    /// Whether replicas on `nodes` are as far apart as a kept ring requires: over two zones, if it has two. Under the
+    /// newest alone, an upload would fail whose nodes came to share a zone while it ran.
     pub(super) fn are_spread(&self, nodes: &[NodeId]) -> bool {
         self.rings_newest_first().any(|ring| {
             let mut zones = nodes.iter().filter_map(|node| ring.spec().zone_of(*node));

@@ -1,8 +1,8 @@
-//! Earlier versions: what becomes of a version that another one takes the place of, and removing one for good.
+//! Noncurrent versions: what happens to a replaced version, and permanent deletion of versions.
 //!
-//! The current version of a key is the newest there is, and has the row that listings read; all others have rows in the history.
-//! If the newest is a mark of removal, there is no current row. An earlier version keeps its hold on its bytes, so their
-//! chunks are referenced as long as it is there, and copies of it cost nothing.
+//! The current version of a key is its newest, and has the row that listings read; all others have noncurrent rows. If
+//! the newest is a delete marker, there is no current row. A noncurrent version keeps its reference to its bytes, so
+//! their chunks stay referenced while it exists, and copies of it cost nothing.
 
 use super::bucket::{self, UsageChange, signed};
 use super::file;
@@ -20,7 +20,7 @@ use cairn_common::name::{BucketName, FilePath, Key};
 use cairn_common::version::{VersionId, VersionSelector, Versioning};
 use cairn_common::wire::command::{CommandOutput, DeleteOutcome, Refusal};
 
-/// A version that must be there, and on which `condition` must hold.
+/// A version that must exist, and on which `condition` must hold.
 pub(super) fn find(
     tx: &Tx<'_>,
     path: &FilePath,
@@ -67,8 +67,8 @@ pub(super) fn amend(
     Ok(())
 }
 
-/// Takes the current version out of its place, where another one or a mark will be put: into the history, or away, as the bucket
-/// has it. Answers what that changes of the bucket's counters.
+/// Displaces the current version for a new one or a delete marker: it becomes noncurrent or is removed, as the bucket
+/// requires. Returns the change to the bucket's counters.
 pub(super) fn displace_current(
     tx: &mut Tx<'_>,
     bucket: &BucketRow,
@@ -101,7 +101,7 @@ pub(super) fn displace_current(
     Ok(change)
 }
 
-/// Makes an earlier version of the current one; its hold on its bytes goes along.
+/// Makes the current version noncurrent; it keeps its reference to its bytes.
 fn keep(tx: &mut Tx<'_>, place: CurrentKey<'_>, old: &CurrentRow) -> Result<(), StoreError> {
     let attributes = file::attributes_of(tx, place, old)?;
     let (bucket, key) = (place.bucket, place.key.to_owned());
@@ -117,7 +117,7 @@ fn kept(row: &CurrentRow, attributes: Attributes) -> NoncurrentRow {
     NoncurrentRow { versioned, file: Some(Box::new(VersionData { length, tags, body, attributes })) }
 }
 
-/// Lets go of the `null` version, if it is an earlier one: a new one takes its place.
+/// Releases the `null` version, if it is noncurrent: a new one replaces it.
 fn drop_null(
     tx: &mut Tx<'_>,
     bucket: &BucketRow,
@@ -133,7 +133,7 @@ fn drop_null(
     Ok(())
 }
 
-/// Removes the rows of an earlier version; its bytes are still held.
+/// Removes the rows of a noncurrent version; its bytes are still referenced.
 fn take_out(
     tx: &mut Tx<'_>,
     place: &NoncurrentKey,
@@ -164,7 +164,7 @@ pub(super) fn put_delete_marker(
     let versioned = bucket.versioning == Versioning::Enabled;
     let mark = NoncurrentKey { bucket: bucket.id, key: place.key.to_owned(), stamp: tx.version_stamp() };
     let row = NoncurrentRow { versioned, file: None };
-    // A batch may name a key twice: then its mark is there.
+    // A batch may name a key twice: then its delete marker already exists.
     if tx.get(&mark)?.is_none() {
         tx.put(&mark, &row);
         change.versions += 1;
@@ -176,8 +176,8 @@ pub(super) fn put_delete_marker(
     Ok(mark.id(&row))
 }
 
-/// Removes a file without a current version: puts a mark over its others, or over nothing. A condition holds on a mark only if it
-/// asks for nothing more than that there is something.
+/// Deletes a key without a current version: adds a delete marker, whether or not it has other versions. A condition
+/// holds on a delete marker only if it requires nothing but existence.
 pub(super) fn delete_without_current(
     tx: &mut Tx<'_>,
     bucket: &BucketRow,
@@ -194,7 +194,7 @@ pub(super) fn delete_without_current(
     Ok(DeleteOutcome::Marked(put_delete_marker(tx, bucket, place, None, EventKind::Mark)?))
 }
 
-/// Removes versions for good, each by itself.
+/// Deletes versions permanently, each independently.
 pub(super) fn delete(
     tx: &mut Tx<'_>,
     bucket: &BucketName,
@@ -256,7 +256,7 @@ pub(super) fn delete_one(
     Ok(deleted)
 }
 
-/// Makes the newest version of a key that has no current one current, unless it is a mark.
+/// Makes the newest version of a key that has no current one current, unless it is a delete marker.
 fn promote(
     tx: &mut Tx<'_>,
     bucket: &BucketRow,

@@ -1,8 +1,8 @@
-//! Notifications: which webhooks there are, which buckets have events sent to them, and how far each is.
+//! Notifications: the webhooks, the buckets that send events to them, and each one's delivery position.
 //!
-//! Events are not kept here: they are the changes in a bucket's history, written by the commands that make them. A webhook begins with
-//! what comes after the command that asked for it, and is told of nothing twice by what is noted here alone; who sends the events notes it
-//! after they were taken, so another leader repeats some, and leaves none out.
+//! Events are not stored here: they are the changes in a bucket's history, written by the commands that make them. A
+//! webhook starts after the command that subscribed it, and only the position stored here prevents duplicates. The
+//! sender advances it after events are accepted, so a new leader repeats some and skips none.
 
 use super::bucket::{self, set_row};
 use super::past;
@@ -39,7 +39,7 @@ pub(super) fn remove_webhook(tx: &mut Tx<'_>, name: &WebhookName) -> ApplyResult
     Ok(CommandOutput::Nothing)
 }
 
-/// Gives a bucket rules instead of those it has. A webhook that had some before goes on where it is; a new one begins now.
+/// Replaces a bucket's rules. A webhook that already had rules keeps its position; a new one starts now.
 pub(super) fn set(tx: &mut Tx<'_>, name: &BucketName, row: &BucketRow, rules: &[NotificationRule]) -> ApplyResult<()> {
     if !rules.is_empty() && !row.past.all {
         return Err(Refusal::NoHistory(name.clone()).into());
@@ -66,7 +66,7 @@ fn webhooks(rules: &[NotificationRule]) -> BTreeSet<WebhookName> {
     rules.iter().map(|rule| rule.webhook.clone()).collect()
 }
 
-/// Notes that a webhook has the events of a bucket up to a position. It never goes back: an earlier leader may have been slow.
+/// Records that a webhook has a bucket's events up to a position. It never moves back: an earlier leader may have been slow.
 pub(super) fn delivered(
     tx: &mut Tx<'_>,
     webhook: &WebhookName,
@@ -75,18 +75,18 @@ pub(super) fn delivered(
     lost: bool,
 ) -> ApplyResult<CommandOutput> {
     let key = DeliveryKey { webhook: webhook.clone(), bucket };
-    // The bucket may have no notifications for it any more.
+    // The bucket may no longer have notifications for it.
     let Some(row) = tx.get(&key)?.filter(|row| row.at < *to) else { return Ok(CommandOutput::Nothing) };
     let lost = if lost { Some(tx.stamp()) } else { row.lost };
     tx.put(&key, &DeliveryRow { at: to.clone(), lost, ..row });
-    // What was kept for the webhook alone can go.
+    // What was kept for the webhook alone can be trimmed.
     if let Some(usage) = tx.get(&UsageKey(bucket))? {
         past::schedule_trim(tx, bucket, &usage)?;
     }
     Ok(CommandOutput::Nothing)
 }
 
-/// From which stamp on a webhook lacks events of a bucket; `None`: nobody is told of any.
+/// The first stamp with undelivered events of a bucket; `None`: it has no webhooks.
 pub(super) fn undelivered(tx: &Tx<'_>, bucket: BucketId) -> Result<Option<Stamp>, StoreError> {
     let rules = tx.get(&NotificationsKey(bucket))?.unwrap_or_default();
     let mut first: Option<Stamp> = None;

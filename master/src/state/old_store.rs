@@ -1,7 +1,7 @@
-//! Buckets that go on with an old store: what an application changes is remembered, and never taken over from there again.
+//! Buckets backed by an old store: names that an application changes are recorded, and never imported from there again.
 //!
-//! So one rule holds for every name: once an application has changed it here, what is here counts; until then, what the old store has. What gateways
-//! take over changes nothing about that, and is refused where an application was faster.
+//! One rule holds for every name: once an application has changed it here, this bucket is authoritative; until then,
+//! the old store is. Imports by gateways do not affect that, and are refused if an application was faster.
 
 use super::tx::{ApplyResult, Tx};
 use super::{bucket, noncurrent};
@@ -17,7 +17,7 @@ use cairn_common::wire::command::{AclChange, Command, CommandOutput, DeleteOutco
 pub(super) fn set(tx: &mut Tx<'_>, name: &BucketName, store: &OldStore) -> ApplyResult<CommandOutput> {
     let id = bucket::find(tx, name)?.id;
     let before = tx.get(&OldStoreKey(id))?;
-    // A pass takes the place of a pass, and a switch of a switch.
+    // A pass may only replace a pass, and a switch a switch.
     if let Some(before) = before.filter(|it| it.as_ref().map(OldStore::is_switched) != Some(store.is_switched())) {
         return Err(unfinished(name, before.as_ref()).into());
     }
@@ -28,7 +28,7 @@ pub(super) fn set(tx: &mut Tx<'_>, name: &BucketName, store: &OldStore) -> Apply
     Ok(CommandOutput::Nothing)
 }
 
-/// Stores how far an import is, if it is as it was read. At its end the key of the old store is not needed any more.
+/// Stores an import's progress, if unchanged since it was read. At its end the old store's key is no longer needed.
 pub(super) fn update_job(tx: &mut Tx<'_>, job: &ImportJob) -> ApplyResult<CommandOutput> {
     let id = bucket::find(tx, &job.bucket)?.id;
     if tx.get(&ImportJobKey(id))?.is_none_or(|stored| stored.changed != job.changed || stored.report.is_some()) {
@@ -41,7 +41,7 @@ pub(super) fn update_job(tx: &mut Tx<'_>, job: &ImportJob) -> ApplyResult<Comman
     Ok(CommandOutput::Nothing)
 }
 
-/// Ends that a bucket goes on with an old store. Gateways stop with that, before the first name is forgotten.
+/// Detaches a bucket from its old store. Gateways stop using it before the first name is forgotten.
 pub(super) fn end(tx: &mut Tx<'_>, name: &BucketName) -> ApplyResult<CommandOutput> {
     let id = bucket::find(tx, name)?.id;
     let key = OldStoreKey(id);
@@ -57,12 +57,12 @@ pub(super) fn end(tx: &mut Tx<'_>, name: &BucketName) -> ApplyResult<CommandOutp
     Ok(CommandOutput::Purged { files: Vec::new(), more })
 }
 
-/// Forgets the imports of a bucket that is removed. Refused while it has an old store: what is there is in the bucket as well.
+/// Forgets the imports of a bucket that is removed. Refused while it has an old store: its files belong to the bucket too.
 pub(super) fn close(tx: &mut Tx<'_>, name: &BucketName, id: BucketId) -> ApplyResult<()> {
     if let Some(store) = tx.get(&OldStoreKey(id))? {
         return Err(unfinished(name, store.as_ref()).into());
     }
-    // Only if it is there: masters of every release must make the same changes of this command.
+    // Only if it exists: masters of every release must make the same changes for this command.
     if tx.get(&ImportJobKey(id))?.is_some() {
         tx.delete(&ImportJobKey(id));
     }
@@ -98,7 +98,7 @@ fn of(tx: &Tx<'_>, id: BucketId) -> Result<Option<OldStore>, StoreError> {
 /// Remembers the names that a command has changed, if their bucket has an old store.
 pub(super) fn note(tx: &mut Tx<'_>, command: &Command, output: &mut CommandOutput) -> Result<(), StoreError> {
     let Some((name, keys)) = changed(command, output) else { return Ok(()) };
-    // One that is gone by now had no old store.
+    // A bucket that was deleted by now had no old store.
     let Some(row) = tx.get(&BucketKey(name))? else { return Ok(()) };
     let Some(store) = of(tx, row.id)? else { return Ok(()) };
     if let (Command::DeleteFiles { files, .. }, CommandOutput::Deleted(outcomes)) = (command, output) {
@@ -113,7 +113,7 @@ pub(super) fn note(tx: &mut Tx<'_>, command: &Command, output: &mut CommandOutpu
     }
     for key in keys.into_iter().filter(|key| key.as_str().starts_with(&store.prefix)) {
         let is_expiry = matches!(command, Command::Expire { .. });
-        // The lifecycle looks at more than it ends.
+        // Lifecycle examines more keys than it expires.
         if !is_expiry || tx.get(&CurrentKey { bucket: row.id, key: key.as_str() })?.is_none() {
             tx.put(&ChangedNameKey { bucket: row.id, key: key.as_str().to_owned() }, &Present);
         }
@@ -121,7 +121,7 @@ pub(super) fn note(tx: &mut Tx<'_>, command: &Command, output: &mut CommandOutpu
     Ok(())
 }
 
-/// The names that a command has changed, and their bucket. Those in a command of several are noted with each.
+/// The names that a command has changed, and their bucket. Those in an atomic batch are recorded per item.
 fn changed<'a>(command: &'a Command, output: &CommandOutput) -> Option<(&'a BucketName, Vec<&'a Key>)> {
     Some(match command {
         Command::CommitFile(commit) => (&commit.path.bucket, vec![&commit.path.key]),
@@ -133,7 +133,7 @@ fn changed<'a>(command: &'a Command, output: &CommandOutput) -> Option<(&'a Buck
         Command::DeleteFiles { bucket, files } => {
             let CommandOutput::Deleted(outcomes) = output else { return None };
             let each = files.iter().zip(outcomes);
-            // What is not here may be in the old store, and a condition on it was not judged.
+            // A key missing here may be in the old store, and a condition on it was not evaluated.
             let is_gone = |outcome: &DeleteOutcome, is_conditional: bool| match outcome {
                 DeleteOutcome::ConditionFailed | DeleteOutcome::Locked => false,
                 DeleteOutcome::Absent => !is_conditional,

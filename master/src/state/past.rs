@@ -1,8 +1,8 @@
-//! The past: what was seen under each key and is not any more, kept for a time and for as long as a snapshot shows it.
+//! Bucket history: the formerly current versions of each key, kept for a time and while a snapshot shows them.
 //!
-//! A version that stops being the current one leaves its hold on its bytes here, so references, grace and collection know nothing of
-//! the past. Each change is noted by its stamp as well: so what is too old is found without looking for it ([`forget`]), and
-//! people can ask what happened.
+//! A version that stops being current moves its reference to its bytes here, so references, grace and collection need
+//! not know about history. Each change is also indexed by its stamp, so expired entries are found without a search
+//! ([`forget`]), and users can query what happened.
 
 use super::bucket::{UsageChange, signed};
 use super::release_queue::StepProgress;
@@ -24,9 +24,9 @@ use cairn_common::wire::master::Usage;
 
 /// Changes that one step of [`forget`] forgets.
 pub(super) const FORGOTTEN_AT_ONCE: usize = 1000;
-/// Changes that it looks at: in snapshots, most may have to stay.
+/// Changes that one step examines: snapshots may keep most of them.
 const LOOKS_MAX: usize = 4096;
-/// Time between two looks at a bucket, so that one that is always written to is not always looked at.
+/// Pause between two scans of a bucket, so that one under constant writes is not scanned constantly.
 const PAUSE_MS: u64 = 60_000;
 
 // A step gets past all changes of one command, and so is never at the same ones again.
@@ -34,7 +34,7 @@ const PAUSE_MS: u64 = 60_000;
 const _: () =
     assert!(LOOKS_MAX > 2 * CHANGES_MAX && LOOKS_MAX > LIST_MAX_KEYS as usize && LOOKS_MAX > EXPIRED_AT_ONCE_MAX);
 
-/// A version is seen no more and is no version any more: its hold on its bytes goes into the past, or is let go of.
+/// A version stops being current and is not kept as noncurrent: its reference moves into the history, or is dropped.
 pub(super) fn move_to_past(
     tx: &mut Tx<'_>,
     bucket: &BucketRow,
@@ -46,7 +46,7 @@ pub(super) fn move_to_past(
     if end(tx, bucket, place, old, change, cause)? { Ok(()) } else { body::drop_ref(tx, old.body) }
 }
 
-/// A version is seen no more and stays as an earlier one, with its hold: the past gets another.
+/// A version becomes noncurrent and keeps its reference: the history gets a second one.
 pub(super) fn copy_to_past(
     tx: &mut Tx<'_>,
     bucket: &BucketRow,
@@ -61,7 +61,7 @@ pub(super) fn copy_to_past(
     Ok(())
 }
 
-/// Notes until when a version was seen; `false`: nobody will ask for that.
+/// Records until when a version was current; `false`: the history does not need it.
 fn end(
     tx: &mut Tx<'_>,
     bucket: &BucketRow,
@@ -72,7 +72,7 @@ fn end(
 ) -> Result<bool, StoreError> {
     let (since, until) = (old.since(), tx.stamp());
     if since == until {
-        // What came in this very command was never seen: why it went is why what was there before it did.
+        // A version from this same command was never visible: the cause of its removal applies to the previous one.
         begin(tx, bucket, place, cause);
         return Ok(false);
     }
@@ -88,7 +88,7 @@ fn end(
     Ok(true)
 }
 
-/// Notes that something is seen where nothing was.
+/// Records that a key without a current version got one.
 pub(super) fn begin(tx: &mut Tx<'_>, bucket: &BucketRow, place: CurrentKey<'_>, cause: EventKind) {
     if bucket.past.all {
         tx.put(&ChangeKey { bucket: place.bucket, stamp: tx.stamp(), key: place.key.to_owned() }, &tx.cause(cause));
@@ -109,15 +109,15 @@ impl UsageChange {
     }
 }
 
-/// Whether more is kept than should be: then the past does not go back as far as it is set to. A bucket with a quota keeps as many bytes of its
-/// past as it may hold, so that no quota is got around by replacing files.
+/// Whether the history exceeds its limits; it is then shorter than configured. A bucket with a quota keeps at most that
+/// many bytes of history, so that replacing files cannot bypass the quota.
 fn is_too_much(usage: &Usage, quota_bytes: Option<u64>) -> bool {
     usage.past_files > HISTORY_FILES_MAX
         || usage.past_inline_bytes > HISTORY_INLINE_MAX_BYTES
         || quota_bytes.is_some_and(|limit| usage.past_bytes > limit)
 }
 
-/// Has the past of a bucket looked at now, if it has become too much.
+/// Schedules an immediate trim of a bucket's history if it exceeds its limits.
 pub(super) fn schedule_trim(tx: &mut Tx<'_>, bucket: BucketId, usage: &Usage) -> Result<(), StoreError> {
     let quota = tx.get(&QuotaKey(bucket))?.unwrap_or_default();
     if is_too_much(usage, quota.bytes) {
@@ -129,7 +129,7 @@ pub(super) fn schedule_trim(tx: &mut Tx<'_>, bucket: BucketId, usage: &Usage) ->
     Ok(())
 }
 
-/// Stores how far the past of a bucket goes back, and when it is looked at next.
+/// Stores a bucket's history horizon and the time of its next scan.
 fn schedule(tx: &mut Tx<'_>, bucket: BucketId, horizon: HistoryHorizon, due: Option<Stamp>) {
     let at = |due| DueKey { due, what: Due::Past(bucket) };
     if horizon.due != due {
@@ -143,21 +143,21 @@ fn schedule(tx: &mut Tx<'_>, bucket: BucketId, horizon: HistoryHorizon, due: Opt
     tx.put(&HorizonKey(bucket), &HistoryHorizon { due, ..horizon });
 }
 
-/// Begins the past of a new bucket.
+/// Begins the history of a new bucket.
 pub(super) fn open(tx: &mut Tx<'_>, bucket: BucketId, window_ms: u64) {
     let now = tx.stamp();
     let horizon = HistoryHorizon { window_ms, exact_from: now, looked_to: now, due: None };
     schedule(tx, bucket, horizon, (window_ms > 0).then(|| now.plus_ms(window_ms)));
 }
 
-/// Sets for how long the past is kept. From when on it is known does not change, but that it begins now if nothing was kept.
+/// Sets how long history is kept. Its start does not change, except that it starts now if none was kept.
 pub(super) fn set_window(tx: &mut Tx<'_>, bucket: BucketId, window_ms: u64) -> Result<(), StoreError> {
     let horizon = tx.expect(&HorizonKey(bucket))?;
     let exact_from = if horizon.window_ms == 0 { tx.stamp() } else { horizon.exact_from };
     look_again(tx, bucket, HistoryHorizon { window_ms, exact_from, ..horizon })
 }
 
-/// Has the past looked through from a stamp on: what a snapshot kept of it may be let go.
+/// Schedules a scan of the history from a stamp on: what a snapshot kept may now be released.
 pub(super) fn look_from(tx: &mut Tx<'_>, bucket: BucketId, stamp: Stamp) -> Result<(), StoreError> {
     let horizon = tx.expect(&HorizonKey(bucket))?;
     look_again(tx, bucket, HistoryHorizon { looked_to: horizon.looked_to.min(stamp), ..horizon })
@@ -174,7 +174,7 @@ fn look_again(tx: &mut Tx<'_>, bucket: BucketId, horizon: HistoryHorizon) -> Res
     Ok(())
 }
 
-/// The bucket is removed: nobody can ask for its past any more.
+/// Closes the history of a deleted bucket: it can no longer be queried.
 pub(super) fn close(tx: &mut Tx<'_>, bucket: BucketId) -> Result<(), StoreError> {
     let horizon = tx.expect(&HorizonKey(bucket))?;
     look_again(tx, bucket, HistoryHorizon { window_ms: 0, ..horizon })?;
@@ -188,18 +188,18 @@ pub(super) fn close(tx: &mut Tx<'_>, bucket: BucketId) -> Result<(), StoreError>
     Ok(())
 }
 
-/// From which change on a webhook still lacks events of a bucket, for which they are kept; not for ever.
+/// The first change of a bucket not yet delivered to a webhook. Such changes are kept, for a limited time.
 pub(super) fn lacked(tx: &Tx<'_>, bucket: BucketId) -> Result<Stamp, StoreError> {
     let lacked = notify::undelivered(tx, bucket)?;
     Ok(lacked.map_or(Stamp::MAX, |stamp| stamp.max(tx.stamp().minus_ms(UNDELIVERED_KEPT_MS))))
 }
 
-/// Gives up the history up to a stamp, for its room.
+/// Discards the history up to a stamp, to free space.
 pub(super) fn shorten(tx: &mut Tx<'_>, bucket: BucketId, to: Stamp) -> ApplyResult<CommandOutput> {
     if to >= tx.stamp() {
         return Err(Refusal::Invalid("only what has been can be forgotten".to_owned()).into());
     }
-    // It may have been forgotten meanwhile with all that there was of the bucket.
+    // The bucket and all its history may have been deleted meanwhile.
     if let Some(horizon) = tx.get(&HorizonKey(bucket))? {
         let before = tx.get(&ShortenedKey(bucket))?.unwrap_or(Stamp::ZERO);
         tx.put(&ShortenedKey(bucket), &to.max(before));
@@ -208,8 +208,8 @@ pub(super) fn shorten(tx: &mut Tx<'_>, bucket: BucketId, to: Stamp) -> ApplyResu
     Ok(CommandOutput::Nothing)
 }
 
-/// Forgets what was seen under a key, but for what snapshots show and what a webhook is still to be told: `most` contents of it. Answers how many are
-/// gone, and whether some are left that may go. The changes themselves stay, and show nothing.
+/// Deletes up to `most` history entries of a key, except those that snapshots show or a webhook still needs. Returns
+/// how many were deleted, and whether deletable ones remain. The change rows stay, and show nothing.
 pub(super) fn purge(
     tx: &mut Tx<'_>,
     bucket: BucketId,
@@ -241,14 +241,14 @@ fn changes_from(bucket: BucketId, stamp: Stamp) -> KeyRange {
 /// What is to be forgotten, and what comes after it.
 struct ExpiryScan {
     forgotten: Vec<(ChangeKey, Option<PastRow>)>,
-    /// The first change that was not looked at, or has its time before it; `None`: there is none.
+    /// The first change that was not examined or has not expired yet; `None`: there is none.
     next: Option<Stamp>,
     /// Whether there is more to do now, and in which entry.
     progress: StepProgress,
 }
 
-/// Forgets what is older than the past is kept, or too much, and in no snapshot: a bounded part of it. Once that is done the bucket has its
-/// next look in the queue, or needs none.
+/// Deletes a bounded batch of history that has expired or exceeds the limits, and is in no snapshot. When all is done,
+/// the bucket's next scan is queued, unless it needs none.
 pub(super) fn forget(tx: &mut Tx<'_>, bucket: BucketId) -> Result<StepProgress, StoreError> {
     let horizon = tx.expect(&HorizonKey(bucket))?;
     // The counters of a bucket that was removed are gone.
@@ -294,8 +294,8 @@ pub(super) fn forget(tx: &mut Tx<'_>, bucket: BucketId) -> Result<StepProgress, 
     Ok(StepProgress::Done)
 }
 
-/// For how long what was seen until a stamp may still be read, if its room is needed: who read it while it was current has had the grace since
-/// then (P4), and who reads the past some minutes.
+/// The grace period for a version that was current until a stamp and is discarded to free space: its readers from then
+/// have had the grace since that stamp (P4), and readers of the history get some minutes.
 fn grace_of_given_up(tx: &Tx<'_>, until: Stamp) -> Result<u64, StoreError> {
     let grace_ms = tx.get(&CollectionKey)?.unwrap_or_default().read_grace_ms;
     Ok(until.plus_ms(grace_ms).ms().saturating_sub(tx.stamp().ms()).max(GIVEN_UP_GRACE_MS))
@@ -310,7 +310,7 @@ fn look(
 ) -> Result<ExpiryScan, StoreError> {
     let quota_bytes = tx.get(&QuotaKey(bucket))?.unwrap_or_default().bytes;
     let over = tx.stamp().minus_ms(horizon.window_ms);
-    // What is too much goes all the same.
+    // History over the limits is still deleted.
     let lacked = lacked(tx, bucket)?;
     let mut forgotten = Vec::new();
     let mut cursor =
@@ -349,7 +349,7 @@ fn look(
     unreachable!("the walk has an end")
 }
 
-/// Whether a snapshot shows what was seen from one stamp until another.
+/// Whether a snapshot shows a version that was current from one stamp until another.
 pub(crate) fn is_in_snapshot(
     view: &dyn MetaView,
     bucket: BucketId,

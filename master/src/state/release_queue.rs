@@ -1,12 +1,12 @@
-//! Letting go: the queue of what is due.
+//! The release queue: work that is due at a stamp.
 //!
-//! A manifest that lost its last holder waits out the grace, so that whoever reads it comes to the end (P4); then its
-//! references are taken away, a bounded number of rows at a time, segment after segment. What is done is deleted, so the next
-//! command goes on where this one stopped. A manifest that was there at a held stamp waits until the hold ends: it is due then, and earlier if
-//! the hold ends earlier.
+//! A manifest that lost its last reference waits out the grace period, so that its readers can finish (P4). Then its
+//! references are dropped, a bounded number of rows at a time, segment by segment. Finished work is deleted, so the
+//! next command resumes where this one stopped. A manifest that existed at a held stamp waits until the hold ends: it
+//! is due then, and earlier if the hold ends earlier.
 //!
-//! The same queue ends holds, staged and appended uploads and windows that nobody ended, and forgets results of multipart uploads
-//! and what is too old of the past of buckets.
+//! The same queue expires holds, abandoned staged and appended uploads and windows, results of multipart uploads, and
+//! old bucket history.
 
 use super::hold::HeldStamp;
 use super::tx::{ApplyResult, Tx};
@@ -22,16 +22,16 @@ use cairn_common::limits::{APPENDED_PARTS_MAX, READ_GRACE_MS, RELEASE_ROWS_MAX, 
 use cairn_common::manifest::{Entry, Extent};
 use cairn_common::wire::command::CommandOutput;
 
-/// Rows that one step may change at most: for each entry of a segment its reference, the row that says it is misplaced, and the
-/// counter of those (or a manifest, its place in the queue, and that counter); then those of the segment, its manifest and
-/// the queue. On top of these come rows that say which chunks were let go, one for each entry at most.
+/// Rows that one step may change at most: for each entry of a segment its reference, the row that says it is misplaced,
+/// and the counter of those (or a manifest, its place in the queue, and that counter); then those of the segment, its
+/// manifest and the queue. On top of these come rows that say which chunks were released, one for each entry at most.
 const STEP_ROWS_MAX: usize = 3 * SEGMENT_ENTRIES + 16;
 
 // A change that is forgotten: its row, that of what was seen until then, and that of its body or its manifest's place in this queue;
 // then counters, and when the bucket is looked at next.
 const _: () = assert!(3 * past::FORGOTTEN_AT_ONCE + 8 <= STEP_ROWS_MAX);
 
-/// Manifests that are looked at again at once when what held them has ended, or the grace is lowered.
+/// Manifests rechecked per step after their hold has ended or the grace is lowered.
 const HELD_AT_ONCE: usize = 1000;
 
 /// Due rows that are looked at together.
@@ -67,7 +67,7 @@ pub(super) enum StepProgress {
     Yield,
 }
 
-/// Does what is due, in order, until the entry is full; then answers from when on something is left.
+/// Does what is due, in order, until the entry is full; then returns the stamp from which work remains.
 fn work_off(tx: &mut Tx<'_>, due: &[(DueKey, Stamp)], holds: &[HeldStamp]) -> Result<Option<Stamp>, StoreError> {
     for (key, left) in due {
         let mut progress = StepProgress::More;
@@ -170,8 +170,8 @@ fn shorten_grace(tx: &mut Tx<'_>, key: &DueKey, holds: &[HeldStamp]) -> Result<S
     Ok(StepProgress::Yield)
 }
 
-/// Whether a manifest is one that a backup needs. Uploads that were given up have no row, nor has what is being let go already;
-/// earlier backups are of no use to a later one.
+/// Whether a manifest is one that a backup needs. Uploads that were aborted have no row, nor do manifests already being
+/// released; earlier backups are of no use to a later one.
 fn is_of_file(tx: &Tx<'_>, manifest: ManifestId) -> Result<bool, StoreError> {
     Ok(tx.get(&ManifestKey(manifest))?.is_some_and(|row| row.domain != pieces::domain()))
 }
@@ -181,10 +181,10 @@ fn requeue(tx: &mut Tx<'_>, key: &DueKey, left: Stamp, due: Stamp) {
     tx.put(&DueKey { due, what: key.what }, &left);
 }
 
-/// Lets go of a part of a manifest: of its row first, so that nobody begins to read what is going; then of one segment.
-/// Answers whether nothing is left.
+/// Releases part of a manifest: first its row, so that no new read starts; then one segment per call. Returns whether
+/// nothing is left.
 fn let_go(tx: &mut Tx<'_>, id: ManifestId, left: Stamp) -> Result<bool, StoreError> {
-    // An upload that was given up has segments and never had a row.
+    // An aborted upload has segments and never had a row.
     if let Some(row) = tx.get(&ManifestKey(id))? {
         let_go_of(tx, &row.embedded, left)?;
         tx.delete(&ManifestKey(id));
@@ -207,7 +207,7 @@ fn let_go_of(tx: &mut Tx<'_>, entries: &[Entry], left: Stamp) -> Result<(), Stor
     }
     for entry in entries {
         if let Extent::Range { manifest, .. } = entry.extent {
-            // It left its place when the one that named it did, and has had its grace with it.
+            // It was removed together with the manifest that referred to it, and shared its grace period.
             manifest::drop_at(tx, manifest, left, tx.stamp())?;
         }
     }

@@ -1,8 +1,8 @@
-//! Rings as the membership wants them.
+//! Derives the rings from the membership.
 //!
-//! A change of what the ring is made of makes a new one, with the next epoch. Earlier ones stay for readers while data moves,
-//! a bounded number of them; when there is no room, the change waits. Nothing remembers that it does: the ring that is wanted
-//! follows from the nodes, so it is compared with the newest whenever room may have come.
+//! A change of the ring's members creates a new ring with the next epoch. A bounded number of earlier rings stay for
+//! readers while data moves; at the limit, the change waits. The wait is not recorded: the desired ring follows from
+//! the nodes, so it is compared with the newest whenever a ring may have been retired.
 
 use super::tx::Tx;
 use crate::store::{KeyRange, ScanDirection, StoreError, Table};
@@ -20,12 +20,12 @@ fn wanted(membership: &Membership) -> Vec<Member> {
     membership.nodes.values().filter(|node| in_ring(node)).map(member).collect()
 }
 
-/// Adds a ring if the nodes want another than the newest. Answers whether the newest is now the one they want.
+/// Adds a ring if the desired one differs from the newest. Returns whether the newest is now the desired one.
 ///
-/// While nothing refers to any chunk, earlier rings are dropped at once instead of kept: they are there for readers of chunks
-/// that were referred to under them and have not moved, and there are none. A chunk that was written under one of them and is
-/// committed later is judged by the ring of that moment: whatever lies off its owners is noted as misplaced then. So a new
-/// cluster of any size comes up without waiting for moves of nothing.
+/// While nothing refers to any chunk, earlier rings are dropped immediately: they exist for readers of chunks that were
+/// referred to under them and have not moved, and there are none. A chunk that was written under one of them and is
+/// committed later is checked against the ring at commit: replicas outside its owners are recorded as misplaced then.
+/// So a new cluster of any size comes up without waiting for moves of nothing.
 pub(super) fn renew(tx: &Tx<'_>, membership: &mut Membership) -> Result<bool, StoreError> {
     let members = wanted(membership);
     let current = membership.ring().map(|ring| ring.members.as_slice()).unwrap_or_default();
@@ -61,7 +61,7 @@ fn anything_referenced(tx: &Tx<'_>) -> Result<bool, StoreError> {
     Ok(cursor.row().is_some())
 }
 
-/// Raises the copies of buckets that ask for none, once there are nodes for them. Nothing lowers them but a command.
+/// Raises the default replica count once there are enough nodes. Only a command lowers it.
 pub(super) fn raise_replicas(membership: &mut Membership) {
     let serving = membership.nodes.values().filter(|node| in_ring(node)).count();
     if membership.replicas_rise && membership.replicas < REPLICAS_DEFAULT && serving >= usize::from(REPLICAS_DEFAULT) {

@@ -1,11 +1,11 @@
 //! Sessions: what makes a retry exact.
 //!
-//! A client numbers its commands. The first answer to each number is kept until the client says that it has it (by a higher
-//! `lowest`), and given again to whoever sends the number again, so a retry after a lost answer neither repeats nor loses
-//! anything. A command whose answer may have been forgotten is never executed: its session has ended, or its number lies
-//! below `lowest`; the client is told that the outcome is not known.
+//! A client numbers its commands. The first result for each number is kept until the client acknowledges it (with a
+//! higher `lowest`), and is returned again if the number is resent. So a retry after a lost response neither repeats
+//! nor loses anything. A command whose result may have been forgotten is never executed: its session has ended, or its
+//! number is below `lowest`. The client learns that the outcome is unknown.
 //!
-//! Sessions end by commands only, judged by the command's stamp. So a master whose clock runs ahead ends none.
+//! Sessions end by commands only, based on the command's stamp. So a master whose clock runs ahead ends none.
 
 use super::tx::{ApplyResult, Tx};
 use super::{execute, window};
@@ -26,7 +26,7 @@ pub(super) fn once(tx: &mut Tx<'_>, envelope: &Envelope) -> Result<CommandResult
     tx.savepoint();
     let outcome = execute(tx, envelope)?;
     if outcome == Err(Refusal::RulesChanged) {
-        // No answer: it is judged again, and comes again under this number.
+        // Store no result: the command is authorized again and resent under this number.
         return Ok(outcome);
     }
     // The command may have been the session's own end.
@@ -53,7 +53,7 @@ fn admit(tx: &mut Tx<'_>, place: SessionSequence) -> Result<Option<CommandResult
     if sequence < kept_from {
         return Ok(Some(Err(Refusal::SessionEnded)));
     }
-    // There is no number behind the last one, which `next` would have to be.
+    // There is no number after the last one, which `next` would have to be.
     if sequence - kept_from >= SESSION_UNANSWERED_MAX || sequence == u64::MAX {
         return Ok(Some(Err(Refusal::SessionCrowded)));
     }
@@ -79,7 +79,7 @@ pub(super) fn open(tx: &mut Tx<'_>, ttl_ms: u64, owner: &Caller) -> ApplyResult<
     Ok(CommandOutput::Session { session, expires })
 }
 
-/// Prolongs a session, also one whose time is over: only a command ends it.
+/// Extends a session, even an expired one: only a command ends it.
 pub(super) fn renew(tx: &mut Tx<'_>, session: SessionId) -> ApplyResult<CommandOutput> {
     let Some(row) = tx.get(&SessionKey(session))? else { return Err(Refusal::SessionEnded.into()) };
     let expires = tx.stamp().plus_ms(row.ttl_ms);
@@ -92,7 +92,7 @@ pub(super) fn end(tx: &mut Tx<'_>, session: SessionId) -> ApplyResult<CommandOut
     Ok(CommandOutput::Nothing)
 }
 
-/// Ends those whose time is over, as many as fit into an entry; the leader will name the others again.
+/// Ends expired sessions, as many as fit into an entry; the leader proposes the others again.
 pub(super) fn expire(tx: &mut Tx<'_>, sessions: &[SessionId]) -> ApplyResult<CommandOutput> {
     for session in sessions {
         if tx.changed() > RELEASE_ROWS_MAX {

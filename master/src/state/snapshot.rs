@@ -1,5 +1,5 @@
-//! Snapshots: moments of a bucket with a name, or with forks. To make one costs the same whatever is in the bucket: nothing is copied, only
-//! what was seen then is not forgotten (`past.rs`).
+//! Snapshots: points in time of a bucket that have a name or forks. Creating one has constant cost: nothing is copied,
+//! and the versions current at that time are retained (`past.rs`).
 
 use super::tx::{ApplyResult, Tx};
 use super::{bucket, past};
@@ -20,7 +20,7 @@ pub(super) fn make(tx: &mut Tx<'_>, name: &BucketName, snapshot: &SnapshotName) 
     Ok(CommandOutput::Nothing)
 }
 
-/// Removes a snapshot. What only it kept is let go of by and by; if it has forks, once they are removed.
+/// Removes a snapshot. What only it kept is released gradually; if it has forks, once they are removed.
 pub(super) fn remove(tx: &mut Tx<'_>, name: &BucketName, snapshot: &SnapshotName) -> ApplyResult<CommandOutput> {
     let row = bucket::find(tx, name)?;
     let Some((key, known)) = find(&all(tx, row.id)?, snapshot).cloned() else {
@@ -30,7 +30,7 @@ pub(super) fn remove(tx: &mut Tx<'_>, name: &BucketName, snapshot: &SnapshotName
     Ok(CommandOutput::Nothing)
 }
 
-/// Has a fork read through a snapshot; `None`: through one of what is there now. Answers of which stamp it is, and what there was.
+/// Attaches a fork to a snapshot; `None`: to a new one of the current state. Returns the snapshot's stamp and row.
 pub(super) fn share(
     tx: &mut Tx<'_>,
     name: &BucketName,
@@ -54,7 +54,7 @@ pub(super) fn share(
     Ok((key.stamp, known))
 }
 
-/// A fork does not read through the snapshot of a stamp any more.
+/// Detaches a fork from the snapshot of a stamp.
 pub(super) fn leave(tx: &mut Tx<'_>, name: &BucketName, stamp: Stamp, fork: &BucketName) -> Result<(), StoreError> {
     let row = tx.expect(&BucketKey(name))?;
     let key = SnapshotKey { bucket: row.id, stamp };
@@ -63,7 +63,7 @@ pub(super) fn leave(tx: &mut Tx<'_>, name: &BucketName, stamp: Stamp, fork: &Buc
     settle(tx, name, row, key, known)
 }
 
-/// Why a bucket cannot be removed for its snapshots, if it cannot.
+/// Refuses to delete a bucket that has snapshots or forks.
 pub(super) fn check_none(tx: &Tx<'_>, name: &BucketName, row: &BucketRow) -> ApplyResult<()> {
     let all = all(tx, row.id)?;
     match all.iter().find_map(|(_, known)| known.forks.first()) {

@@ -38,7 +38,7 @@ pub(super) fn begin(tx: &mut Tx<'_>, bucket: &BucketName, chunking: Chunking) ->
     Ok(CommandOutput::Upload(upload))
 }
 
-/// The staged upload of an id, if it is the caller's own and its bucket is still there.
+/// The staged upload of an id, if it is the caller's own and its bucket still exists.
 fn find(tx: &Tx<'_>, upload: UploadId) -> ApplyResult<StagingRow> {
     match tx.get(&StagingKey(upload))? {
         Some(row) if row.owner == session::owner(tx)? && tx.get(&UsageKey(row.bucket))?.is_some() => Ok(row),
@@ -85,7 +85,7 @@ fn segments(row: &StagingRow) -> u32 {
     u32::try_from(row.hasher.entries() / SEGMENT_ENTRIES as u64).expect("an upload has far fewer segments")
 }
 
-/// Segment `index` of an upload that has it. Segments are kept by offset, so its place is found by halving.
+/// Segment `index` of an upload that has it. Segments are kept by offset, so it is found by binary search.
 fn stored_segment(tx: &Tx<'_>, manifest: ManifestId, row: &StagingRow, index: u32) -> Result<SegmentRow, StoreError> {
     let key = |start| SegmentKey { manifest, start }.encode().into_vec();
     let (mut low, mut high) = (0, row.hasher.length());
@@ -105,7 +105,7 @@ fn stored_segment(tx: &Tx<'_>, manifest: ManifestId, row: &StagingRow, index: u3
     }
 }
 
-/// The caller gives a staged upload up; fine if it is gone.
+/// Aborts the caller's staged upload; succeeds if it no longer exists.
 pub(super) fn abort(tx: &mut Tx<'_>, upload: UploadId) -> ApplyResult<CommandOutput> {
     match tx.get(&StagingKey(upload))? {
         Some(row) if row.owner == session::owner(tx)? => end(tx, upload, &row)?,
@@ -114,7 +114,7 @@ pub(super) fn abort(tx: &mut Tx<'_>, upload: UploadId) -> ApplyResult<CommandOut
     Ok(CommandOutput::Nothing)
 }
 
-/// Ends a staged upload. No reader ever saw it, so its references are let go as soon as the queue comes to it.
+/// Ends a staged upload. No reader ever saw it, so its references are released as soon as the queue reaches it.
 pub(super) fn end(tx: &mut Tx<'_>, upload: UploadId, row: &StagingRow) -> Result<(), StoreError> {
     tx.delete(&StagingKey(upload));
     let pending_bytes = -signed(row.hasher.length());

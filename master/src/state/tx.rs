@@ -16,7 +16,7 @@ use std::sync::Arc;
 /// Why a command was aborted.
 #[derive(Debug)]
 pub(super) enum Abort {
-    /// The state says no. Part of the outcome.
+    /// The state refuses the command. Part of the outcome.
     Refused(Refusal),
     /// The authorization is stale. The command must be authorized again.
     StaleAuthorization,
@@ -33,7 +33,7 @@ impl From<StoreError> for Abort {
     }
 }
 
-/// Everything that makes a refusal makes a stop.
+/// Converts every kind of refusal into an abort.
 macro_rules! stop_from {
     ($($refusal:ty),*) => {$(
         impl From<$refusal> for Abort {
@@ -51,16 +51,16 @@ pub(super) struct Tx<'a> {
     rows: Overlay<'a>,
     stamp: Stamp,
     session: Option<SessionId>,
-    /// Up to which stamp everything was known when it was judged whether the command may be.
+    /// The stamp of the state that the command was authorized against.
     judged: Option<Stamp>,
     members: Option<Arc<MembershipIndex>>,
-    /// If the command takes changes back: to when.
+    /// If the command undoes changes: the stamp that it restores.
     back_to: Option<Stamp>,
     /// If the command is an import: what its version was.
     origin: Option<Origin>,
     /// Whether the changes are thrown away.
     dry_run: bool,
-    /// Room for encoding values.
+    /// Buffer for encoding values.
     scratch: Vec<u8>,
 }
 
@@ -121,8 +121,8 @@ impl<'a> Tx<'a> {
         ChangeCause { event, back_to: self.back_to }
     }
 
-    /// Stops a command that was judged without knowledge of a change of who may do what, which was made at `changed`. What the command itself
-    /// changes does not count.
+    /// Aborts a command that was authorized before a permission change made at `changed`. The command's own changes do
+    /// not count.
     pub(super) fn check_judged(&self, changed: Stamp) -> ApplyResult<()> {
         let unknown = self.judged.is_some_and(|judged| judged < changed && changed < self.stamp);
         if unknown && !seeded_bug("apply-as-judged-before") { Err(Abort::StaleAuthorization) } else { Ok(()) }
@@ -133,7 +133,7 @@ impl<'a> Tx<'a> {
         self.stamp
     }
 
-    /// Whether the leader had the command executed by itself, and nobody asked for it.
+    /// Whether the leader proposed the command itself, without a client request.
     pub(super) fn is_leaders_own(&self) -> bool {
         self.judged.is_none()
     }
@@ -177,7 +177,7 @@ impl<'a> Tx<'a> {
         self.view().row(key)
     }
 
-    /// A row that another one says is there.
+    /// A row that must exist because another row refers to it.
     pub(super) fn expect<K: RowKey>(&self, key: &K) -> Result<K::Row, StoreError> {
         self.view().expect_row(key)
     }

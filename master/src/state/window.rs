@@ -1,8 +1,8 @@
 //! Upload windows: leases under which chunks are written before anything refers to them.
 //!
-//! Only an open window makes a receipt count, and a chunk that an open window may have touched is not collected (P4): the
-//! collector's horizon is the start of the oldest. So a window must not live for ever: an hour after it began its receipts
-//! count no more, by the stamp of whatever names them, and the queue of what is due removes it.
+//! Only an open window makes a receipt count, and a chunk that an open window may have touched is not collected (P4):
+//! the collector's horizon is the start of the oldest. So a window must not live indefinitely: an hour after it began
+//! its receipts no longer count, by the stamp of whatever names them, and the release queue removes it.
 
 use super::tx::{ApplyResult, Tx};
 use crate::store::key::{Due, DueKey, Present, WindowKey, WindowStartKey};
@@ -11,7 +11,7 @@ use cairn_common::ids::{Stamp, WindowId};
 use cairn_common::limits::{WINDOW_MAX_MS, WINDOWS_MAX};
 use cairn_common::wire::command::{CommandOutput, Refusal};
 
-/// When a window ends by itself.
+/// When a window expires.
 fn end_of(window: WindowId) -> Stamp {
     Stamp(window.0).plus_ms(WINDOW_MAX_MS)
 }

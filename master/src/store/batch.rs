@@ -6,15 +6,15 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 
-/// A key, shared by all who hold it: batch, undo list, and the store in memory.
+/// A key, shared by the batch, the undo list and the in-memory store.
 pub(super) type SharedKey = Arc<[u8]>;
 /// What one row becomes: its new value, or nothing.
 pub(super) type RowChange = Option<Bytes>;
 /// Changes of one table, by key.
 pub(super) type Changes = BTreeMap<SharedKey, RowChange>;
 
-/// Changes to rows. A later change of a row takes the place of an earlier one. Kept in the order of tables and keys, so that
-/// the same changes are the same bytes everywhere, and the store takes them in the order in which it keeps them.
+/// Changes to rows. A later change of a row replaces an earlier one. Kept in the order of tables and keys, so that the
+/// same changes are the same bytes everywhere, and the store takes them in the order in which it keeps them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct WriteBatch {
     tables: [Changes; Table::COUNT],
@@ -31,7 +31,7 @@ impl WriteBatch {
         self.tables[table as usize].insert(key.as_ref().into(), Some(value.into()));
     }
 
-    /// Removes a row. Fine if it is not there.
+    /// Removes a row, if it exists.
     pub fn delete(&mut self, table: Table, key: impl AsRef<[u8]>) {
         self.tables[table as usize].insert(key.as_ref().into(), None);
     }
@@ -89,7 +89,7 @@ impl WriteBatch {
         *hasher.finalize().as_bytes()
     }
 
-    /// Puts back what a row was to become before a change. For [`Overlay`](super::Overlay), which can take a command back.
+    /// Restores a row's previous pending change. For [`Overlay`](super::Overlay), which can roll back a command.
     pub(super) fn restore(&mut self, table: Table, key: SharedKey, previous: Option<RowChange>) {
         let table = &mut self.tables[table as usize];
         match previous {
@@ -98,7 +98,7 @@ impl WriteBatch {
         };
     }
 
-    /// Changes a row and tells what it was to become before.
+    /// Changes a row and returns its previous pending change.
     pub(super) fn replace(&mut self, table: Table, key: SharedKey, change: RowChange) -> Option<RowChange> {
         self.tables[table as usize].insert(key, change)
     }

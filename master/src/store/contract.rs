@@ -62,7 +62,7 @@ pub(crate) fn only_a_flush_makes_a_position_durable(store: &dyn MetaStore) {
     assert_eq!(store.flushed().unwrap(), Position::default());
     store.flush().unwrap();
     assert_eq!(store.flushed().unwrap(), at(1));
-    // A batch that changes nothing moves the position all the same.
+    // A batch that changes nothing still moves the position.
     store.write(&WriteBatch::new(), &at(2)).unwrap();
     assert_eq!((store.applied().unwrap(), store.flushed().unwrap()), (at(2), at(1)));
     store.flush().unwrap();
@@ -159,7 +159,7 @@ pub(crate) fn cursors_walk_like_a_sorted_map<S: MetaStore>(cases: u32, make: imp
     let result = runner.run(&strategy, |(walk, pending)| {
         let store = make();
         let mut model = Model::new();
-        // One batch for each row, so that removed rows lie on top of older ones.
+        // One batch for each row, so that tombstones cover older rows.
         for (index, change) in walk.0.iter().enumerate() {
             store.write(&fill(std::slice::from_ref(change), &mut model), &at(index as u64)).unwrap();
         }

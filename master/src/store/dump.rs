@@ -3,8 +3,8 @@
 use super::{KeyRange, MetaView, ScanDirection, StoreError, Table, WriteBatch};
 use bytes::Bytes;
 
-/// Gives all rows of `view` to `each`, in the order of tables and keys, in batches of about `batch_bytes` that make them again
-/// in an empty store. Stops at the first error of either side.
+/// Passes all rows of `view` to `each`, in the order of tables and keys, in batches of about `batch_bytes` that
+/// recreate them in an empty store. Stops at the first error of either side.
 pub fn export<E: From<StoreError>>(
     view: &dyn MetaView,
     batch_bytes: usize,
@@ -27,8 +27,8 @@ pub fn export<E: From<StoreError>>(
     if batch.is_empty() { Ok(()) } else { each(batch) }
 }
 
-/// BLAKE3 over all rows: equal for equal states, however they came about. Reads everything; to compare masters in passing there
-/// is [`Position::digest`](super::Position::digest).
+/// BLAKE3 over all rows: equal for equal states, however they came about. Reads everything; to compare masters cheaply,
+/// use [`Position::digest`](super::Position::digest).
 pub fn fingerprint(view: &dyn MetaView) -> Result<[u8; 32], StoreError> {
     let mut digest = [0; 32];
     export(view, 1 << 20, |batch| {

@@ -43,7 +43,7 @@ impl<'a> EntryWalk<'a> {
         Ok(walk)
     }
 
-    /// Goes to the segment that has the byte at `offset`.
+    /// Seeks to the segment that has the byte at `offset`.
     fn find_segment(&mut self, offset: u64) -> Result<(), StoreError> {
         if offset == 0 {
             return self.load(0);

@@ -1,8 +1,8 @@
 //! Rows in memory: the twin of the store on disk, for simulation and tests.
 //!
-//! It can forget: [`MemoryStore::crash`] gives the state as of the last flush, which is all that a crash leaves. Tables are
-//! shared until one side changes, so that a snapshot costs nothing; a table that changes while a snapshot of it lives is
-//! copied once.
+//! It can simulate a crash: [`MemoryStore::crash`] gives the state as of the last flush, which is all that a crash
+//! leaves. Tables are shared until one side changes, so that a snapshot costs nothing; a table that changes while a
+//! snapshot of it lives is copied once.
 
 use super::batch::SharedKey;
 use super::{
@@ -43,7 +43,7 @@ impl MemoryStore {
     }
 }
 
-/// A panic elsewhere leaves whole pictures: they are replaced, never half-changed, but for the writer's own.
+/// A panic elsewhere leaves pictures whole: they are replaced, never half-changed, except the writer's own.
 fn read(lock: &RwLock<Picture>) -> RwLockReadGuard<'_, Picture> {
     lock.read().unwrap_or_else(PoisonError::into_inner)
 }

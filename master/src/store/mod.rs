@@ -41,8 +41,8 @@ use cairn_common::wire::DecodeError;
 use key::{Record, RowKey};
 use serde::{Deserialize, Serialize};
 
-/// Rows by use: what is read together lies together, and a listing never walks over bytes that it does not show. Each is a
-/// column family of its own.
+/// Rows by use: rows read together are stored together, and a listing never scans bytes that it does not show. Each is
+/// a column family of its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[repr(u8)]
 pub enum Table {
@@ -50,7 +50,7 @@ pub enum Table {
     Current = 0,
     /// Headers and metadata of current versions that have any.
     Attributes = 1,
-    /// Bodies of small files.
+    /// Inline bodies.
     Inline = 2,
     /// Manifests without their segments.
     Manifests = 3,
@@ -58,13 +58,13 @@ pub enum Table {
     Segments = 4,
     /// How often manifests refer to each chunk, by slot.
     References = 5,
-    /// Earlier versions and marks of removal.
+    /// Noncurrent versions and delete markers.
     History = 6,
     /// Sessions, their answers and windows: written by every command, kept for minutes.
     Sessions = 7,
     /// All else: buckets, counters, uploads, the release queue, membership, access keys.
     System = 8,
-    /// What was seen under each key before, and when that changed.
+    /// Formerly current versions of each key, and when they changed.
     Past = 9,
 }
 
@@ -147,7 +147,7 @@ impl StoreError {
     }
 }
 
-/// How far a state has come.
+/// The log position that a state has reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Position {
     /// Index of the last log entry in it.
@@ -175,7 +175,7 @@ pub trait MetaView {
     /// A walk over the rows of a range, from its start or, backward, from its end.
     fn scan(&self, table: Table, range: KeyRange, order: ScanDirection) -> Result<Box<dyn Cursor + '_>, StoreError>;
 
-    /// What the references of a slot add up to. A store may know that without reading them; its snapshots do not.
+    /// The digests of a slot's references. A store may know them without reading them; its snapshots do not.
     fn slot_sums(&self, slot: Slot) -> Result<SlotSums, StoreError> {
         SlotSums::read(self, slot)
     }
@@ -190,15 +190,15 @@ impl dyn MetaView + '_ {
         Ok(Some(row))
     }
 
-    /// Reads and decodes a row that another one says is there.
+    /// Reads and decodes a row that another row refers to.
     pub fn expect_row<K: RowKey>(&self, key: &K) -> Result<K::Row, StoreError> {
         let missing = || StoreError::Missing { table: K::TABLE, key: hex::encode(key.encode()) };
         self.row(key)?.ok_or_else(missing)
     }
 }
 
-/// A consistent picture of a store at one position, unmoved by later batches. Hold it briefly: the store keeps everything
-/// that it shows.
+/// A consistent view of a store at one position, unaffected by later batches. Hold it briefly: the store keeps
+/// everything that it shows.
 pub trait MetaSnapshot: MetaView + Send + Sync {
     /// Where in the log it was taken.
     fn position(&self) -> Result<Position, StoreError>;
@@ -206,8 +206,8 @@ pub trait MetaSnapshot: MetaView + Send + Sync {
 
 /// Keeps rows. One thread writes, in the order of the log; any number read.
 pub trait MetaStore: MetaView + Send + Sync {
-    /// Applies a batch and moves to `position`: both or neither, also across a crash. Readable at once, durable only once
-    /// [`MetaStore::flushed`] says so. After an error the state is the one before, or the store is to be reopened.
+    /// Applies a batch and moves to `position`: both or neither, also across a crash. Readable immediately, durable only
+    /// once [`MetaStore::flushed`] says so. After an error the state is the one before, or the store is to be reopened.
     fn write(&self, batch: &WriteBatch, position: &Position) -> Result<(), StoreError>;
 
     /// The position of the last batch.
@@ -220,6 +220,6 @@ pub trait MetaStore: MetaView + Send + Sync {
     /// Makes durable all that was written before the call.
     fn flush(&self) -> Result<(), StoreError>;
 
-    /// A consistent picture of now.
+    /// A consistent snapshot of the current state.
     fn snapshot(&self) -> Result<Box<dyn MetaSnapshot + '_>, StoreError>;
 }

@@ -9,8 +9,8 @@ use std::cell::RefCell;
 use std::cmp::Ordering;
 use std::ops::Bound;
 
-/// A view of `base` as it will be with the changes made so far. Changes since the last [`Overlay::savepoint`] can be taken back,
-/// which is how a command that is refused half-way leaves nothing behind.
+/// A view of `base` as it will be with the changes made so far. Changes since the last [`Overlay::savepoint`] can be
+/// rolled back, which is how a command that is refused half-way leaves nothing behind.
 pub struct Overlay<'a> {
     base: &'a dyn MetaView,
     pending: WriteBatch,
@@ -30,7 +30,7 @@ impl<'a> Overlay<'a> {
         self.change(table, key.as_ref().into(), Some(value.into()));
     }
 
-    /// Removes a row. Fine if it is not there.
+    /// Removes a row, if it exists.
     pub fn delete(&mut self, table: Table, key: impl AsRef<[u8]>) {
         self.change(table, key.as_ref().into(), None);
     }
@@ -109,7 +109,7 @@ enum On {
     End,
 }
 
-/// A walk over base and changes at once.
+/// A merged walk over base and changes.
 struct Merged<'a> {
     pending: &'a WriteBatch,
     table: Table,
@@ -148,7 +148,7 @@ impl<'a> Merged<'a> {
         }
     }
 
-    /// How the base's row stands to the next change in the walk: which comes first.
+    /// Compares the base's row with the next change in the walk: which comes first.
     fn compare(&self) -> Option<Ordering> {
         let order = match (self.base.row(), self.head) {
             (None, None) => return None,

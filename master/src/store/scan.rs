@@ -27,12 +27,12 @@ impl KeyRange {
         KeyRange { start: prefix, end }
     }
 
-    /// Whether `key` lies in it.
+    /// Whether `key` is in it.
     pub fn contains(&self, key: &[u8]) -> bool {
         key >= self.start.as_slice() && self.end.as_deref().is_none_or(|end| key < end)
     }
 
-    /// Whether no key can lie in it.
+    /// Whether no key can be in it.
     pub fn is_empty(&self) -> bool {
         self.end.as_deref().is_some_and(|end| end <= self.start.as_slice())
     }
@@ -48,13 +48,13 @@ pub fn successor(prefix: &[u8]) -> Option<Vec<u8>> {
 
 /// A place in a walk over a range. A new cursor is on the first row of its walk.
 pub trait Cursor {
-    /// The row it is on: key and value. `None`: behind the last.
+    /// The row it is on: key and value. `None`: past the last.
     fn row(&self) -> Option<(&[u8], &[u8])>;
 
-    /// Goes to the next row of the walk. Behind the last one it stays there.
+    /// Moves to the next row. Past the last one it stays there.
     fn advance(&mut self) -> Result<(), StoreError>;
 
-    /// Goes to the first row of the walk that is at `key` or after it (backward: at it or before it).
+    /// Seeks to the first row of the walk that is at `key` or after it (backward: at it or before it).
     fn seek(&mut self, key: &[u8]) -> Result<(), StoreError>;
 }
 

@@ -1,4 +1,4 @@
-//! What the references of a slot add up to: all that a chunkserver has to know to see that it holds what it should.
+//! Digests of a slot's references: all that a chunkserver needs to verify that it holds what it should.
 
 use super::key::{ReferenceKey, ReferenceRow, decode_row};
 use super::{KeyRange, MetaView, ScanDirection, StoreError, Table};
@@ -6,7 +6,7 @@ use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::Slot;
 use cairn_common::wire::chunk::SlotDigest;
 
-/// The digests of a slot's references, one for each number of copies that is asked for. Most slots have one.
+/// The digests of a slot's references, one for each requested replica count. Most slots have one.
 #[derive(Clone, Debug, Default)]
 pub struct SlotSums(Vec<(ReferenceRow, SlotDigest)>);
 
@@ -39,7 +39,7 @@ impl SlotSums {
         }
     }
 
-    /// The digest of the chunks that want as many copies as that of `row`, whatever the cluster's number is.
+    /// The digest of the chunks with the same replica count as `row`, whatever the cluster default is.
     fn like(&mut self, slot: Slot, row: ReferenceRow) -> &mut SlotDigest {
         let found = self.0.iter().position(|(other, _)| (other.asked, other.follows) == (row.asked, row.follows));
         let index = found.unwrap_or_else(|| {
@@ -50,7 +50,7 @@ impl SlotSums {
         &mut self.0[index].1
     }
 
-    /// The digest of what the node at a place of the slot's list should hold; `None`: nothing. `replicas`: the cluster's number of copies.
+    /// The digest of what the node at a place of the slot's list should hold; `None`: nothing. `replicas`: the cluster's replica count.
     pub fn wanted(&self, place: usize, replicas: u8) -> Option<SlotDigest> {
         let owned = self.0.iter().filter(|(row, sum)| sum.chunks > 0 && usize::from(row.copies(replicas)) > place);
         owned.map(|(_, sum)| *sum).reduce(|all, sum| {

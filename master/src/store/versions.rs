@@ -1,5 +1,5 @@
-//! Finding a version, wherever it lies: among the current rows, among the earlier ones, in the past, or in the bucket that a fork was made
-//! from. For commands and questions alike.
+//! Looks up a version among the current rows, the noncurrent rows, the history, or a fork's source bucket. Used by both
+//! commands and queries.
 
 use super::key::{
     AttributesKey, BucketRow, CurrentKey, CurrentRow, ForkKey, ForkOwnKey, ForkRow, HorizonKey, NoncurrentKey,
@@ -48,13 +48,13 @@ impl VersionLookup {
 pub struct LocatedFile {
     /// What it is.
     pub row: CurrentRow,
-    /// What was given with it.
+    /// Its attributes.
     pub attributes: Attributes,
     /// Whether it is the current version.
     pub current: bool,
 }
 
-/// What is asked for of a key.
+/// Looks up the selected version of a key.
 pub fn locate(
     view: &dyn MetaView,
     bucket: &BucketRow,
@@ -89,7 +89,7 @@ fn of_current(view: &dyn MetaView, place: CurrentKey<'_>, row: CurrentRow) -> Re
     Ok(LocatedFile { row, attributes, current: true })
 }
 
-/// An earlier version.
+/// A noncurrent version.
 fn kept(view: &dyn MetaView, bucket: &BucketRow, key: &str, version: VersionId) -> Result<VersionLookup, StoreError> {
     let Some(place) = noncurrent_key(view, bucket, key, version)? else { return Ok(VersionLookup::NotFound) };
     let stamp = place.stamp;
@@ -141,8 +141,8 @@ fn seen(
     }
 }
 
-/// What a fork shows of a key that it has no rows of its own for: what there was in the bucket that it was made from. `None`: it has, or there
-/// was nothing, or the bucket is no fork.
+/// The version that a fork inherits from its source bucket for a key without own rows. `None`: the key has own rows,
+/// the source had no such file, or the bucket is not a fork.
 pub fn inherited(view: &dyn MetaView, bucket: BucketId, key: &str) -> Result<Option<LocatedFile>, StoreError> {
     let Some(fork) = view.row(&ForkKey(bucket))? else { return Ok(None) };
     if view.row(&ForkOwnKey { bucket, key: key.to_owned() })?.is_some() {
@@ -151,7 +151,7 @@ pub fn inherited(view: &dyn MetaView, bucket: BucketId, key: &str) -> Result<Opt
     Ok(read_through_fork(view, &fork, key)?.map(|found| fork.shows(found)))
 }
 
-/// What there was of a key in the bucket that a fork was made from, whatever the fork has of it.
+/// The version of a key in a fork's source bucket, ignoring the fork's own rows.
 pub fn read_through_fork(view: &dyn MetaView, fork: &ForkRow, key: &str) -> Result<Option<LocatedFile>, StoreError> {
     if let Some(deeper) = inherited(view, fork.of, key)? {
         return Ok(Some(deeper));
@@ -188,7 +188,7 @@ pub fn is_known(view: &dyn MetaView, bucket: &BucketRow, at: Stamp) -> Result<bo
     Ok(bucket.past.snapshot.is_some() && view.row(&SnapshotKey { bucket: bucket.id, stamp: at })?.is_some())
 }
 
-/// The mark that lies over a key without a current version, if there is one.
+/// The delete marker of a key without a current version, if there is one.
 fn newest(view: &dyn MetaView, bucket: &BucketRow, key: &str) -> Result<VersionLookup, StoreError> {
     if bucket.versioning == Versioning::Off {
         return Ok(VersionLookup::NotFound);

@@ -236,7 +236,7 @@ fn ranges_of_other_manifests_are_resolved_to_stretches_of_chunks() {
     });
     let within: Vec<[u64; 4]> = all.iter().copied().filter(|stretch| stretch[0] < 5 << 20).collect();
     assert_eq!(within, clipped.collect::<Vec<_>>());
-    // From any offset, the first stretch has the byte that was asked for, and is one of those above.
+    // From any offset, the first extent has the byte that was asked for, and is one of those above.
     for offset in (0..length).step_by(99_991).chain(all.iter().map(|stretch| stretch[0])) {
         let (from_here, _) = stretches(&world, manifest, offset, length, 3);
         let first = all.iter().position(|stretch| stretch[0] <= offset && offset < stretch[0] + stretch[3]).unwrap();

@@ -1,4 +1,4 @@
-//! What chunkservers ask so that every chunk lies where it belongs.
+//! Queries that chunkservers use for repair.
 
 use super::members;
 use crate::query::{compare, misplaced, place_chunks, references};
@@ -12,7 +12,7 @@ use cairn_common::wire::command::{Command, CommandOutput};
 use cairn_common::wire::repair::{CompareSlots, SlotsDiff};
 use std::collections::BTreeMap;
 
-/// Five nodes, three copies, forty chunks.
+/// Five nodes, three replicas, forty chunks.
 fn world() -> World {
     let mut world = World::with(Box::new(MemoryStore::new()), &["a", "b", "c", "d", "e"], 3);
     world.bucket("one");

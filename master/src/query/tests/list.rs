@@ -49,7 +49,7 @@ fn merged(listed: &FilesPage) -> Vec<(String, bool)> {
     all
 }
 
-/// Compares a page with the model; answers what it shows, in order, and where to go on. Also as it is for whom has a right on the prefix alone.
+/// Compares a page with the model; returns its names in order, and where to resume. Also for a caller with a right on the prefix alone.
 fn compare(view: &dyn MetaView, keys: &BTreeSet<String>, request: &ListRequest) -> (Vec<String>, Option<String>) {
     if !request.prefix.is_empty() && !request.prefix.ends_with('/') {
         let below = keys.iter().filter(|key| covers(&request.prefix, key)).cloned().collect();

@@ -1,4 +1,4 @@
-//! The files of a fork: its own, and side by side with them those that it shows of the bucket it was made from.
+//! The files of a fork: its own, merged with those that it inherits from its source bucket.
 
 use super::FileWalk;
 use crate::query::common_prefix::CommonPrefixes;
@@ -7,7 +7,7 @@ use crate::store::{MetaView, StoreError};
 use cairn_common::ids::BucketId;
 use cairn_common::limits::LIST_AT_LOOKS_MAX;
 
-/// A walk over both. No key is in both: what was brought is passed over in the other bucket.
+/// A walk over both. No key is in both: copied-up keys are skipped in the source bucket.
 pub(super) struct ForkFiles<'a> {
     view: &'a dyn MetaView,
     bucket: BucketId,
@@ -32,7 +32,7 @@ impl<'a> ForkFiles<'a> {
         ForkFiles { view, bucket, fork, fold, own, behind, looks: 0, ended: None }
     }
 
-    /// Passes over what was brought.
+    /// Skips keys that were copied up.
     fn pass_over(&mut self) -> Result<(), StoreError> {
         while let Some((key, _)) = self.behind.here()? {
             let own = ForkOwnKey { bucket: self.bucket, key };
@@ -40,7 +40,7 @@ impl<'a> ForkFiles<'a> {
                 break;
             }
             self.looks += 1;
-            // To go on behind a key that looks like a folded prefix would be to go on behind all that is in it.
+            // Resuming after a key that looks like a folded prefix would skip all keys in that prefix.
             if self.looks >= LIST_AT_LOOKS_MAX && !self.fold.is_folded(&own.key) {
                 self.ended = Some(own.key);
                 break;
@@ -59,7 +59,7 @@ impl<'a> ForkFiles<'a> {
             (_, Some((key, row))) => Some((key, self.fork.shows_row(row), false)),
             (own, None) => own.map(|(key, row)| (key, row, true)),
         };
-        // Behind the end of one of them nobody knows what comes next.
+        // Past the early end of either walk, the next key is unknown.
         let end = self.ended_early();
         Ok(next.filter(|(key, _, _)| end.is_none_or(|end| key.as_str() <= end)))
     }

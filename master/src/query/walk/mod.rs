@@ -15,32 +15,32 @@ use then::FilesAsOf;
 
 /// A walk over files of a bucket.
 pub(super) trait FileWalk {
-    /// Goes to the first one. Nothing is asked before this, or one of the ways to begin elsewhere.
+    /// Seeks to the first file. Call this or another seek method before anything else.
     fn start(&mut self) -> Result<(), StoreError>;
 
     /// The file that comes next.
     fn here(&self) -> Result<Option<(String, CurrentRow)>, StoreError>;
 
-    /// Goes behind it.
+    /// Moves past it.
     fn advance(&mut self) -> Result<(), StoreError>;
 
-    /// Goes to this key, or to the first behind it.
+    /// Seeks to this key, or to the first after it.
     fn seek(&mut self, key: &str) -> Result<(), StoreError>;
 
-    /// Goes behind this key.
+    /// Seeks past this key.
     fn behind(&mut self, key: &str) -> Result<(), StoreError> {
         // The smallest key that is larger.
         self.seek(&format!("{key}\0"))
     }
 
-    /// Goes behind all keys that start with this. `false`: nothing is there.
+    /// Seeks past all keys that start with this. `false`: nothing follows.
     fn behind_prefix(&mut self, prefix: &str) -> Result<bool, StoreError>;
 
-    /// Where the walk ended before its end, because it had looked at too much; to go on behind.
+    /// The key to resume after, if the walk ended early because it had examined too many.
     fn ended_early(&self) -> Option<&str>;
 }
 
-/// The files that there are.
+/// The current files.
 pub(super) fn now<'a>(
     view: &'a dyn MetaView,
     bucket: &BucketRow,
@@ -51,7 +51,7 @@ pub(super) fn now<'a>(
     if bucket.forked { with_inherited(view, bucket.id, own, names, fold) } else { Ok(own) }
 }
 
-/// The files that there were at a stamp, of which that is known.
+/// The files at a stamp, for which the history is known.
 pub(super) fn then<'a>(
     view: &'a dyn MetaView,
     bucket: BucketId,

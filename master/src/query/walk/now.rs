@@ -1,4 +1,4 @@
-//! The files that there are: the current rows.
+//! The current files, read from the current rows.
 
 use super::FileWalk;
 use crate::query::names::Names;

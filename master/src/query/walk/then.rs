@@ -1,4 +1,4 @@
-//! The files that there were at a stamp: the past and the current rows, walked side by side.
+//! The files at a stamp: a merged walk over the history and the current rows.
 
 use super::FileWalk;
 use super::now::CurrentFiles;
@@ -9,7 +9,7 @@ use crate::store::{Cursor, KeyRange, MetaView, StoreError, ends_after, successor
 use cairn_common::ids::{BucketId, Stamp};
 use cairn_common::limits::LIST_AT_LOOKS_MAX;
 
-/// A walk over what was seen at a stamp. Its cursors are behind the file that is here.
+/// A walk over the versions current at a stamp. Its cursors are already past the file in `here`.
 pub(super) struct FilesAsOf<'a> {
     bucket: BucketId,
     at: Stamp,
@@ -36,7 +36,7 @@ impl<'a> FilesAsOf<'a> {
         Ok(FilesAsOf { bucket, at, fold, current, past, here: None, looks: 0, ended: None })
     }
 
-    /// What was seen of the next key, and the key; goes behind it.
+    /// The next key and its version at the stamp; moves past that key.
     fn next_key(&mut self) -> Result<Option<(String, Option<CurrentRow>)>, StoreError> {
         let current = self.current.here()?;
         let past = decode_row::<PastKey>(&*self.past)?.map(|(place, _)| place.key);
@@ -90,7 +90,7 @@ impl FileWalk for FilesAsOf<'_> {
                 self.here = Some((key, row));
                 break;
             }
-            // To go on behind a key that looks like a folded prefix would be to go on behind all that is in it.
+            // Resuming after a key that looks like a folded prefix would skip all keys in that prefix.
             if self.looks >= LIST_AT_LOOKS_MAX && !self.fold.is_folded(&key) {
                 self.ended = Some(key);
                 break;

@@ -1,10 +1,10 @@
-//! A node starts: what makes a clone, an old image, and a disk of another life harmless.
+//! Node startup: guards against clones, old images and stale disks.
 //!
-//! In two steps. `Boot` raises the count of the node's runs, before anything else: from then on no receipt of an earlier run
-//! counts. The node stores the count on every disk. `Serve` names the disks that have it, and only then the ring may name the node.
-//! A disk whose count is behind the last run in which it served itself is a copy taken before, and is refused under its identity.
-//! Counts between the two are fine: a node may die between them any number of times, and a disk may be away, read-only or full in
-//! some runs and come back with what it had; nothing was promised on its word meanwhile.
+//! Two steps. `Boot` first increments the node's boot count: from then on no receipt of an earlier run counts. The node
+//! stores the count on every disk. `Serve` lists the disks that have it, and only then may the ring include the node. A
+//! disk whose count is below the last run in which it served is an older copy, and is refused under its identity.
+//! Counts between the two are fine: a node may crash between them any number of times, and a disk may be absent,
+//! read-only or full in some runs and return with its data; no promise relied on it meanwhile.
 
 use super::{check_address, check_text, find_node, write};
 use crate::state::tx::{ApplyResult, Tx};
@@ -46,14 +46,14 @@ pub(in crate::state) fn boot(tx: &mut Tx<'_>, booting: &Booting<'_>) -> ApplyRes
     let new_volumes = admit_disks(tx, node, booting.new_disks)?;
     node.boot = BootCount(node.boot.0 + 1);
     node.address = booting.address.to_owned();
-    // Its place in the ring is its administrator's from then on: a disk that is not there today must not move data either.
+    // From then on only an administrator changes its ring position: a disk missing today must not move data either.
     if node.state == NodeState::Joining {
         node.weight = booting.weight;
         node.zone = booting.zone.to_owned();
     }
     let boot = node.boot;
     if tx.all_have_level(3)? {
-        // Those of its earlier runs are nobody's any more, and what was written in them waits for them.
+        // Sessions of its earlier runs are orphaned, and data written in them waits for them to end.
         session::end_of_node(tx, booting.node)?;
     }
     write(tx, membership)?;
@@ -72,8 +72,8 @@ fn check_volume(node: &Node, volume: VolumeId, stored: BootCount) -> Result<(), 
     }
 }
 
-/// Takes back identities under which the node never served and does not come with: it died before it stored them, or could not.
-/// Nothing was ever written under them, and a node whose disk fails whenever it is new would run out of numbers of disks.
+/// Drops volume ids that the node never served under and does not present: it crashed before storing them, or could
+/// not. Nothing was written under them, and a node whose new disk always fails would run out of volume slots.
 fn forget_unused(node: &mut Node, booting: &Booting<'_>) {
     let comes = |volume: &VolumeId| booting.volumes.iter().any(|(with, _)| with == volume);
     node.volumes.retain(|volume, found| !found.state.is_in_service() || found.served != BootCount(0) || comes(volume));
@@ -116,7 +116,7 @@ pub(in crate::state) fn serve(
         node.state = NodeState::Live;
         take_place(tx, &mut membership, id)?;
     }
-    // Without room for another ring the node serves all the same; its ring is made when an older one is retired.
+    // At the limit of kept rings the node still serves; its ring is made when an older one is retired.
     ring::renew(tx, &mut membership)?;
     ring::raise_replicas(&mut membership);
     if membership != tx.members().membership {
@@ -125,7 +125,7 @@ pub(in crate::state) fn serve(
     Ok(CommandOutput::Nothing)
 }
 
-/// Takes the node out whose place a new one takes: in one change of the ring, so that chunks move once. If it runs after all, it is drained.
+/// Takes the replaced node out of the ring in the same ring change, so that chunks move once. If it still runs, it is drained.
 fn take_place(tx: &mut Tx<'_>, membership: &mut Membership, new: NodeId) -> Result<(), StoreError> {
     let tokens = tx.list::<JoinTokenKey>(KeyRange::prefix(JoinTokenKey::all()), JOIN_TOKENS_MAX)?;
     let own = tokens.into_iter().find(|(_, token)| token.used_by == Some(new) && token.replaces.is_some());

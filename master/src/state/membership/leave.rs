@@ -1,9 +1,9 @@
-//! Nodes that leave: out of the ring first, and for ever later. Disks that leave their node.
+//! Removing nodes: first from the ring, later permanently. Also draining disks.
 //!
-//! A node out of the ring goes on serving what it has, so that its chunks can be fetched from it. The same state is that of one
-//! that was not heard of for too long: if it comes back, what it has is of use again, and an administrator decides whether it is. Which nodes
-//! nobody drained is kept in mind, so that they are not called drained.
-//! Whether the others have *room* is known from heartbeats only and judged by the leader before it proposes.
+//! A node out of the ring continues to serve its chunks, so that they can be fetched from it. A node that was
+//! unresponsive for too long gets the same state: if it returns, its chunks are usable again, and an administrator
+//! decides about the node. Such nodes are recorded, so that they are not reported as drained. Only heartbeats show
+//! whether the others have *free space*; the leader checks that before it proposes.
 
 use super::{find_node, ring, write};
 use crate::state::authorization;
@@ -18,7 +18,7 @@ use cairn_common::wire::command::{CommandOutput, Refusal};
 pub(in crate::state) fn drain(tx: &mut Tx<'_>, id: NodeId, undo: bool) -> ApplyResult<CommandOutput> {
     let mut membership = tx.members().membership.clone();
     let node = find_node(&mut membership, id)?;
-    // The leader takes out who is silent, and nobody else.
+    // The leader drains only unresponsive nodes.
     let is_silent = !undo && node.state == NodeState::Live && tx.is_leaders_own();
     match (node.state, undo) {
         (NodeState::Live, false) => node.state = NodeState::Draining,
@@ -43,7 +43,7 @@ pub(in crate::state) fn drain(tx: &mut Tx<'_>, id: NodeId, undo: bool) -> ApplyR
     Ok(CommandOutput::Epoch(epoch))
 }
 
-/// Notes whether a node is out of the ring because nothing was heard of it.
+/// Records whether a node is out of the ring because it was unresponsive.
 fn note_silent(tx: &mut Tx<'_>, id: NodeId, is_silent: bool) -> Result<(), StoreError> {
     let mut silent = tx.get(&SilentKey)?.unwrap_or_default();
     match silent.binary_search(&id) {
@@ -59,7 +59,7 @@ fn note_silent(tx: &mut Tx<'_>, id: NodeId, is_silent: bool) -> Result<(), Store
     Ok(())
 }
 
-/// Has a disk emptied onto the node's other disks, or takes it into use again.
+/// Drains a disk onto the node's other disks, or returns it to use.
 pub(in crate::state) fn drain_volume(
     tx: &mut Tx<'_>,
     id: NodeId,
@@ -83,7 +83,7 @@ pub(in crate::state) fn drain_volume(
     Ok(CommandOutput::Nothing)
 }
 
-/// Copies need distinct nodes: a ring smaller than their number would leave every chunk short.
+/// Replicas need distinct nodes: a ring smaller than the replica count would leave every chunk under-replicated.
 fn check_enough(membership: &Membership) -> Result<(), Refusal> {
     let left = membership.nodes.values().filter(|node| holds_chunks(node)).count();
     let needed = membership.replicas;
@@ -94,7 +94,7 @@ fn holds_chunks(node: &Node) -> bool {
     node.roles.chunkserver && node.state == NodeState::Live
 }
 
-/// Forgets a node. Its id and its key are never given to another, and receipts of it count no more.
+/// Forgets a node. Its id and its key are never reused, and its receipts no longer count.
 pub(in crate::state) fn remove_node(tx: &mut Tx<'_>, id: NodeId) -> ApplyResult<CommandOutput> {
     let mut membership = tx.members().membership.clone();
     let node = find_node(&mut membership, id)?;
@@ -108,7 +108,7 @@ pub(in crate::state) fn remove_node(tx: &mut Tx<'_>, id: NodeId) -> ApplyResult<
     Ok(CommandOutput::Nothing)
 }
 
-/// Forgets a node that never comes back, whether or not it is in the ring: the others make up for its chunks from the copies that they have.
+/// Forgets a node that will never return, whether or not it is in the ring: the other nodes re-replicate its chunks from their own replicas.
 pub(in crate::state) fn forget_node(tx: &mut Tx<'_>, id: NodeId) -> ApplyResult<CommandOutput> {
     let mut membership = tx.members().membership.clone();
     let node = find_node(&mut membership, id)?;

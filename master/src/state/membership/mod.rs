@@ -1,7 +1,7 @@
-//! Who is in the cluster. Starting nodes are in [`boot`], rings in [`ring`](super::ring).
+//! Cluster membership. Node startup is in [`boot`], rings in [`ring`](super::ring).
 //!
-//! Every change writes the whole membership with a higher revision: it is small and changes seldom, and whoever has a revision
-//! has all of it.
+//! Every change writes the whole membership with a higher revision: it is small and rarely changes, and each revision
+//! is complete.
 
 mod boot;
 mod leave;
@@ -19,7 +19,7 @@ use cairn_common::membership::{Membership, Node, NodeState, Roles, VolumeState};
 use cairn_common::wire::command::{CommandOutput, Refusal};
 use std::collections::BTreeMap;
 
-/// Characters of the name of a node that was replaced which stay: with what follows them it is no longer than a name may be.
+/// Characters kept of a replaced node's name, so that with its suffix it fits the name length limit.
 const REPLACED_NAME_CHARS: usize = 50;
 
 /// The first command of a cluster.
@@ -75,7 +75,7 @@ pub(super) fn add_node(tx: &mut Tx<'_>, new: &NewNode<'_>, join_token: Option<&s
         None => return Err(Refusal::BadJoinToken.into()),
     };
     if let Some((JoinTokenRow { used_by: Some(user), .. }, _)) = token {
-        // The answer was lost and the same process asks again: it has not started.
+        // The response was lost and the same process retries: it has not booted yet.
         let is_meant =
             |node: &&mut Node| node.state == NodeState::Joining && node.boot == BootCount(0) && node.name == new.name;
         let before = membership.nodes.get_mut(&user).filter(is_meant).ok_or(Refusal::BadJoinToken)?;
@@ -85,7 +85,7 @@ pub(super) fn add_node(tx: &mut Tx<'_>, new: &NewNode<'_>, join_token: Option<&s
         if before.address != new.address || before.roles != new.roles {
             return Err(Refusal::BadJoinToken.into());
         }
-        // Or it is another process after all: no two ever get one identity, so the first is worth nothing from now on.
+        // It may be another process after all. No two ever share an identity, so the first one is revoked.
         before.state = NodeState::Removed;
         authorization::revoke(tx);
     }
@@ -120,7 +120,7 @@ pub(super) fn add_node(tx: &mut Tx<'_>, new: &NewNode<'_>, join_token: Option<&s
     Ok(CommandOutput::Node(id))
 }
 
-/// Gives a node whose place another one takes a name that nobody has, so that the new one can have its name.
+/// Gives a replaced node an unused name, so that its replacement can take the old one.
 fn rename_replaced(membership: &mut Membership, id: NodeId) {
     let is_taken =
         |name: &str| membership.nodes.values().any(|node| node.name == name && node.state != NodeState::Removed);
@@ -145,12 +145,12 @@ fn check_text(text: &str) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// Nobody calls a gateway by frames, so it need not say where it is.
+/// A gateway receives no frame requests, so it needs no address.
 fn check_address(roles: Roles, address: &str) -> Result<(), Refusal> {
     if address.is_empty() && !roles.master && !roles.chunkserver { Ok(()) } else { check_text(address) }
 }
 
-/// Takes a volume out for ever: its receipts count no more, whatever the disk says later (P6).
+/// Retires a volume permanently: its receipts no longer count, whatever the disk reports later (P6).
 pub(super) fn retire_volume(tx: &mut Tx<'_>, node: NodeId, volume: VolumeId) -> ApplyResult<CommandOutput> {
     let mut membership = tx.members().membership.clone();
     let volumes = &mut find_node(&mut membership, node)?.volumes;
@@ -185,7 +185,7 @@ pub(super) fn set_node(
     Ok(CommandOutput::Epoch(epoch))
 }
 
-/// Forgets rings whose moves are finished, and makes the ring that waited for room, if one did.
+/// Forgets rings whose moves are finished, and makes the ring that waited for that, if any.
 pub(super) fn retire_epochs(tx: &mut Tx<'_>, before: Epoch) -> ApplyResult<CommandOutput> {
     let mut membership = tx.members().membership.clone();
     let newest = membership.epoch();
@@ -197,7 +197,7 @@ pub(super) fn retire_epochs(tx: &mut Tx<'_>, before: Epoch) -> ApplyResult<Comma
     Ok(CommandOutput::Nothing)
 }
 
-/// Puts a node into the masters' group, or takes it out. The group follows by itself.
+/// Adds a node to the Raft group, or removes it. The group adjusts automatically.
 pub(super) fn set_master(tx: &mut Tx<'_>, node: NodeId, master: bool) -> ApplyResult<CommandOutput> {
     let mut membership = tx.members().membership.clone();
     let found = find_node(&mut membership, node)?;
@@ -220,7 +220,7 @@ pub(super) fn set_master(tx: &mut Tx<'_>, node: NodeId, master: bool) -> ApplyRe
     Ok(CommandOutput::Nothing)
 }
 
-/// Gives a master roles that it has beside those that are known.
+/// Gives a master additional roles.
 pub(super) fn add_roles(tx: &mut Tx<'_>, id: NodeId, roles: Roles) -> ApplyResult<CommandOutput> {
     let mut membership = tx.members().membership.clone();
     let node = find_node(&mut membership, id)?;
@@ -228,7 +228,7 @@ pub(super) fn add_roles(tx: &mut Tx<'_>, id: NodeId, roles: Roles) -> ApplyResul
         let reason = format!("node {} is no master: what else it does was decided when it joined", node.name);
         return Err(Refusal::Invalid(reason).into());
     }
-    // Its weight and its zone are those that it comes with now, as of a node that joins.
+    // It now supplies its weight and zone, like a joining node.
     if roles.chunkserver && !node.roles.chunkserver {
         node.state = NodeState::Joining;
     }

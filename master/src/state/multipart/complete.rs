@@ -39,7 +39,7 @@ pub(in crate::state) fn complete(tx: &mut Tx<'_>, complete: &CompleteMultipart) 
     let mut attributes = row.attributes;
     attributes.checksums.extend(complete.checksums.clone());
     attributes.check()?;
-    // Its parts are there, and nobody can encrypt them any more: to repeat this would not help, as it does elsewhere.
+    // Its parts are stored and can no longer be encrypted, so a retry would not help, as it does elsewhere.
     let begun_plain = "the bucket encrypts since the upload was begun, which does not: begin it again";
     bucket::check_encryption(&bucket, &complete.upload.path.bucket, &attributes)
         .map_err(|_| Refusal::Invalid(begun_plain.to_owned()))?;
@@ -56,7 +56,7 @@ pub(in crate::state) fn complete(tx: &mut Tx<'_>, complete: &CompleteMultipart) 
         tx.delete(&PartKey { upload, number });
     }
     let stored = join(tx, &bucket, chosen, complete.checksums.keys().next())?;
-    // What was pending becomes the file: it has its room already.
+    // The pending bytes become the file: the quota already counts them.
     bucket::count(tx, bucket.id, UsageChange { pending_bytes: -signed(pending), ..UsageChange::default() })?;
     let committed = place.put(tx, &stored, tag, &attributes, EventKind::Multipart)?;
     finish(tx, &key, Some(committed.clone()))?;
@@ -90,7 +90,7 @@ fn choose(
     if length > FILE_MAX_BYTES { Err(ManifestError::TooLarge.into()) } else { Ok(chosen) }
 }
 
-/// Numbers grow and lie in their range; so there are not too many, either.
+/// Checks that numbers ascend and are in range, which also bounds their count.
 fn check_order(named: &[(u32, String)]) -> Result<(), Refusal> {
     let mut before = 0;
     for (number, _) in named {
@@ -126,7 +126,7 @@ fn sums(parts: &[PartRow], algorithm: &str) -> Option<PartChecksums> {
     Some(PartChecksums { algorithm: algorithm.to_owned(), values })
 }
 
-/// Makes one body of parts, which give what they hold to it, and notes how long each was. `algorithm`: of the checksums to note.
+/// Joins parts into one body, which takes their references, and records their lengths. `algorithm`: of the checksums to record.
 fn join(
     tx: &mut Tx<'_>,
     bucket: &BucketRow,

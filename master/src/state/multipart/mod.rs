@@ -1,10 +1,10 @@
-//! Multipart uploads: beginning and giving up. Parts are in [`part`], completion in [`complete`].
+//! Multipart uploads: creating and aborting. Parts are in [`part`], completion in [`complete`].
 //!
 //! Parts hold references from the moment they are made, so an upload may stay open for years and costs no lease. How an upload
 //! ended is remembered for a day, for the client whose answer was lost.
 //!
 //! An upload may be one that is appended to: its length is known, its parts come in order and are never replaced. Then the sum of
-//! the parts is where the next byte belongs, whatever clients do at once: one of two that append at the same place is refused.
+//! the parts is where the next byte belongs, even with concurrent clients: one of two appends at the same offset is refused.
 
 mod complete;
 mod part;
@@ -76,13 +76,13 @@ pub(super) fn abort(tx: &mut Tx<'_>, upload: &MultipartRef) -> ApplyResult<Comma
     Ok(CommandOutput::Nothing)
 }
 
-/// Ends an upload that is appended to, if it is still open: its time is over.
+/// Ends an upload that is appended to, if it is still open: it has expired.
 pub(super) fn end_appended(tx: &mut Tx<'_>, upload: UploadId) -> Result<(), StoreError> {
     let Some(AppendedRow { bucket, key }) = tx.get(&AppendedKey(upload))? else { return Ok(()) };
     give_up(tx, &MultipartKey { bucket, key, upload })
 }
 
-/// Lets the parts of an open upload go, and ends it.
+/// Releases the parts of an open upload and ends it.
 fn give_up(tx: &mut Tx<'_>, key: &MultipartKey) -> Result<(), StoreError> {
     let mut pending_bytes = 0;
     for (part_key, part) in parts(tx, key.upload)? {
@@ -94,7 +94,7 @@ fn give_up(tx: &mut Tx<'_>, key: &MultipartKey) -> Result<(), StoreError> {
     finish(tx, key, None)
 }
 
-/// Gives an upload up that may have ended meanwhile.
+/// Aborts an upload that may have ended meanwhile.
 pub(super) fn abort_if_open(tx: &mut Tx<'_>, upload: &MultipartRef) -> ApplyResult<()> {
     match abort(tx, upload) {
         Err(Abort::Refused(Refusal::NoSuchUpload(_))) => Ok(()),

@@ -102,13 +102,13 @@ fn check_place(tx: &Tx<'_>, upload: &MultipartRef, number: u32) -> ApplyResult<(
     if in_range { Ok((bucket, begun)) } else { Err(Refusal::InvalidPartOrder(number).into()) }
 }
 
-/// Whether a part is the one behind all that are there. Those have no gaps: each was the next one when it came.
+/// Whether a part directly follows all existing ones. Those have no gaps: each was the next when it arrived.
 fn is_next(tx: &Tx<'_>, upload: UploadId, number: u32) -> Result<bool, StoreError> {
     let there = |number| Ok::<bool, StoreError>(tx.get(&PartKey { upload, number })?.is_some());
     Ok(!there(number)? && (number == 1 || there(number - 1)?))
 }
 
-/// An upload that is appended to never becomes longer than it was to be: it could not be ended any more.
+/// An upload that is appended to must not exceed its declared length: it could no longer be completed.
 fn check_room(tx: &Tx<'_>, upload: UploadId, whole: u64, more: u64) -> ApplyResult<()> {
     let there: u64 = parts(tx, upload)?.iter().map(|(_, part)| part.length).sum();
     let room = whole.saturating_sub(there);
@@ -137,14 +137,14 @@ fn whole_of(tx: &mut Tx<'_>, id: ManifestId, source: &CurrentRow, attributes: At
     let of_bytes = |(_, checksum): &(String, Checksum)| checksum.parts.is_none();
     let mut checksums: BTreeMap<String, Checksum> = attributes.checksums.into_iter().filter(of_bytes).collect();
     if check_checksums(&checksums).is_err() {
-        // A file may have more of them than a part; nobody asked for them here.
+        // A file may have more checksums than a part; the client did not request them here.
         checksums.clear();
     }
     let stored = body::of_manifest(id, &manifest);
     Ok(part_row(tx, stored, manifest.composite, md5, checksums))
 }
 
-/// A part that is a stretch of a file: a manifest of its own, of ranges of those that the file has.
+/// A part that is a range of a file: a manifest of its own, of ranges of those that the file has.
 fn range_of(tx: &mut Tx<'_>, bucket: &BucketRow, id: ManifestId, start: u64, end: u64) -> ApplyResult<PartRow> {
     let copies = tx.expect(&ManifestKey(id))?.copies;
     let entries = manifest::ranges(tx, id, start, end)?;
@@ -161,8 +161,8 @@ fn empty(tx: &Tx<'_>) -> PartRow {
     part_row(tx, stored, false, tag_of_root(&root.0), BTreeMap::new())
 }
 
-/// The tag of a part whose MD5 nobody computed: copied by reference, its bytes went through no gateway. Clients give it back
-/// when they complete the upload, and take it for nothing else.
+/// The ETag of a part without an MD5: it was copied by reference, so its bytes passed through no gateway. Clients send
+/// it back to complete the upload, and use it for nothing else.
 fn tag_of_root(root: &[u8; 32]) -> [u8; 16] {
     let (first, _) = root.split_first_chunk().expect("a root has 32 bytes");
     *first
@@ -179,7 +179,7 @@ fn part_row(
     PartRow { body, composite, root, length, md5, copies, stamp: tx.stamp(), checksums, salt: None }
 }
 
-/// Those of 10,000 parts come to be in one row.
+/// Limits a part's checksums: those of 10,000 parts end up in one row.
 fn check_checksums(checksums: &BTreeMap<String, Checksum>) -> Result<(), Refusal> {
     let bytes: usize = checksums.iter().map(|(name, sum)| name.len() + sum.value.len()).sum();
     if bytes <= PART_CHECKSUMS_MAX_BYTES {

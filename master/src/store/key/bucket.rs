@@ -17,46 +17,46 @@ use cairn_common::website::Website;
 use cairn_common::wire::master::Usage;
 use serde::{Deserialize, Serialize};
 
-/// A bucket: its name.
+/// Key of a bucket: its name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BucketKey<'a>(pub &'a BucketName);
 
 /// A bucket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BucketRow {
-    /// Its number, which its files have in their keys. Never used again, so a new bucket of the same name sees nothing of it.
+    /// Its id, which is part of its files' keys. Never reused, so a new bucket of the same name sees nothing of it.
     pub id: BucketId,
     /// Its owner.
     pub tenant: TenantId,
     /// When it was made.
     pub created: Stamp,
-    /// Copies of its chunks; `None`: the cluster's number, whatever it becomes.
+    /// Replica count of its chunks; `None`: follows the cluster default.
     pub replicas: Option<u8>,
-    /// Whether it keeps earlier versions.
+    /// Whether it keeps noncurrent versions.
     pub versioning: Versioning,
     /// Whether versions can be locked.
     pub lock: Option<ObjectLock>,
-    /// Whether nothing is stored that is not encrypted.
+    /// Whether new files must be encrypted.
     pub encrypts: bool,
-    /// What of its past is kept.
+    /// Which history is kept.
     pub past: HistoryPolicy,
-    /// Whether it began as a moment of another bucket.
+    /// Whether it is a fork of another bucket.
     pub forked: bool,
-    /// When it was last changed who may do what with it, beside its public prefixes, which are for readers.
+    /// When its permissions last changed, not counting public prefixes, which only affect reads.
     pub ruled: Stamp,
 }
 
-/// What of the past of a bucket is kept, as far as every write has to know it.
+/// Which history a bucket keeps, as far as every write needs to know.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct HistoryPolicy {
     /// All of it, for a time.
     pub all: bool,
-    /// The newest snapshot: what was seen then.
+    /// The newest snapshot: versions that were current then are kept.
     pub snapshot: Option<Stamp>,
 }
 
 impl HistoryPolicy {
-    /// Whether what was seen from `since` until now is kept.
+    /// Whether a version current from `since` until now is kept.
     pub fn wants(self, since: Stamp) -> bool {
         self.all || self.snapshot.is_some_and(|snapshot| snapshot >= since)
     }
@@ -71,75 +71,75 @@ pub struct BucketOfTenantKey {
     pub name: BucketName,
 }
 
-/// What is in a bucket: its number.
+/// A bucket's usage, by bucket id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct UsageKey(pub BucketId);
 
-/// How much a bucket may hold: its number. No row: anything. Rows of their own, and not part of the bucket's, because staged uploads
-/// know the number of their bucket and not its name.
+/// A bucket's quota, by bucket id. No row: unlimited. Separate from the bucket's row, because staged uploads know their
+/// bucket's id but not its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct QuotaKey(pub BucketId);
 
-/// The prefixes of a bucket whose files anybody may read: its number. No row: none.
+/// A bucket's publicly readable prefixes, by bucket id. No row: none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PublicKey(pub BucketId);
 
-/// The labels of a bucket: its number. No row: none.
+/// A bucket's tags, by bucket id. No row: none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BucketTagsKey(pub BucketId);
 
-/// What ends by itself in a bucket: its number. No row: nothing.
+/// A bucket's lifecycle rules, by bucket id. No row: none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LifecycleKey(pub BucketId);
 
-/// Which scripts browsers let at a bucket: its number. No row: none.
+/// A bucket's CORS rules, by bucket id. No row: none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CorsKey(pub BucketId);
 
-/// Who is told of what happens in a bucket: its number. No row: nobody.
+/// A bucket's notification rules, by bucket id. No row: none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NotificationsKey(pub BucketId);
-/// What a bucket shows as a website: its number. No row: nothing.
+/// A bucket's website configuration, by bucket id. No row: none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WebsiteKey(pub BucketId);
 
-/// Where lines about requests for a bucket go: its number. No row: nowhere.
+/// A bucket's access log target, by bucket id. No row: no logging.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LoggingKey(pub BucketId);
 
-/// Whom a bucket is shown to, beside its public prefixes: its number. No row: nothing is said.
+/// A bucket's public access settings, apart from its public prefixes, by bucket id. No row: not configured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SharingKey(pub BucketId);
 
-/// Whose the objects of a bucket are, and its access control list: its number. No row: its owner's, and it is private.
+/// A bucket's object ownership and ACL, by bucket id. No row: its owner owns all objects, and it is private.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BucketAclKey(pub BucketId);
 
-/// Whose the objects of a bucket are, and its access control list.
+/// A bucket's object ownership and access control list.
 #[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct BucketAclRow {
-    /// Whose objects are.
+    /// Who owns the objects.
     pub ownership: ObjectOwnership,
-    /// The bucket's own list, which counts if objects can have lists; `None`: it is private.
+    /// The bucket's own ACL, which applies if object ACLs are enabled; `None`: it is private.
     pub acl: Option<Acl>,
 }
 
-/// The policy of a bucket: its number. No row: none.
+/// A bucket's policy, by bucket id. No row: none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PolicyKey(pub BucketId);
 
-/// How far the past of a bucket goes back: its number.
+/// How far back a bucket's history reaches, by bucket id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HorizonKey(pub BucketId);
 
 /// The policy of a bucket, as it was given.
 #[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct PolicyRow {
-    /// Its text. It was understood when it was given.
+    /// Its text, validated when it was set.
     pub text: String,
 }
 
-/// What a bucket that encrypts everything does it under: its number. No row: the cluster's key.
+/// The key of a bucket that encrypts everything, by bucket id. No row: the cluster's key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EncryptionKey(pub BucketId);
 
@@ -164,14 +164,14 @@ impl RowKey for BucketKey<'_> {
 }
 
 impl BucketKey<'_> {
-    /// What the keys of all buckets start with.
+    /// Key prefix of all buckets.
     pub(crate) fn all() -> Vec<u8> {
         KeyWriter::system(SystemKind::Bucket).prefix()
     }
 }
 
 impl BucketOfTenantKey {
-    /// What the keys of a tenant's buckets start with.
+    /// Key prefix of a tenant's buckets.
     pub(crate) fn of(tenant: TenantId) -> Vec<u8> {
         KeyWriter::system(SystemKind::BucketOfTenant).u32(tenant.0).prefix()
     }
@@ -205,7 +205,7 @@ impl RowKey for UsageKey {
 }
 
 impl UsageKey {
-    /// What the keys of all usages start with.
+    /// Key prefix of all usages.
     pub(crate) fn all() -> Vec<u8> {
         KeyWriter::system(SystemKind::Usage).prefix()
     }
@@ -219,7 +219,7 @@ impl ScannedKey for UsageKey {
     }
 }
 
-/// Rows that a bucket's number is the whole key of.
+/// Rows keyed by bucket id alone.
 macro_rules! settings {
     ($($key:ident = $kind:ident -> $row:ty;)*) => {$(
         impl RowKey for $key {
@@ -232,7 +232,7 @@ macro_rules! settings {
         }
 
         impl $key {
-            /// What the keys of all such rows start with.
+            /// Key prefix of all such rows.
             pub(crate) fn all() -> Vec<u8> {
                 KeyWriter::system(SystemKind::$kind).prefix()
             }

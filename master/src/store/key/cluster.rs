@@ -39,35 +39,35 @@ single_row!(
     TotalsKey => Totals, Totals
 );
 single_row!(
-    /// Who is in the cluster.
+    /// The cluster's membership.
     MembershipKey => Membership, Membership
 );
 single_row!(
-    /// How collection goes.
+    /// Collection settings.
     CollectionKey => Collection, Collection
 );
 single_row!(
-    /// How chunks move when the ring has changed.
+    /// Rebalancing settings.
     RebalanceKey => Rebalance, Rebalance
 );
 single_row!(
-    /// The feature level that all masters have; 1 if it is not there.
+    /// The feature level that all masters have; 1 if the row is missing.
     LevelKey => u16, Level
 );
 single_row!(
-    /// Chunks that are good on no node, in order; none if it is not there.
+    /// Chunks without a good replica, sorted; none if the row is missing.
     LostKey => Vec<ChunkAddress>, Lost
 );
 single_row!(
-    /// Nodes that are out of the ring because nothing was heard of them, in order; none if it is not there.
+    /// Nodes that are out of the ring because they were unresponsive, sorted; none if the row is missing.
     SilentKey => Vec<NodeId>, Silent
 );
 single_row!(
-    /// The stamp of the last change of the membership: tells whether a decoded one is still good, without decoding it again.
+    /// The stamp of the last change of the membership: shows whether a decoded one is current, without decoding it again.
     MembershipStampKey => Stamp, MembershipStamp
 );
 single_row!(
-    /// The stamp at which an access key or a node was last taken out; none was if it is not there.
+    /// The stamp of the last revocation of an access key or a node; no row if there was none.
     RevokedKey => Stamp, Revoked
 );
 single_row!(
@@ -79,14 +79,14 @@ single_row!(
     RaftMembersKey => RaftMembers, RaftMembers
 );
 
-/// The cluster's keys, since it got another one. Each master has one of them in a file.
+/// The cluster's keys, once a rotation has begun. Each master has one of them in a file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterKeysRow {
     /// How many keys came before the next, or, after the rotation, before the present one.
     pub number: u32,
     /// When the rotation began, or, after it, when it ended.
     pub begun: Stamp,
-    /// Whether the key before still counts.
+    /// Whether the previous key is still valid.
     pub is_rotating: bool,
     /// Both of them, the next one sealed under the one before and the other way round.
     pub keys: SealedClusterKeys,
@@ -98,15 +98,15 @@ pub struct ClusterKeysRow {
 /// consensus).
 #[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct RaftMembers {
-    /// Who votes.
+    /// The voters.
     pub voters: Vec<NodeId>,
-    /// Who follows without a vote.
+    /// The learners.
     pub learners: Vec<NodeId>,
-    /// Who votes as well until the change is through.
+    /// Outgoing voters, which also vote until the change completes.
     pub voters_outgoing: Vec<NodeId>,
-    /// Who will follow without a vote when the change is through.
+    /// Nodes that become learners when the change completes.
     pub learners_next: Vec<NodeId>,
-    /// Whether the leader ends the change by itself.
+    /// Whether the leader leaves joint consensus automatically.
     pub auto_leave: bool,
 }
 
@@ -121,22 +121,22 @@ pub struct Totals {
     pub keys: u64,
     /// Manifests in the release queue.
     pub releasing: u64,
-    /// Chunks with a row that says they lie off their owners.
+    /// Chunks recorded as stored outside their owners.
     pub misplaced: u64,
-    /// Nothing is due before this stamp: where a walk over the queue begins, so as not to pass over all it ever held.
+    /// Nothing is due before this stamp: scans of the queue start here, to skip its deleted rows.
     pub due_from: Stamp,
     /// The last volume id that was given out.
     pub last_volume: VolumeId,
 }
 
-/// How collection goes, where an administrator has changed it.
+/// Collection settings, if an administrator has changed them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Collection {
-    /// Nothing is removed for want of a reference while this is so.
+    /// While set, unreferenced chunks are not removed.
     pub paused: bool,
-    /// When it was last said that collection shall go on, whatever it frees.
+    /// When collection was last approved to continue, however much it frees.
     pub approved: Stamp,
-    /// How long references of what left its place are kept, in milliseconds.
+    /// How long references of removed data are kept, in milliseconds.
     pub read_grace_ms: u64,
 }
 
@@ -160,7 +160,7 @@ impl RowKey for AccessKeyKey<'_> {
 }
 
 impl AccessKeyKey<'_> {
-    /// What the keys of all access keys start with.
+    /// Key prefix of all access keys.
     pub(crate) fn all() -> Vec<u8> {
         KeyWriter::system(SystemKind::AccessKey).prefix()
     }
@@ -173,20 +173,20 @@ pub struct JoinTokenKey(pub String);
 /// A join token.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JoinTokenRow {
-    /// What its holder proves itself with.
+    /// The secret that its holder authenticates with.
     pub secret: JoinSecret,
-    /// When it ends.
+    /// When it expires.
     pub expires: Stamp,
     /// The node that used it up.
     pub used_by: Option<NodeId>,
-    /// The node whose place its holder takes. Only tokens with a sealed secret can have one.
+    /// The node that its holder replaces. Only tokens with a sealed secret can have one.
     pub replaces: Option<NodeId>,
 }
 
-/// What the holder of a join token proves itself with, as it is stored.
+/// The secret of a join token, as it is stored.
 #[derive(Clone, PartialEq, Eq)]
 pub enum JoinSecret {
-    /// As it is: format 1, of tokens that were made while a master did not know the other.
+    /// Plaintext: format 1, for tokens created while a master did not support format 2.
     Plain([u8; 32]),
     /// Sealed under the cluster key: format 2.
     Sealed(Vec<u8>),
@@ -223,7 +223,7 @@ impl Record for JoinTokenRow {
 }
 
 impl JoinTokenKey {
-    /// What the keys of all join tokens start with.
+    /// Key prefix of all join tokens.
     pub(crate) fn all() -> Vec<u8> {
         KeyWriter::system(SystemKind::JoinToken).prefix()
     }
@@ -250,7 +250,7 @@ impl ScannedKey for JoinTokenKey {
 pub struct CertificateNamesKey(pub NodeId);
 
 impl CertificateNamesKey {
-    /// What the keys of all nodes start with.
+    /// Key prefix of all nodes.
     pub(crate) fn all() -> Vec<u8> {
         KeyWriter::system(SystemKind::CertificateNames).prefix()
     }

@@ -1,4 +1,4 @@
-//! Current versions: what a listing shows, the attributes, and small bodies.
+//! Current versions: what a listing shows, the attributes, and inline bodies.
 
 use super::{KeyBytes, KeyReader, KeyWriter, Record, RowKey, ScannedKey, SystemKind, postcard_records};
 use crate::store::Table;
@@ -10,7 +10,7 @@ use cairn_common::version::VersionId;
 use cairn_common::wire::{DecodeError, FORMAT};
 use serde::{Deserialize, Serialize};
 
-/// A small body in the masters: the stamp of the commit that brought it.
+/// Id of an inline body: the stamp of the commit that stored it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct InlineId(pub u64);
 
@@ -50,7 +50,7 @@ pub struct CurrentRow {
     pub attributes: bool,
     /// Whether its stamp is its id; else it is the `null` version of its key.
     pub versioned: bool,
-    /// When it became the current version, if that was later: it was imported, or others had taken its place and were removed.
+    /// When it became the current version, if that was later: it was imported, or newer versions were removed.
     pub again: Option<Stamp>,
 }
 
@@ -156,18 +156,18 @@ fn unpack_current(mut reader: KeyReader<'_>) -> Option<CurrentRow> {
     if shape >> 7 == 0 { reader.end(row) } else { None }
 }
 
-/// Holders of bytes beyond the first: kind, id. Bytes with one holder, which are nearly all, have no such row: so a version is
-/// replaced without reading what it replaces, and bodies and manifests never change.
+/// References to a body beyond the first: kind, id. Nearly all bodies have one reference and no such row: so a version
+/// is replaced without reading what it replaces, and bodies and manifests never change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HoldersKey {
-    /// Of a small body.
+    /// Of an inline body.
     Inline(InlineId),
     /// Of a manifest.
     Manifest(ManifestId),
 }
 
 impl HoldersKey {
-    /// What the keys of all such rows start with.
+    /// Key prefix of all such rows.
     pub(crate) fn all() -> Vec<u8> {
         KeyWriter::system(SystemKind::Holders).prefix()
     }
@@ -215,11 +215,11 @@ impl RowKey for AttributesKey<'_> {
 
 postcard_records!(Attributes, u64);
 
-/// A small body: its id.
+/// An inline body: its id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct InlineKey(pub InlineId);
 
-/// A small body. Never changed.
+/// An inline body. Never changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InlineRow {
     /// BLAKE3 of the bytes.
@@ -237,7 +237,7 @@ impl RowKey for InlineKey {
     }
 }
 
-/// Where the bytes of an inline row begin: behind format and hash.
+/// Where the bytes of an inline row begin: after format and hash.
 const INLINE_HEAD: usize = 1 + 32;
 
 /// Packed by hand: format, hash, bytes.

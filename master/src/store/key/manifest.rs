@@ -16,7 +16,7 @@ pub const EMBEDDED_ENTRIES_MAX: usize = 8;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ManifestKey(pub ManifestId);
 
-/// A closed manifest. Never changed; removed before its segments are, so that whoever finds it finds all of it.
+/// A closed manifest. Never changed; removed before its segments are, so that a reader finds all of it or none.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ManifestRow {
     /// Hash over its entries.
@@ -29,9 +29,9 @@ pub struct ManifestRow {
     pub chunking: Option<Chunking>,
     /// Whose chunks it names.
     pub domain: Domain,
-    /// Copies that its bucket asked for when it was closed; `None`: the cluster's number, whatever it becomes.
+    /// Replica count that its bucket requested when it was closed; `None`: follows the cluster default.
     pub replicas: Option<u8>,
-    /// Durable copies of its least copied chunk when it was closed.
+    /// Durable replicas of its least replicated chunk when it was closed.
     pub copies: u8,
     /// Whether its entries are ranges of other manifests, and not chunks.
     pub composite: bool,
@@ -45,7 +45,7 @@ impl ManifestRow {
         self.entries <= EMBEDDED_ENTRIES_MAX as u64
     }
 
-    /// What readers are told.
+    /// The summary that readers get.
     pub fn head(&self) -> ManifestHead {
         ManifestHead { root: self.root, length: self.length, entries: self.entries, chunking: self.chunking }
     }
@@ -77,7 +77,7 @@ pub struct SegmentKey {
     pub start: u64,
 }
 
-/// Entries side by side. All segments but the last have the same number of them.
+/// Consecutive entries. All segments but the last have the same number of them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SegmentRow {
     /// Number of the segment, from 0.
@@ -103,12 +103,12 @@ impl ScannedKey for SegmentKey {
     }
 }
 
-/// The parts that a manifest was made of when a multipart upload ended: that manifest. The row is there as long as that of the
-/// manifest is, of every file made of two parts or more that has any bytes; the manifest of one part is the file's.
+/// The parts of a completed multipart upload, by manifest. The row exists as long as the manifest's row, for every
+/// non-empty file of two or more parts. A file of one part uses that part's manifest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FilePartsKey(pub ManifestId);
 
-/// The parts of a file, in order. Its entries do not tell: a part may consist of several, or be empty.
+/// The parts of a file, in order. Its entries do not show them: a part may consist of several, or be empty.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FilePartsRow {
     /// Their lengths, in bytes.
@@ -120,7 +120,7 @@ pub struct FilePartsRow {
 }
 
 impl FilePartsKey {
-    /// What the keys of all of them start with.
+    /// Key prefix of all of them.
     pub(crate) fn all() -> Vec<u8> {
         KeyWriter::system(SystemKind::FileParts).prefix()
     }
@@ -153,7 +153,7 @@ pub struct ReferenceKey {
 }
 
 impl ReferenceKey {
-    /// What the keys of all references of a slot start with.
+    /// Key prefix of all references of a slot.
     pub(crate) fn of_slot(slot: Slot) -> Vec<u8> {
         KeyWriter::new().u16(slot.0).prefix()
     }
@@ -164,24 +164,24 @@ impl ReferenceKey {
     }
 }
 
-/// How a chunk is referred to. While the row is there, no chunkserver may collect the chunk (P4).
+/// A chunk's references. While the row exists, no chunkserver may collect the chunk (P4).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReferenceRow {
-    /// How many runs of it all manifests have. A run is entries with the same chunk side by side in one segment.
+    /// How many runs of it all manifests have. A run is adjacent entries with the same chunk in one segment.
     pub count: u64,
     /// Its length, in bytes.
     pub length: u32,
     /// The manifest that referred to it last: a staged upload that did needs no new receipts for it.
     pub last: ManifestId,
-    /// Most copies that any bucket asked for whose files referred to it; 0: none asked for a number of its own.
+    /// Highest replica count requested by a bucket whose files referred to it; 0: none set its own count.
     pub asked: u8,
-    /// Whether a bucket that follows the cluster's number referred to it.
+    /// Whether a bucket that follows the cluster default referred to it.
     pub follows: bool,
 }
 
 impl ReferenceRow {
-    /// Copies that are wanted where `cluster` is the number of those that ask for none. Never falls while anything refers to the
-    /// chunk: a copy too many costs space, one too few costs the file.
+    /// The target replica count, given the cluster default `cluster`. Never falls while anything refers to the chunk: a
+    /// replica too many costs space, one too few costs the file.
     pub fn copies(&self, cluster: u8) -> u8 {
         let following = if self.follows { cluster } else { 0 };
         self.asked.max(following).max(1)
@@ -213,12 +213,12 @@ impl ScannedKey for ReferenceKey {
     }
 }
 
-/// A chunk that lies on nodes which do not own it. Value: those nodes.
+/// A chunk stored on nodes that do not own it. Value: those nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MisplacedKey(pub ReferenceKey);
 
 impl MisplacedKey {
-    /// What the keys of all misplaced chunks start with.
+    /// Key prefix of all misplaced chunks.
     pub(crate) fn all() -> Vec<u8> {
         KeyWriter::system(SystemKind::Misplaced).prefix()
     }
@@ -240,13 +240,13 @@ impl ScannedKey for MisplacedKey {
     }
 }
 
-/// A chunk that lost its last reference because what referred to it was removed. Value: when. Chunkservers ask before they remove much at once;
-/// the row is forgotten after [`RELEASED_KEPT_MS`](cairn_common::limits::RELEASED_KEPT_MS), or when something refers to the chunk again.
+/// A chunk that lost its last reference because what referred to it was removed. Value: when. Chunkservers check it before bulk removals; the
+/// row is forgotten after [`RELEASED_KEPT_MS`](cairn_common::limits::RELEASED_KEPT_MS), or when something refers to the chunk again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReleasedKey(pub ReferenceKey);
 
 impl ReleasedKey {
-    /// What the keys of all of them start with.
+    /// Key prefix of all of them.
     pub(crate) fn all() -> Vec<u8> {
         KeyWriter::system(SystemKind::Released).prefix()
     }

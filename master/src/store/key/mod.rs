@@ -1,10 +1,10 @@
 //! Keys and values of all rows: what is in which table, and its bytes.
 //!
-//! A key is a list of fields, made so that keys sort as their fields do: numbers big endian, text as its bytes. Text that
-//! something follows is escaped and terminated (as in the tuple layer of FoundationDB): a zero byte becomes `00 FF`, the end
-//! is `00 00`. Text at the end of a key stands as it is. The tables `System` and `Sessions` hold rows of several kinds; there
-//! a byte of the kind comes first. Values begin with a format byte; most are postcard, two are packed by hand because
-//! everything reads them. All forms are specified in docs/formats.md and pinned by tests.
+//! A key is a list of fields, made so that keys sort as their fields do: numbers big endian, text as its bytes. Text
+//! that something follows is escaped and terminated (as in the tuple layer of FoundationDB): a zero byte becomes
+//! `00 FF`, the end is `00 00`. Text at the end of a key is stored unescaped. The tables `System` and `Sessions` hold
+//! rows of several kinds; there a byte of the kind comes first. Values begin with a format byte; most are postcard, two
+//! are packed by hand because everything reads them. All forms are specified in docs/formats.md and pinned by tests.
 //!
 //! The type of a key fixes the type of its value ([`RowKey::Row`]), so that a row cannot be read as another kind.
 
@@ -59,7 +59,7 @@ use smallvec::SmallVec;
 
 /// A key, and what kind of row it is for.
 pub trait RowKey: Sized {
-    /// In which table the row lies.
+    /// The table that holds the row.
     const TABLE: Table;
     /// Its value.
     type Row: Record;
@@ -71,7 +71,7 @@ pub trait RowKey: Sized {
 /// The bytes of a key. Nearly all fit without an allocation.
 pub type KeyBytes = SmallVec<[u8; 96]>;
 
-/// A key that can be read back from its bytes, for walking over rows.
+/// A key that can be decoded from its bytes, for scans.
 pub trait ScannedKey: RowKey {
     /// Reverse of [`RowKey::encode`]; `None`: the bytes are no key of this kind.
     fn decode(bytes: &[u8]) -> Option<Self>;
@@ -79,7 +79,7 @@ pub trait ScannedKey: RowKey {
 
 /// The value of a row.
 pub trait Record: Sized {
-    /// Its bytes. `scratch` is room to work in, so that a row costs one allocation of its own size.
+    /// Its bytes. `scratch` is a reusable buffer, so that a row costs one allocation of its own size.
     fn to_bytes(&self, scratch: &mut Vec<u8>) -> Bytes;
 
     /// Reverse of [`Record::to_bytes`]. Never panics, whatever the bytes are.
@@ -116,7 +116,7 @@ macro_rules! postcard_records {
 }
 pub(crate) use postcard_records;
 
-/// A value without content: the row says all by being there.
+/// An empty value: only the row's existence matters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Present;
 

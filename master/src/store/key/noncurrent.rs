@@ -1,6 +1,6 @@
-//! Versions that are not the current one of their key, and the marks that say a file was removed.
+//! Noncurrent versions and delete markers.
 //!
-//! The newest comes first within its key. Where a mark is the newest, the key has no current row, so listings never meet it.
+//! The newest comes first within its key. If that is a delete marker, the key has no current row, so listings skip it.
 
 use super::file::{BodyLocation, CurrentRow};
 use super::{KeyBytes, KeyReader, KeyWriter, RowKey, ScannedKey, SystemKind, postcard_records};
@@ -26,7 +26,7 @@ pub struct NoncurrentKey {
 pub struct NoncurrentRow {
     /// Whether its stamp is its id; else it is the `null` version.
     pub versioned: bool,
-    /// `None`: a mark.
+    /// `None`: a delete marker.
     pub file: Option<Box<VersionData>>,
 }
 
@@ -39,7 +39,7 @@ pub struct VersionData {
     pub tags: ETags,
     /// Where its bytes are.
     pub body: BodyLocation,
-    /// What was given with it.
+    /// Its attributes.
     pub attributes: Attributes,
 }
 
@@ -52,12 +52,12 @@ impl VersionData {
 }
 
 impl NoncurrentKey {
-    /// What the keys of all versions of a key start with.
+    /// Key prefix of all versions of a key.
     pub(crate) fn of(bucket: BucketId, key: &str) -> Vec<u8> {
         KeyWriter::new().u64(bucket.0).text(key).prefix()
     }
 
-    /// What the keys of all versions of keys with a prefix start with.
+    /// Key prefix of all versions of keys with a prefix.
     pub(crate) fn prefix(bucket: BucketId, prefix: &str) -> Vec<u8> {
         KeyWriter::new().u64(bucket.0).text_start(prefix).prefix()
     }
@@ -86,7 +86,7 @@ impl ScannedKey for NoncurrentKey {
     }
 }
 
-/// Where the `null` version of a key is, if it is an earlier one: bucket, key. So it is found without walking over all versions.
+/// The stamp of a key's `null` version, if it is noncurrent: bucket, key. Finds it without a scan of all versions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NullVersionKey {
     /// In which bucket.
@@ -96,7 +96,7 @@ pub struct NullVersionKey {
 }
 
 impl NullVersionKey {
-    /// What the keys of all such rows start with.
+    /// Key prefix of all such rows.
     pub(crate) fn all() -> Vec<u8> {
         KeyWriter::system(SystemKind::NullVersion).prefix()
     }

@@ -6,12 +6,12 @@ use cairn_common::ids::BucketId;
 use cairn_common::import::ImportJob;
 use cairn_common::old_store::OldStore;
 
-/// With which old store a bucket goes on: its number. No row: with none. A row without one: that is over, and the changed names are being forgotten.
+/// A bucket's old store, by bucket id. No row: none. A row without a store: it was detached, and the changed names are being deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OldStoreKey(pub BucketId);
 
 impl OldStoreKey {
-    /// What the keys of all such rows start with.
+    /// Key prefix of all such rows.
     pub(crate) fn all() -> Vec<u8> {
         KeyWriter::system(SystemKind::OldStore).prefix()
     }
@@ -34,7 +34,7 @@ impl ScannedKey for OldStoreKey {
     }
 }
 
-/// A name that an application has changed in a bucket with an old store: bucket, key. What the old store has under it does not count any more.
+/// A name that an application has changed in a bucket with an old store: bucket, key. The old store's file of that name no longer counts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChangedNameKey {
     /// In which bucket.
@@ -44,7 +44,7 @@ pub struct ChangedNameKey {
 }
 
 impl ChangedNameKey {
-    /// What the keys of all such rows start with whose names start with `prefix`.
+    /// Key prefix of all such rows whose names start with `prefix`.
     pub(crate) fn below(bucket: BucketId, prefix: &str) -> Vec<u8> {
         KeyWriter::system(SystemKind::ChangedName).u64(bucket.0).last(prefix.as_bytes()).prefix()
     }
@@ -67,7 +67,7 @@ impl ScannedKey for ChangedNameKey {
     }
 }
 
-/// The last import that gateways made into a bucket, or make: its number.
+/// The latest import by gateways into a bucket, finished or running, by bucket id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ImportJobKey(pub BucketId);
 

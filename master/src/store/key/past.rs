@@ -1,9 +1,8 @@
-//! The past of buckets: what a reader saw of each key, from when to when; and when what changed. And buckets that begin as a moment of
-//! another one.
+//! Bucket history: the interval in which each version of a key was current, and a log of changes. Also forks.
 //!
-//! The intervals of a key do not overlap. What was there at a stamp is the first one that ends after it, if it had begun by then; if none
-//! ends after it, the current version, if that had begun. So one seek answers, whether or not the bucket keeps versions, and
-//! whatever became of its versions since.
+//! The intervals of a key do not overlap. The version at a stamp is that of the first interval ending after it, if that
+//! had begun by then; if none ends after it, the current version, if that had begun. So one seek answers, whether or
+//! not the bucket keeps versions, and whatever happened to its versions since.
 
 use super::file::CurrentRow;
 use super::noncurrent::VersionData;
@@ -28,14 +27,14 @@ pub struct PastKey {
     pub bucket: BucketId,
     /// Under which key.
     pub key: String,
-    /// The command with this stamp put another in its place, or nothing.
+    /// The stamp of the command that replaced or deleted it.
     pub until: Stamp,
 }
 
-/// What was seen under a key for a time.
+/// A version that was current for a time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PastRow {
-    /// From which stamp on it was seen.
+    /// The stamp from which it was current.
     pub since: Stamp,
     /// When it was committed.
     pub stamp: Stamp,
@@ -53,17 +52,17 @@ impl PastRow {
 }
 
 impl PastKey {
-    /// What the keys of all intervals start with.
+    /// Key prefix of all intervals.
     pub(crate) fn all() -> Vec<u8> {
         vec![INTERVAL]
     }
 
-    /// What the keys of all intervals of a key start with.
+    /// Key prefix of all intervals of a key.
     pub(crate) fn of(bucket: BucketId, key: &str) -> Vec<u8> {
         KeyWriter::new().byte(INTERVAL).u64(bucket.0).text(key).prefix()
     }
 
-    /// What the keys of all intervals of keys with a prefix start with.
+    /// Key prefix of all intervals of keys with a prefix.
     pub(crate) fn prefix(bucket: BucketId, prefix: &str) -> Vec<u8> {
         KeyWriter::new().byte(INTERVAL).u64(bucket.0).text_start(prefix).prefix()
     }
@@ -87,7 +86,7 @@ impl ScannedKey for PastKey {
     }
 }
 
-/// What is seen under a key changed: bucket, when, key; and why. What was there before and after is found by asking for both moments.
+/// A change of a key's current version: bucket, when, key; and why. The versions before and after are looked up at the two stamps.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChangeKey {
     /// In which bucket.
@@ -99,27 +98,27 @@ pub struct ChangeKey {
 }
 
 impl ChangeKey {
-    /// What the keys of all changes start with.
+    /// Key prefix of all changes.
     pub(crate) fn all() -> Vec<u8> {
         vec![CHANGE]
     }
 
-    /// What the keys of all changes of a bucket start with.
+    /// Key prefix of all changes of a bucket.
     pub(crate) fn of(bucket: BucketId) -> Vec<u8> {
         KeyWriter::new().byte(CHANGE).u64(bucket.0).prefix()
     }
 }
 
-/// Why what is seen under a key changed.
+/// Why a key's current version changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ChangeCause {
     /// What was done.
     pub event: EventKind,
-    /// The file became what it was at this stamp: what happened to it in between was taken back.
+    /// The file was restored to its state at this stamp: the changes in between were undone.
     pub back_to: Option<Stamp>,
 }
 
-/// First byte of the row of a change that took others back. All others have the form that there was before.
+/// First byte of the row of a change that undid others. All other rows keep the earlier format.
 const BACK_FORMAT: u8 = 2;
 
 impl Record for ChangeCause {
@@ -157,32 +156,32 @@ impl ScannedKey for ChangeKey {
     }
 }
 
-/// How far the past of a bucket goes back. Stays after the bucket is removed, until nothing is left of its past.
+/// How far back a bucket's history reaches. Outlives the bucket until all of its history is deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct HistoryHorizon {
-    /// For how long what was seen is kept, in milliseconds.
+    /// How long history is kept, in milliseconds.
     pub window_ms: u64,
-    /// What was there is known from this stamp on; before it, for the stamps of snapshots only.
+    /// The bucket's contents are known from this stamp on; before it, only at the stamps of snapshots.
     pub exact_from: Stamp,
-    /// Changes before this stamp were looked at: what is left of them is in a snapshot.
+    /// Changes before this stamp were scanned: what is left of them is in a snapshot.
     pub looked_to: Stamp,
-    /// Where in the queue of what is due its next look is; `None`: there is nothing to look for.
+    /// When its next scan is due in the release queue; `None`: there is nothing to scan for.
     pub due: Option<Stamp>,
 }
 
-/// A snapshot of a bucket: bucket, when. What was seen then is kept as long as it is there.
+/// A snapshot of a bucket: bucket, when. Versions current then are kept while it exists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SnapshotKey {
     /// Of which bucket.
     pub bucket: BucketId,
-    /// Of which moment.
+    /// Its point in time.
     pub stamp: Stamp,
 }
 
 /// What is known about a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotRow {
-    /// Its name, which no other snapshot of the bucket has; `None`: it is there for its forks alone.
+    /// Its name, which no other snapshot of the bucket has; `None`: it exists only for its forks.
     pub name: Option<SnapshotName>,
     /// How many files there were.
     pub files: u64,
@@ -192,7 +191,7 @@ pub struct SnapshotRow {
     pub forks: Vec<BucketName>,
 }
 
-/// A bucket that was forked: its number.
+/// A bucket that was forked: its id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ForkKey(pub BucketId);
 
@@ -203,13 +202,13 @@ pub struct ForkRow {
     pub of: BucketId,
     /// Its name: it cannot be removed before its forks.
     pub name: BucketName,
-    /// What was there then. There is a snapshot of it.
+    /// The point in time that was forked. A snapshot of it exists.
     pub at: Stamp,
     /// When the fork was made.
     pub made: Stamp,
 }
 
-/// A key of a fork that is not looked up in the bucket it was made from any more: bucket, key. What the fork shows of it, it has itself.
+/// A key of a fork that is no longer looked up in the source bucket: bucket, key. Only the fork's own rows count.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ForkOwnKey {
     /// Which fork.
@@ -218,7 +217,7 @@ pub struct ForkOwnKey {
     pub key: String,
 }
 
-/// Up to when the history of a bucket was given up for its room, though it is kept for longer: its number. Value: changes up to this stamp.
+/// How far a bucket's history was discarded early to free space, by bucket id. Value: the stamp up to which changes are discarded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ShortenedKey(pub BucketId);
 
@@ -232,12 +231,12 @@ impl RowKey for ShortenedKey {
 }
 
 impl SnapshotKey {
-    /// What the keys of all snapshots start with.
+    /// Key prefix of all snapshots.
     pub(crate) fn all() -> Vec<u8> {
         KeyWriter::system(SystemKind::Snapshot).prefix()
     }
 
-    /// What the keys of all snapshots of a bucket start with.
+    /// Key prefix of all snapshots of a bucket.
     pub(crate) fn of(bucket: BucketId) -> Vec<u8> {
         KeyWriter::system(SystemKind::Snapshot).u64(bucket.0).prefix()
     }
@@ -270,7 +269,7 @@ impl RowKey for ForkKey {
 }
 
 impl ForkKey {
-    /// What the keys of all forks start with.
+    /// Key prefix of all forks.
     pub(crate) fn all() -> Vec<u8> {
         KeyWriter::system(SystemKind::Fork).prefix()
     }
@@ -285,12 +284,12 @@ impl ScannedKey for ForkKey {
 }
 
 impl ForkOwnKey {
-    /// What the keys of all such rows start with.
+    /// Key prefix of all such rows.
     pub(crate) fn all() -> Vec<u8> {
         vec![OWN]
     }
 
-    /// What the keys of all such rows of a fork start with.
+    /// Key prefix of all such rows of a fork.
     pub(crate) fn of(bucket: BucketId) -> Vec<u8> {
         KeyWriter::new().byte(OWN).u64(bucket.0).prefix()
     }

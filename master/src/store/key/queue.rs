@@ -1,4 +1,4 @@
-//! What is to be done at some stamp: the release queue and its neighbours.
+//! Work that is due at a stamp: the release queue and related rows.
 
 use super::{KeyBytes, KeyReader, KeyWriter, RowKey, ScannedKey, SystemKind, postcard_records};
 use crate::store::Table;
@@ -17,7 +17,7 @@ pub struct DueKey {
 /// What is due.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Due {
-    /// The references of a manifest that nothing needs are let go. Value: when it left its last place.
+    /// Drops the references of an unreferenced manifest. Value: when it lost its last reference.
     Release(ManifestId),
     /// A staged upload ends, unless it was appended to since.
     Staging(UploadId),
@@ -27,23 +27,23 @@ pub enum Due {
     Window(SessionId, WindowId),
     /// An upload that is appended to ends.
     Appended(UploadId),
-    /// A stamp is held no more, unless it was given more time since.
+    /// A hold expires, unless it was extended since.
     Hold(Stamp),
-    /// Something of the past of a bucket is older than it is kept.
+    /// Part of a bucket's history has expired.
     Past(BucketId),
-    /// A hold ended before its time: what is due at this stamp, when it would have ended, is looked at now.
+    /// A hold ended early: work that is due at this stamp, its original expiry, is rechecked now.
     Held(Stamp),
     /// The grace for readers was lowered: releases that wait for longer are brought forward. Value: the due stamp that is looked at next.
     ShorterGrace,
 }
 
 impl DueKey {
-    /// What the keys of all that is due start with.
+    /// Key prefix of the whole queue.
     pub(crate) fn all() -> Vec<u8> {
         KeyWriter::system(SystemKind::Due).prefix()
     }
 
-    /// What the keys of all that is due at `stamp` or later do not come before.
+    /// Lower bound of the keys of everything due at `stamp` or later.
     pub(crate) fn from(stamp: Stamp) -> Vec<u8> {
         KeyWriter::system(SystemKind::Due).u64(stamp.0).prefix()
     }
@@ -51,7 +51,7 @@ impl DueKey {
 
 impl RowKey for DueKey {
     const TABLE: Table = Table::System;
-    /// For a release: when the manifest left its last place. For others: when the row was made.
+    /// For a release: when the manifest lost its last reference. For others: when the row was made.
     type Row = Stamp;
 
     fn encode(&self) -> KeyBytes {
@@ -91,21 +91,21 @@ impl ScannedKey for DueKey {
     }
 }
 
-/// A stamp whose state someone still needs (a backup, a snapshot): what was there then is not let go.
+/// A stamp whose state is still needed (a backup, a snapshot): data that existed then is not released.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HoldKey(pub Stamp);
 
 /// Why a stamp is held.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HoldRow {
-    /// For people.
+    /// For operators.
     pub purpose: String,
     /// When it ends.
     pub until: Stamp,
 }
 
 impl HoldKey {
-    /// What the keys of all holds start with.
+    /// Key prefix of all holds.
     pub(crate) fn all() -> Vec<u8> {
         KeyWriter::system(SystemKind::Hold).prefix()
     }

@@ -18,15 +18,15 @@ pub struct SessionRow {
     pub owner: Caller,
     /// Its life without renewal, in milliseconds.
     pub ttl_ms: u64,
-    /// When it ends without renewal. It does end only by a command.
+    /// When it expires without renewal. Only a command actually ends it.
     pub expires: Stamp,
 }
 
-/// How far a session has come: its id. Apart from [`SessionKey`] because every command changes it.
+/// A session's progress: its id. Separate from [`SessionKey`] because every command changes it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProgressKey(pub SessionId);
 
-/// How far a session has come. Its answers have numbers from `lowest` to before `next`.
+/// A session's progress. Its answers have numbers from `lowest` to before `next`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProgressRow {
     /// Answers below this number are forgotten.
@@ -67,7 +67,7 @@ impl RowKey for SessionKey {
 }
 
 impl SessionKey {
-    /// What the keys of all sessions start with.
+    /// Key prefix of all sessions.
     pub(crate) fn all() -> Vec<u8> {
         KeyWriter::sessions(SessionKind::Session).prefix()
     }
@@ -100,7 +100,7 @@ impl RowKey for AnswerKey {
 }
 
 impl AnswerKey {
-    /// What the keys of all answers start with.
+    /// Key prefix of all answers.
     pub(crate) fn all() -> Vec<u8> {
         KeyWriter::sessions(SessionKind::Answer).prefix()
     }
@@ -115,12 +115,12 @@ impl ScannedKey for AnswerKey {
 }
 
 impl WindowKey {
-    /// What the keys of all windows start with.
+    /// Key prefix of all windows.
     pub(crate) fn all() -> Vec<u8> {
         KeyWriter::sessions(SessionKind::Window).prefix()
     }
 
-    /// What the keys of a session's windows start with.
+    /// Key prefix of a session's windows.
     pub(crate) fn of(session: SessionId) -> Vec<u8> {
         KeyWriter::sessions(SessionKind::Window).u64(session.0).prefix()
     }
@@ -144,7 +144,7 @@ impl ScannedKey for WindowKey {
 }
 
 impl WindowStartKey {
-    /// What the keys of all windows start with.
+    /// Key prefix of all windows.
     pub(crate) fn all() -> Vec<u8> {
         KeyWriter::sessions(SessionKind::WindowStart).prefix()
     }

@@ -23,15 +23,15 @@ pub struct StagingRow {
     pub bucket: BucketId,
     /// Whose bucket that is.
     pub tenant: TenantId,
-    /// Copies that the bucket asks for; `None`: the cluster's number.
+    /// The bucket's replica count; `None`: the cluster default.
     pub replicas: Option<u8>,
-    /// Who began it: nobody else can append to it or commit it, since its id is easily guessed.
+    /// The caller that began it: no other can append to it or commit it, since its id is easily guessed.
     pub owner: Caller,
     /// How the file is cut.
     pub chunking: Chunking,
     /// The root over the segments so far.
     pub hasher: RootHasher,
-    /// Durable copies of its least copied chunk so far; `None`: it has no chunks yet.
+    /// Durable replicas of its least replicated chunk so far; `None`: it has no chunks yet.
     pub copies: Option<u8>,
     /// When it began or was last appended to.
     pub touched: Stamp,
@@ -43,7 +43,7 @@ impl StagingKey {
         ManifestId(self.0.0)
     }
 
-    /// What the keys of all staged uploads start with.
+    /// Key prefix of all staged uploads.
     pub(crate) fn all() -> Vec<u8> {
         KeyWriter::system(SystemKind::Staging).prefix()
     }
@@ -91,17 +91,17 @@ pub struct MultipartRow {
 }
 
 impl MultipartKey {
-    /// What the keys of all uploads of a file start with.
+    /// Key prefix of all uploads of a file.
     pub(crate) fn of(bucket: BucketId, key: &str) -> Vec<u8> {
         KeyWriter::system(SystemKind::Multipart).u64(bucket.0).text(key).prefix()
     }
 
-    /// What the keys of a bucket's uploads start with whose file keys start with `prefix`.
+    /// Key prefix of a bucket's uploads whose file keys start with `prefix`.
     pub(crate) fn prefix(bucket: BucketId, prefix: &str) -> Vec<u8> {
         KeyWriter::system(SystemKind::Multipart).u64(bucket.0).text_start(prefix).prefix()
     }
 
-    /// What the keys of all uploads of all buckets start with.
+    /// Key prefix of all uploads of all buckets.
     pub(crate) fn all() -> Vec<u8> {
         KeyWriter::system(SystemKind::Multipart).prefix()
     }
@@ -147,9 +147,9 @@ pub struct PartRow {
     pub root: Root,
     /// Its length, in bytes.
     pub length: u64,
-    /// Its tag: MD5 of its bytes where they came through a gateway.
+    /// Its ETag: MD5 of its bytes where they came through a gateway.
     pub md5: [u8; 16],
-    /// Durable copies of its least copied chunk.
+    /// Durable replicas of its least replicated chunk.
     pub copies: u8,
     /// When it was made.
     pub stamp: Stamp,
@@ -160,12 +160,12 @@ pub struct PartRow {
 }
 
 impl PartKey {
-    /// What the keys of all parts start with.
+    /// Key prefix of all parts.
     pub(crate) fn all() -> Vec<u8> {
         KeyWriter::system(SystemKind::Part).prefix()
     }
 
-    /// What the keys of an upload's parts start with.
+    /// Key prefix of an upload's parts.
     pub(crate) fn of(upload: UploadId) -> Vec<u8> {
         KeyWriter::system(SystemKind::Part).u64(upload.0).prefix()
     }
@@ -192,14 +192,14 @@ impl ScannedKey for PartKey {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FinishedKey(pub UploadId);
 
-/// How a multipart upload ended, for a client that asks again.
+/// How a multipart upload ended, for a client that retries.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FinishedRow {
     /// In which bucket it was.
     pub bucket: BucketId,
     /// Of which key.
     pub key: String,
-    /// The version it became; `None`: it was given up.
+    /// The version it became; `None`: it was aborted.
     pub committed: Option<Committed>,
 }
 
@@ -216,7 +216,7 @@ impl RowKey for FinishedKey {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AppendedKey(pub UploadId);
 
-/// Where to find it when its time is over.
+/// Where to find it when it expires.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AppendedRow {
     /// In which bucket.

@@ -1,4 +1,4 @@
-//! Webhooks, and how far each of them is with the events of the buckets that have notifications for it.
+//! Webhooks, and their delivery positions in the buckets that notify them.
 
 use super::{KeyBytes, KeyReader, KeyWriter, RowKey, ScannedKey, SystemKind, postcard_records};
 use crate::store::Table;
@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 pub struct WebhookKey(pub WebhookName);
 
 impl WebhookKey {
-    /// What the keys of all webhooks start with.
+    /// Key prefix of all webhooks.
     pub(crate) fn all() -> Vec<u8> {
         KeyWriter::system(SystemKind::Webhook).prefix()
     }
@@ -35,7 +35,7 @@ impl ScannedKey for WebhookKey {
     }
 }
 
-/// The events of a bucket on their way to a webhook: webhook, bucket.
+/// Delivery of a bucket's events to a webhook: webhook, bucket.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeliveryKey {
     /// To which webhook.
@@ -44,24 +44,24 @@ pub struct DeliveryKey {
     pub bucket: BucketId,
 }
 
-/// How far a webhook is with the events of a bucket.
+/// A webhook's delivery position in a bucket's events.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeliveryRow {
     /// The bucket's name.
     pub bucket: BucketName,
     /// It has all events up to here.
     pub at: EventPosition,
-    /// When it was last noticed that some were forgotten before it could be sent them.
+    /// When events were last found to have expired before delivery.
     pub lost: Option<Stamp>,
 }
 
 impl DeliveryKey {
-    /// What the keys of all deliveries start with.
+    /// Key prefix of all deliveries.
     pub(crate) fn all() -> Vec<u8> {
         KeyWriter::system(SystemKind::Delivery).prefix()
     }
 
-    /// What the keys of all deliveries to a webhook start with.
+    /// Key prefix of all deliveries to a webhook.
     pub(crate) fn to(webhook: &WebhookName) -> Vec<u8> {
         KeyWriter::system(SystemKind::Delivery).text(webhook.as_str()).prefix()
     }

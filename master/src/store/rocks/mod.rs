@@ -1,9 +1,9 @@
 //! Rows in RocksDB.
 //!
-//! There is no write-ahead log: the Raft log is one already, and a second would double what every commit writes. So a batch is
-//! durable only when the memtables that hold it are flushed. All tables are flushed together (`atomic_flush`), and each batch
-//! carries its [`Position`] in the same write, so what a crash leaves is the state at one position, never a mixture;
-//! [`MetaStore::flushed`] reads that position back from the files alone.
+//! There is no write-ahead log: the Raft log is one already, and a second would double what every commit writes. So a
+//! batch is durable only when the memtables that hold it are flushed. All tables are flushed together (`atomic_flush`),
+//! and each batch carries its [`Position`] in the same write, so what a crash leaves is the state at one position,
+//! never a mixture; [`MetaStore::flushed`] reads that position from the files alone.
 
 mod options;
 mod settings_cache;
@@ -91,7 +91,7 @@ fn position(row: Option<&[u8]>) -> Result<Position, StoreError> {
     wire::decode(row).map_err(|reason| StoreError::Damaged(format!("position: {reason}")))
 }
 
-/// What RocksDB says, sorted by what it means.
+/// Maps a RocksDB error to a store error.
 fn failed(error: rocksdb::Error) -> StoreError {
     match error.kind() {
         ErrorKind::Corruption => StoreError::Damaged(error.into_string()),

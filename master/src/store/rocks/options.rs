@@ -20,8 +20,8 @@ impl RocksMemory {
     /// A budget of `cache_bytes` for reading and `buffer_bytes` for writing. The second is where a flush begins; while it runs,
     /// up to half as much again is used.
     pub fn new(cache_bytes: usize, buffer_bytes: usize) -> RocksMemory {
-        // Writers are not stalled when the budget is used up: it is shared, and one database must not wait for another that
-        // has nothing to write. Each database bounds its own memtables instead.
+        // Writers do not stall when the budget is used up: it is shared, and one database must not wait for another
+        // that has nothing to write. Each database bounds its own memtables instead.
         RocksMemory {
             cache: Cache::new_hyper_clock_cache(cache_bytes, 0),
             buffers: WriteBufferManager::new_write_buffer_manager(buffer_bytes, false),
@@ -42,9 +42,9 @@ const ARENA_BYTES: usize = 128 << 10;
 const SCANNED_BLOCK_BYTES: usize = 16 << 10;
 /// Tables that are read by key.
 const POINT_BLOCK_BYTES: usize = 4 << 10;
-/// Part of a memtable that is a filter, where most rows that are asked for are not in it.
+/// Part of a memtable that is a filter, where most lookups miss.
 const MEMTABLE_FILTER_RATIO: f64 = 0.02;
-/// Of this many rows side by side …
+/// Of this many rows in sequence …
 const TOMBSTONE_WINDOW: usize = 1024;
 /// … so many removed ones make RocksDB compact the file: a listing after a mass delete walks over all of them.
 const TOMBSTONES: usize = 512;
@@ -71,12 +71,12 @@ pub(super) fn database(memory: &RocksMemory) -> Options {
     options
 }
 
-/// Whether rows of a table are mostly read side by side.
+/// Whether rows of a table are mostly read in sequence.
 fn is_scanned(table: Table) -> bool {
     matches!(table, Table::Current | Table::Segments | Table::History | Table::Past)
 }
 
-/// Whether a table is mostly asked for rows that it does not have: new keys, new chunks, bytes with one holder.
+/// Whether most lookups in a table miss: new keys, new chunks, bodies with one reference.
 fn is_probed(table: Table) -> bool {
     matches!(table, Table::Current | Table::References | Table::System)
 }
@@ -89,7 +89,7 @@ pub(super) fn table(table: Table, memory: &RocksMemory) -> Options {
     blocks.set_cache_index_and_filter_blocks_with_high_priority(true);
     blocks.set_pin_l0_filter_and_index_blocks_in_cache(true);
     blocks.set_bloom_filter(10.0, false);
-    // In pieces of a block: those of a whole file have a megabyte, and a lookup would read them anew once the cache cannot hold all.
+    // Partitioned into blocks: those of a whole file take a megabyte, and lookups would reread them once the cache cannot hold all.
     blocks.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
     blocks.set_partition_filters(true);
     blocks.set_optimize_filters_for_memory(true);
@@ -104,7 +104,7 @@ pub(super) fn table(table: Table, memory: &RocksMemory) -> Options {
     let buffer_bytes = memory.buffers.get_buffer_size();
     let mut options = Options::default();
     options.set_block_based_table_factory(&blocks);
-    // Nearly all rows lie on the last level; on the way there they are written anew again and again.
+    // Nearly all rows are on the last level; on the way there they are rewritten repeatedly.
     options.set_compression_type(DBCompressionType::None);
     options.set_bottommost_compression_type(DBCompressionType::Lz4);
     options.set_write_buffer_manager(&memory.buffers);

@@ -1,7 +1,7 @@
-//! Rows that nearly every request reads and that change only when somebody changes a setting, kept in memory: buckets and what
-//! they are set to, access keys. RocksDB would look for each of them in memtables and files again and again.
+//! In-memory cache of rows that nearly every request reads and that change only with a setting: buckets, their
+//! settings, access keys. RocksDB would search memtables and files for them on every read.
 //!
-//! What is kept is right for one *edition* of these rows: the time between two batches that change any of them. A snapshot
+//! The cache is valid for one *edition* of these rows: the time between two batches that change any of them. A snapshot
 //! belongs to the edition in which it was taken, and reads from memory for as long as that lasts.
 
 use crate::store::key::SystemKind;
@@ -40,20 +40,20 @@ const BYTES_MAX: usize = 4 << 20;
 /// What a row costs beside its key and its value, in bytes.
 const ROW_BYTES: usize = 96;
 
-/// The rows, as far as they were asked for. `None`: there is no such row.
+/// The rows that were requested so far. `None`: there is no such row.
 #[derive(Default)]
 pub(super) struct SettingsCache(RwLock<Kept>);
 
 #[derive(Default)]
 struct Kept {
     edition: u64,
-    /// A batch that changes such rows is being written: nobody can say which edition a reader sees.
+    /// A batch that changes such rows is being written: the edition that a reader sees is unknown.
     is_changing: bool,
     rows: FastMap<Box<[u8]>, Option<Bytes>>,
     bytes: usize,
 }
 
-/// Which edition a reader sees; `None`: it cannot be said, and the reader asks the database.
+/// Which edition a reader sees; `None`: unknown, so the reader queries the database.
 pub(super) type CacheVersion = Option<u64>;
 
 fn is_settled(table: Table, key: &[u8]) -> bool {
@@ -77,13 +77,13 @@ fn weight(key: &[u8], value: Option<&Bytes>) -> usize {
 }
 
 impl SettingsCache {
-    /// Takes a picture of the database, and says which edition it shows.
+    /// Takes a snapshot of the database, and returns which edition it shows.
     pub(super) fn at<T>(&self, take: impl FnOnce() -> T) -> (CacheVersion, T) {
         let kept = self.read();
         (kept.edition(), take())
     }
 
-    /// The edition of now.
+    /// The current edition.
     pub(super) fn now(&self) -> CacheVersion {
         self.read().edition()
     }
@@ -121,7 +121,7 @@ impl SettingsCache {
         Ok(value)
     }
 
-    /// Has a batch written. If it changes such rows, a new edition begins with it, also if it fails: nobody knows what it has done.
+    /// Writes a batch. If it changes such rows, a new edition begins, even if the write fails: its effect is then unknown.
     pub(super) fn change<T>(&self, batch: &WriteBatch, write: impl FnOnce() -> T) -> T {
         let mut changed = batch.keys(Table::System).filter(|key| is_settled(Table::System, key)).peekable();
         if changed.peek().is_none() {

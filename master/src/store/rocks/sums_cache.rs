@@ -1,4 +1,4 @@
-//! The sums of slots, kept in memory from the first question on and changed with each batch. So the rounds of chunkservers read no references, however many there
+//! The sums of slots, kept in memory from the first query on and updated with each batch. So the rounds of chunkservers read no references, however many there
 //! are. They are no part of the state: a restart reads each slot once. Memory: about 100 bytes a slot.
 
 use crate::store::key::{Record as _, ReferenceKey, ReferenceRow, ScannedKey as _};
@@ -18,7 +18,7 @@ struct KeptSlot {
 }
 
 impl SumsCache {
-    /// The sums of a slot as they are in `now`, which is the store itself. Reading them holds up no batch.
+    /// The sums of a slot as they are in `now`, which is the store itself. Reading them blocks no batch.
     pub(super) fn get(&self, now: &dyn MetaView, slot: Slot) -> Result<SlotSums, StoreError> {
         let writes = match self.lock().entry(slot).or_default() {
             KeptSlot { sums: Some(sums), .. } => return Ok(sums.clone()),
@@ -31,7 +31,7 @@ impl SumsCache {
         Ok(sums)
     }
 
-    /// Has a batch written. If that fails, nobody knows what it has done, and nothing stays kept.
+    /// Writes a batch. If that fails, its effect is unknown, and all cached sums are dropped.
     pub(super) fn change(
         &self,
         now: &dyn MetaView,

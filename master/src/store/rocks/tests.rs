@@ -13,7 +13,7 @@ use tempfile::TempDir;
 
 const CRASHER: &str = "CAIRN_TEST_CRASH_DIR";
 
-/// A store in a folder of its own.
+/// A store in a directory of its own.
 struct Temporary {
     store: RocksStore,
     _folder: TempDir,
@@ -78,7 +78,7 @@ fn rocks_cursors_walk_like_a_sorted_map() {
             cursor.advance().unwrap();
         }
         temporary.store.write(&clear, &at(0)).unwrap();
-        // Now and then what was removed lies in files.
+        // Now and then what was removed is in files.
         flushes.set(flushes.get() + 1);
         if flushes.get() % 20 == 0 {
             temporary.store.flush().unwrap();
@@ -107,7 +107,7 @@ fn two_processes_cannot_open_one_store() {
     assert!(matches!(RocksStore::open(folder.path(), &memory()), Err(StoreError::Failed(_))));
 }
 
-/// Entry `n` of the crash test: writes `n` in rows of several tables, large enough that memtables fill up by themselves.
+/// Entry `n` of the crash test: writes `n` in rows of several tables, large enough that memtables fill up on their own.
 fn entry(n: u64) -> (WriteBatch, Position) {
     let mut batch = WriteBatch::new();
     let number = Bytes::copy_from_slice(&n.to_be_bytes());

@@ -8,7 +8,7 @@ use rocksdb::{DB, DBRawIteratorWithThreadMode, ReadOptions, Snapshot};
 
 type RawIterator<'a> = DBRawIteratorWithThreadMode<'a, DB>;
 
-/// The rows at one moment.
+/// The rows at one point in time.
 pub(super) struct RocksSnapshot<'a> {
     db: &'a DB,
     /// Reads at the snapshot, which must outlive it: fields are dropped in their order.
@@ -98,7 +98,7 @@ impl Cursor for RocksCursor<'_> {
 }
 
 impl RocksCursor<'_> {
-    /// An iterator that stopped at damage looks like one at its end; only its status tells.
+    /// An iterator that stopped at damage looks like one at its end; only its status differs.
     fn settle(&self) -> Result<(), StoreError> {
         if self.iterator.valid() { Ok(()) } else { self.iterator.status().map_err(failed) }
     }
