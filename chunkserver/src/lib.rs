@@ -1,7 +1,7 @@
 //! The chunkserver: keeps chunks on any number of disks, and attests what is durable.
 //!
 //! Read from the bottom up: [`store`] (packs, index, volumes), [`Service`] (the calls, with their tokens), [`api`] (the calls
-//! on the network), [`Chunkserver`] (a start against the masters, and what goes on from there).
+//! on the network), [`Chunkserver`] (a start against the masters, and its background tasks).
 //!
 //! A write: `api/put_chunk.rs` → `service` → `store/node` → `store/volume/append.rs` → `store/volume/group.rs` →
 //! `store/volume/active.rs`, where the one fdatasync is. A read: `api/get_chunk.rs` → `service` → `store/volume/read.rs`.

@@ -235,7 +235,7 @@ pub(crate) struct TestNode {
     pub(crate) clock: TestClock,
     pub(crate) config: ChunkserverConfig,
     pub(crate) identity: Identity,
-    /// Whether its work is done by threads of its own, as it is in a process, or by whoever waits for it.
+    /// Whether its work is done by threads of its own, as it is in a process, or by the waiting caller.
     pub(crate) threads: PoolMode,
 }
 
@@ -289,8 +289,8 @@ impl TestNode {
         self.unlocked().await;
     }
 
-    /// Waits until nobody holds the disks. Upkeep that was broken off leaves threads behind that finish what they do, and hold the
-    /// volumes until then; a process that ends takes them along.
+    /// Waits until the disks are unlocked. Interrupted upkeep leaves threads behind that finish what they do, and hold the volumes
+    /// until then; a process that ends takes them along.
     pub(crate) async fn unlocked(&self) {
         for disk in &self.config.disks {
             while let Err(FolderError::Locked(_)) = VolumeFolder::lock(Arc::new(self.disk.clone()), &disk.path) {

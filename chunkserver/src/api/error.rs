@@ -1,4 +1,4 @@
-//! Errors as HTTP answers: a status for whoever looks at one, and the encoded error for our clients.
+//! Errors as HTTP responses: a status for operators, and the encoded error for our clients.
 
 use axum::response::{IntoResponse, Response};
 use cairn_common::auth::TokenError;

@@ -1,8 +1,8 @@
 //! `GET /v1/chunks/ADDRESS?start=&end=`: the outboard of a chunk, then the groups that cover the range.
 //!
-//! The body is read from disk piece by piece, one piece ahead of the socket. A reader that takes none for a while is given up, so
-//! that it holds neither memory nor a place for long. Should the disk fail in the middle, the connection breaks: the length was
-//! announced, so nobody takes the rest for the whole.
+//! The body is read from disk piece by piece, one piece ahead of the socket. A reader that stalls is disconnected, so that it
+//! holds neither memory nor a slot for long. Should the disk fail in the middle, the connection breaks: the length was announced,
+//! so no client mistakes a part for the whole.
 
 use super::Api;
 use super::error::ApiError;
@@ -47,7 +47,7 @@ pub(super) async fn get_chunk(
     let (chunk_length, outboard) = (reader.length(), reader.outboard().clone());
     let body_length = outboard.len() as u64 + u64::from(groups.bytes());
     let mut outgoing = Outgoing { service: Arc::clone(&api.service), address, reader, left: groups };
-    // The first piece is read before the answer begins, so that a disk that fails at once is an error with a name.
+    // The first piece is read before the response begins, so that a disk that fails immediately gives a specific error.
     let first = outgoing.next().await.map_err(|error| api.service.failed(address, error.into()))?;
     let (sender, pieces) = mpsc::channel(1);
     tokio::spawn(outgoing.send(sender, Arc::clone(&api.clock), permit));

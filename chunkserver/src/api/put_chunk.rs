@@ -1,7 +1,7 @@
 //! `PUT /v1/chunks/ADDRESS`: a chunk body comes in.
 //!
-//! In this order: who asks and for what, room for the body, the body, its hash, the store. A body that is refused is still
-//! read to its end (and thrown away), so that the answer arrives instead of a broken connection.
+//! In this order: authorization, memory for the body, the body, its hash, the store. A body that is refused is still read
+//! to its end (and thrown away), so that the response arrives instead of a broken connection.
 
 use super::Api;
 use super::error::ApiError;
@@ -42,7 +42,7 @@ pub(super) async fn put_chunk(
     }
 }
 
-/// Checks the request's head and waits for room for its body.
+/// Checks the request's head and waits for memory for its body.
 async fn admit(
     api: &Api,
     address: &str,
@@ -112,7 +112,7 @@ async fn discard(api: &Api, mut body: Body) {
     }
 }
 
-/// The next piece of a body; `None` at its end. A body that makes no progress, or is not done by `deadline`, is given up: it
+/// The next piece of a body; `None` at its end. A body that makes no progress, or is not done by `deadline`, is aborted: it
 /// holds memory.
 async fn next(api: &Api, body: &mut Body, deadline: Duration) -> Result<Option<Bytes>, ChunkError> {
     loop {
@@ -128,7 +128,7 @@ async fn next(api: &Api, body: &mut Body, deadline: Duration) -> Result<Option<B
         match frame {
             None => return Ok(None),
             Some(Err(error)) => return Err(bad_request(&error)),
-            // Trailers say nothing to us.
+            // Trailers are ignored.
             Some(Ok(frame)) => {
                 if let Ok(data) = frame.into_data() {
                     return Ok(Some(data));

@@ -1,4 +1,4 @@
-//! Who may open frame connections to a chunkserver: anyone, as nobody; and masters, who can derive this node's key.
+//! Who may open frame connections to a chunkserver: anonymous clients, and masters, who can derive this node's key.
 
 use async_trait::async_trait;
 use cairn_common::auth::{NodeKey, Secret};

@@ -30,9 +30,9 @@ pub struct Service {
     clock: Arc<dyn Clock>,
     windows: WindowQuotas,
     view: Arc<ClusterView>,
-    /// Copies that are read back for others at the same time.
+    /// Limits concurrent verifications of replicas for other nodes.
     confirms: Semaphore,
-    /// Another process runs under this node's name: this one must not attest anything any more.
+    /// Another process runs under this node's name: this one must no longer attest anything.
     fenced: AtomicBool,
 }
 
@@ -49,12 +49,12 @@ impl Service {
         &self.view
     }
 
-    /// The volumes behind it.
+    /// The underlying volumes.
     pub fn store(&self) -> &Arc<Store> {
         &self.store
     }
 
-    /// Replaces the keys that tokens are checked and receipts made with. What was made with `before` counts as well.
+    /// Replaces the keys that tokens are checked and receipts made with. What was made with `before` stays valid.
     pub fn set_keys(&self, newest: TokenKeys, before: Option<TokenKeys>) {
         self.keys.set(newest, before);
     }
@@ -81,7 +81,7 @@ impl Service {
         Ok((reader, groups))
     }
 
-    /// A copy could not be read: the disk is asked about it again, behind the caller's back, and the copy set aside if it stays so.
+    /// A replica could not be read: it is verified again in the background, and quarantined if it still fails.
     pub(crate) fn failed(&self, address: ChunkAddress, error: ReadError) -> ChunkError {
         if let ReadError::Disk(error) = &error
             && DiskErrorKind::condemns(error)
@@ -91,13 +91,13 @@ impl Service {
             tokio::spawn(async move { store.verify_reported(address).await });
         }
         match (error, self.missing_disk()) {
-            // It may lie there: nobody may take it for lost while the disk can come back.
+            // It may be on that disk: it must not count as lost while the disk can return.
             (ReadError::Absent, Some(disk)) => ChunkError::Volume(format!("its disk {disk} is missing")),
             (error, _) => read_error(error),
         }
     }
 
-    /// A disk that the masters count on, and that this run began without.
+    /// A disk that the masters expect, and that this run began without.
     fn missing_disk(&self) -> Option<String> {
         let membership = self.view.membership()?;
         let is_here = |id: VolumeId| self.store.volumes().iter().any(|volume| volume.id() == id);
@@ -192,7 +192,7 @@ impl ChunkService for Service {
         Ok(())
     }
 
-    /// The ring is looked at before the disk and after it: the answer is given at the ring that was asked about, or not at all.
+    /// The ring is checked before and after the disk read: the reply holds for the requested ring, or is an error.
     async fn confirm(&self, request: ConfirmChunk) -> Result<u32, ChunkError> {
         let ConfirmChunk { address, token, epoch, stamp } = request;
         self.keys.check_confirm(&token, &address, stamp, self.clock.wall_ms())?;

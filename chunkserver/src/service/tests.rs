@@ -142,7 +142,7 @@ async fn who_may_read_everything_gets_a_receipt_for_a_name_after_the_copy_was_re
     assert_eq!((receipt.window, receipt.length), (WindowId(9), 100_000));
     // From now on it is this window's, and protected as long as this window is open.
     service.touch(put_request(&chunk, 9)).await.unwrap();
-    // Whoever marks a token of their own as a finding one has no token.
+    // A token whose holder sets `allows_dedup` on it is invalid.
     let PutChunk { address, token, epoch } = put_request(&chunk, 8);
     let forged = PutChunk { address, token: WriteToken { allows_dedup: true, ..token }, epoch };
     assert_eq!(service.touch(forged).await, Err(ChunkError::Token(TokenError::Invalid)));

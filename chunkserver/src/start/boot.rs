@@ -1,4 +1,4 @@
-//! The conversation with the masters at a start, and the volumes that come up between its two halves.
+//! The boot handshake with the masters, and starting the volumes between its two halves.
 
 use super::disks::{Candidate, FailedDisk, forget_declared, set_apart, to_declare_new};
 use super::{ChunkserverConfig, ChunkserverSeams, Identity, StartError};
@@ -157,7 +157,7 @@ pub(super) async fn serve(
     command_until_answered(seams, master, identity.node, command).await.map(|_| ()).map_err(StartError::Refused)
 }
 
-/// Sends a command until it is answered by a master that leads. The commands of a start may be executed twice.
+/// Sends a command until it is answered by the leader. The commands of a start may be executed twice.
 async fn command_until_answered(
     seams: &ChunkserverSeams,
     master: &dyn Master,
@@ -185,7 +185,7 @@ async fn until_answered(
     }
 }
 
-/// Sends a command once, in the node's own name.
+/// Sends a command once, as the node itself.
 pub(crate) async fn call(master: &dyn Master, node: NodeId, command: Command) -> Result<CommandOutput, MasterError> {
     let request = MasterRequest::Write { session: None, command };
     done(master.call(&Caller::Node(node), MasterCall { actor: None, request }).await?)

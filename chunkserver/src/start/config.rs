@@ -1,4 +1,4 @@
-//! What a chunkserver is told and given.
+//! A chunkserver's configuration and seams.
 
 use crate::store::index::Indexes;
 use crate::upkeep::UpkeepSettings;
@@ -8,7 +8,7 @@ use cairn_common::seam::{Clock, Disk, Pool, Random, Transport};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// Who the node is, from when it joined.
+/// The node's identity, assigned when it joined.
 #[derive(Clone, Debug)]
 pub struct Identity {
     /// Its cluster.
@@ -38,14 +38,14 @@ pub struct ChunkserverConfig {
     pub pack_bytes: Option<u32>,
     /// Bytes of packs that a start may have to read again; `None`: the default.
     pub index_lag_bytes: Option<u64>,
-    /// How upkeep goes.
+    /// Settings of upkeep.
     pub upkeep: UpkeepSettings,
 }
 
 /// One disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DiskConfig {
-    /// Its folder.
+    /// Its directory.
     pub path: PathBuf,
     /// Bytes that may be used; `None`: all of the file system.
     pub capacity_bytes: Option<u64>,
@@ -56,7 +56,7 @@ pub struct DiskConfig {
 pub struct ChunkserverSeams {
     /// Time.
     pub clock: Arc<dyn Clock>,
-    /// Chance.
+    /// Randomness.
     pub random: Arc<dyn Random>,
     /// The network, on which other chunkservers are reached.
     pub transport: Arc<dyn Transport>,

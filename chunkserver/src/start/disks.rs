@@ -1,10 +1,10 @@
-//! Looking at the disks before anyone is asked anything, and at what is missing when the masters have said what was there.
+//! Probing the disks before contacting the masters, and finding missing ones once the masters have listed them.
 //!
-//! An empty folder is a new disk, or the mount point of one that is not mounted: nothing in it tells them apart, and what is written
-//! under a mount point is gone from sight, and lost to its files, as soon as the disk is mounted again. So an empty folder is not
-//! taken while a disk with which this node has served is missing, unless somebody says that it is new, by a file in it. The masters
-//! remember the disks: a list of this node's own would have to be believed against them, and data folders of earlier releases have
-//! none. A disk that was retired is not missed, so that one that failed in service is replaced without a word.
+//! An empty directory is a new disk, or the mount point of an unmounted one: nothing in it tells them apart, and data written under
+//! a mount point is hidden, and lost to its files, once the disk is mounted again. So an empty directory is not used while a disk
+//! that this node has served with is missing, unless an operator declares it new with a file in it. The masters remember the disks:
+//! a local list would have to be trusted over them, and data directories of earlier releases have none. A retired disk does not
+//! count as missing, so one that failed in service is replaced without a declaration.
 
 use super::{ChunkserverConfig, ChunkserverSeams, DiskConfig, Identity, StartError};
 use crate::store::volume::{FolderError, FolderState, VolumeFolder, VolumeIdentity};
@@ -18,11 +18,11 @@ use std::sync::Arc;
 /// A disk that is out of service, and why.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FailedDisk {
-    /// Its folder.
+    /// Its directory.
     pub path: PathBuf,
     /// Its incarnation, if that is known.
     pub volume: Option<VolumeId>,
-    /// Why, for people.
+    /// Why, for operators.
     pub reason: String,
     /// Whether the incarnation must never serve again.
     pub(crate) retire: bool,
@@ -38,9 +38,9 @@ impl std::fmt::Display for FailedDisk {
 pub(super) struct Candidate {
     pub(super) config: DiskConfig,
     pub(super) folder: VolumeFolder,
-    /// Who it is; `None`: it is empty and becomes a new volume.
+    /// Its identity; `None`: it is empty and becomes a new volume.
     pub(super) identity: Option<VolumeIdentity>,
-    /// Somebody has said that it is a new disk.
+    /// An operator has declared it a new disk.
     pub(super) declared_new: bool,
 }
 
@@ -51,7 +51,7 @@ impl Candidate {
     }
 }
 
-/// The file by which somebody says that an empty folder is a new disk. It goes when the disk has its identity.
+/// The file by which an operator declares an empty directory a new disk. Removed once the disk has its identity.
 const NEW_DISK: &str = "new-disk";
 
 /// What to type for that.
@@ -59,7 +59,7 @@ pub(super) fn to_declare_new(disk: &Path) -> String {
     format!("touch {}", disk.join(NEW_DISK).display())
 }
 
-/// Forgets that a disk was declared new: the word counts once.
+/// Forgets that a disk was declared new: the declaration counts once.
 pub(super) fn forget_declared(disk: &dyn Disk, path: &Path) {
     let mark = path.join(NEW_DISK);
     if let Err(error) = disk.remove(&mark).and_then(|()| disk.sync_dir(path)) {
@@ -67,8 +67,8 @@ pub(super) fn forget_declared(disk: &dyn Disk, path: &Path) {
     }
 }
 
-/// Takes the empty folders out of which nobody has said that they are new, if a disk is missing that has served. `known`: the disks that
-/// the masters know of this node.
+/// Excludes empty directories that were not declared new, if a disk is missing that has served. `known`: the disks that the masters know
+/// of this node.
 pub(super) fn set_apart<'a>(
     disks: Vec<Candidate>,
     known: impl Iterator<Item = (&'a VolumeId, &'a Volume)>,
@@ -82,7 +82,7 @@ pub(super) fn set_apart<'a>(
         .collect();
     let Some((_, any)) = missing.first().copied() else { return disks };
     let (mut empty, others): (Vec<_>, Vec<_>) = disks.into_iter().partition(Candidate::may_be_unmounted);
-    // Which folder should be which disk is known by names alone; those that have none take what is left.
+    // Which directory should be which disk is known by names alone; those that have none take what is left.
     let place = |missing: &[(VolumeId, &str)], disk: &Candidate| {
         missing.iter().position(|(_, known)| *known == disk.folder.label())
     };
@@ -102,7 +102,7 @@ pub(super) fn set_apart<'a>(
     others
 }
 
-/// Whose volume lies in a disk's folder, for people; `None`: nobody's, or there is no such folder. Changes nothing.
+/// The owner of the volume in a disk's directory, for operators; `None`: no volume or directory. Changes nothing.
 pub fn owner_of(disk: &dyn Disk, folder: &Path) -> io::Result<Option<String>> {
     match disk.read(&folder.join("volume.identity")) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -114,7 +114,7 @@ pub fn owner_of(disk: &dyn Disk, folder: &Path) -> io::Result<Option<String>> {
     }
 }
 
-/// Locks every disk and reads who it is.
+/// Locks every disk and reads its identity.
 pub(super) async fn probe_disks(
     identity: &Identity,
     config: &ChunkserverConfig,
@@ -145,7 +145,7 @@ pub(super) async fn probe_disks(
                     declared_new: false,
                 });
             }
-            // Another process serves it, most likely this node's: nothing good can come of going on.
+            // Another process serves it, most likely this node's: it is unsafe to continue.
             Err(error @ FolderError::Locked(_)) => return Err(error.into()),
             Err(error) => faults.push(out(None, error.to_string())),
         }
@@ -156,7 +156,7 @@ pub(super) async fn probe_disks(
     Ok((candidates, faults))
 }
 
-/// Its folder, locked; what it is; and whether somebody has said that it is a new disk.
+/// Its directory, locked; its state; and whether an operator has declared it a new disk.
 fn look(disk: Arc<dyn Disk>, path: PathBuf) -> Result<(VolumeFolder, FolderState, bool), FolderError> {
     let folder = VolumeFolder::lock(Arc::clone(&disk), &path)?;
     match disk.doubt(&path) {

@@ -3,7 +3,7 @@
 //! Every start is a log entry that raises the node's boot count; the count is stored on each disk before it serves. So a disk
 //! whose count is behind the last run in which it served is a clone or an old image, and receipts of an earlier run do not count.
 //! One disk that fails takes itself out, not the node, and may be back in the next run; a disk that belongs elsewhere keeps the
-//! node from starting, for a person made a mistake.
+//! node from starting, because an operator made a mistake.
 
 pub(crate) mod boot;
 mod config;
@@ -39,7 +39,7 @@ pub enum StartError {
         "{path} belongs to cluster {found}, not to {ours}: take it off this node's list of disks, or empty it to make it a new disk"
     )]
     OtherCluster {
-        /// Its folder.
+        /// Its directory.
         path: PathBuf,
         /// Whose it is.
         found: ClusterId,
@@ -51,7 +51,7 @@ pub enum StartError {
         "{path} belongs to node {found}, not to {ours}: put it back there, or empty it to make it a new disk of this node"
     )]
     OtherNode {
-        /// Its folder.
+        /// Its directory.
         path: PathBuf,
         /// Whose it is.
         found: NodeId,
@@ -63,7 +63,7 @@ pub enum StartError {
         "{path} has served in generation {found} of the cluster, this node knows {ours}: its configuration is out of date"
     )]
     LaterGeneration {
-        /// Its folder.
+        /// Its directory.
         path: PathBuf,
         /// In which it served.
         found: Generation,
@@ -73,7 +73,7 @@ pub enum StartError {
     /// Two disks say that they are the same volume.
     #[error("{first} and {second} are copies of one volume: empty one of them")]
     Twice {
-        /// One folder.
+        /// One directory.
         first: PathBuf,
         /// The other.
         second: PathBuf,
@@ -108,8 +108,8 @@ pub struct Chunkserver {
 
 impl Chunkserver {
     /// Locks and reads the disks, asks the masters for a new run, stores it on every disk, brings the volumes up, and tells the
-    /// masters that the node serves. Waits for the masters as long as it takes. Dropping the future gives up; what it did by then
-    /// is harmless.
+    /// masters that the node serves. Waits for the masters as long as it takes. Dropping the future aborts the start; what it did
+    /// by then is harmless.
     pub async fn start(
         identity: Identity,
         config: ChunkserverConfig,
@@ -121,7 +121,7 @@ impl Chunkserver {
         Chunkserver::start_among(identity, config, seams, master, Box::new(ways)).await
     }
 
-    /// The same with these ways to the other chunkservers.
+    /// The same with these connections to the other chunkservers.
     pub(crate) async fn start_among(
         identity: Identity,
         config: ChunkserverConfig,
@@ -227,7 +227,7 @@ impl Chunkserver {
         self.signals.fenced().await;
     }
 
-    /// Finishes what waits, flushes the indexes and leaves the marks of a clean stop. The listeners should be stopped before.
+    /// Finishes queued changes, flushes the indexes and writes the clean-stop markers. The listeners should be stopped first.
     pub async fn stop(mut self) {
         self.signals.stop();
         while self.tasks.join_next().await.is_some() {}

@@ -25,7 +25,7 @@ fn identity_on(node: &TestNode, disk: &str) -> VolumeIdentity {
     VolumeIdentity::decode(&node.disk.read(&Path::new(disk).join("volume.identity")).unwrap()).unwrap()
 }
 
-/// Copies every file of a disk's folder, as `cp -a` does.
+/// Copies every file of a disk's directory, as `cp -a` does.
 fn copy(node: &TestNode, from: &str, to: &str) {
     node.disk.create_dir_all(&Path::new(to).join("packs")).unwrap();
     for folder in ["", "packs"] {
@@ -274,7 +274,7 @@ async fn a_second_process_on_the_same_disks_does_not_start() {
     assert!(matches!(error, StartError::Folder(FolderError::Locked(_))), "{error}");
 }
 
-/// What is left of a disk's folder when the disk is not mounted: nothing.
+/// What is left of a disk's directory when the disk is not mounted: nothing.
 fn empty(node: &TestNode, disk: &str) {
     for name in node.disk.list(Path::new(disk)).unwrap() {
         if name != "packs" {

@@ -1,7 +1,7 @@
 //! Where chunks are kept: volumes of packs, each with its index.
 //!
-//! From the bottom: [`pack`] (the bytes), [`index`] (where each chunk lies), [`volume`] (one disk), [`Store`] (all disks of a
-//! node).
+//! From the bottom: [`pack`] (the bytes), [`index`] (where each chunk is stored), [`volume`] (one disk), [`Store`] (all disks
+//! of a node).
 
 pub mod index;
 mod lru;

@@ -1,4 +1,4 @@
-//! Telling the masters how the node is, and which volumes must never serve again.
+//! Reporting the node's status to the masters, and which volumes must never serve again.
 
 use super::Signals;
 use crate::service::Service;
@@ -33,7 +33,7 @@ pub(crate) struct Heartbeats {
 }
 
 impl Heartbeats {
-    /// Runs until it is told to stop, or the masters say that this run is over.
+    /// Runs until it is told to stop, or the masters say that this run has ended.
     pub(crate) async fn run(self) {
         // Volumes whose retirement the masters have not acknowledged yet.
         let known = self.faults.iter().filter(|fault| fault.retire);
@@ -46,7 +46,7 @@ impl Heartbeats {
         loop {
             for volume in self.service.store().volumes() {
                 let health = volume.health();
-                // Whatever took it out, what it held is to be made again.
+                // Whatever took it out, its chunks must be re-replicated.
                 if health != VolumeHealth::Serving && !out.contains(&volume.id()) {
                     out.push(volume.id());
                     self.progress.volume_lost();
@@ -79,7 +79,7 @@ impl Heartbeats {
         }
     }
 
-    /// Returns whether the masters know that the volume is out for ever.
+    /// Returns whether the masters know that the volume is retired permanently.
     async fn retire(&self, volume: VolumeId, reason: String) -> bool {
         let command = Command::RetireVolume { node: self.node, volume, reason };
         match call(&*self.master, self.node, command).await {
@@ -116,10 +116,10 @@ impl Heartbeats {
         }
     }
 
-    /// Returns whether this run is over. `state`: what the masters said last of theirs, which they are told.
+    /// Returns whether this run has ended. `state`: the masters' last reported state position, sent back to them.
     async fn beat(&self, state: &mut StatePosition) -> bool {
         let store = self.service.store();
-        // A disk that hangs must not make the node look dead: then the masters hear what was known before.
+        // A disk that hangs must not make the node look dead: then the masters get the last known values.
         tokio::select! {
             biased;
             () = store.refresh() => {}

@@ -1,4 +1,4 @@
-//! What a chunkserver does by itself, beside answering.
+//! A chunkserver's background tasks.
 
 mod heartbeat;
 mod signals;

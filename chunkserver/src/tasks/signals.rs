@@ -1,4 +1,4 @@
-//! Who tells whom to stop, to look, or to end.
+//! Signals between tasks: stop, volume failed, fenced.
 
 use std::sync::Arc;
 use tokio::sync::{Notify, watch};

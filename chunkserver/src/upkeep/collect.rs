@@ -1,16 +1,15 @@
-//! Collection: removing what nothing refers to.
+//! Garbage collection: removing unreferenced chunks.
 //!
-//! Two phases. While a round compares, it notes chunks that nothing refers to and that were touched before the oldest window
-//! that was open when the round began. When it ends, each is asked about again, and removed if at *one* moment nothing refers to it,
-//! and, looked at under its lock, it was touched before the oldest window open at that moment. From then on nothing can refer to it on
-//! the word of this copy: a receipt for it would be of a window that has touched it, a later write brings the bytes, and a copy by reference
-//! needs something that refers to it.
+//! Two phases. While a round compares, it notes unreferenced chunks that were touched before the oldest window that was open when the round
+//! began. When it ends, each is queried again, and removed if at *one* moment nothing refers to it, and, checked under its lock, it was
+//! touched before the oldest window open at that moment. From then on nothing can refer to it based on this replica: a receipt for it would
+//! be of a window that has touched it, a later write brings the bytes, and a copy by reference needs something that refers to it.
 //!
-//! Where it is more than a part of the node (the fuse, P7), the masters are asked first which of it was let go because files were removed. That
-//! goes, however much it is. The rest waits for a person if it is too much by itself: references may have been lost.
+//! Where it is more than a part of the node (the fuse, P7), the masters are first asked which of it was released because files were deleted.
+//! That is removed, however much it is. The rest waits for an operator if it alone is too much: references may have been lost.
 //!
-//! Nothing else deletes for want of a reference. Nobody waits for it: a write that comes in between touches the chunk first and
-//! keeps it, or comes after and writes it again.
+//! Nothing else deletes for want of a reference. No write waits for it: a write that comes in between touches the chunk first
+//! and keeps it, or comes after and writes it again.
 
 use super::Context;
 use crate::store::volume::{RemoveOutcome, ReplicaTimes};
@@ -52,7 +51,7 @@ fn within_collect_limit(candidates: ChunkTotals, live_bytes: u64) -> bool {
 type Chunks = Vec<(ChunkAddress, u32)>;
 
 impl Context {
-    /// Collects what a round found; answers whether the next one will find more. `began`: the moment at which the round began.
+    /// Collects what a round found; returns whether the next one will find more. `began`: when the round began.
     pub(super) async fn collect(&self, candidates: Candidates, began: Stamp) -> Result<bool, MasterError> {
         let Candidates { amount, chunks } = candidates;
         let orders = self.view.orders();
@@ -95,8 +94,8 @@ impl Context {
         Ok(!released.is_empty())
     }
 
-    /// Tells chunks that were let go with what referred to them from those of which nobody knows why nothing refers to them. Masters of an earlier
-    /// release know it of none.
+    /// Separates chunks released with their referrers from those that are unreferenced for no known reason. Masters of an earlier release know the
+    /// reason for none.
     async fn explained(&self, chunks: Chunks) -> Result<(Chunks, Chunks), MasterError> {
         let (mut released, mut unexplained) = (Vec::new(), Vec::new());
         for batch in chunks.chunks(PLACEMENT_MAX) {
@@ -139,7 +138,7 @@ impl Context {
         Ok(())
     }
 
-    /// Bytes of records that chunks lie in, on all volumes.
+    /// Bytes of live chunks' records, on all volumes.
     fn live_bytes(&self) -> u64 {
         self.store.volumes().iter().flat_map(|volume| volume.packs()).map(|(_, _, live)| live).sum()
     }

@@ -16,7 +16,7 @@ pub(super) struct SlotRange {
 }
 
 /// All groups, those with the most endangered slots first: fewest owners that are up, so that the next failure finds as little as
-/// possible with one copy.
+/// possible with one replica.
 pub(super) fn groups(ring: &Ring, copies: u8, down: &[NodeId]) -> Vec<SlotRange> {
     let owners_up =
         |slot: u16| ring.owners(Slot(slot), usize::from(copies)).filter(|node| !down.contains(node)).count();

@@ -1,4 +1,4 @@
-//! Disks that are to be taken out: what lies on them goes to the node's other disks, as fast as everything is read back.
+//! Draining disks: their chunks move to the node's other disks, at the scrub's rate.
 
 use super::Context;
 use super::round::RoundError;
@@ -8,7 +8,7 @@ use cairn_common::ids::Slot;
 use std::sync::Arc;
 
 impl Context {
-    /// Goes once over each of them. What stays is looked at again by the next pass.
+    /// Makes one pass over each of them. What stays is retried by the next pass.
     pub(super) async fn drain_disks(&self) {
         for volume in self.store.volumes().iter().filter(|volume| volume.is_serving() && volume.is_draining()) {
             if let Err(error) = self.empty(volume).await {

@@ -1,16 +1,16 @@
 //! The drop rule: how a node gets rid of chunks that belong to others.
 //!
 //! A node drops a chunk only while it is at ring e and no owner at e, holding from *every* owner at e an answer given at that
-//! same e that its copy was read back from disk and lies on a volume in service, and it checks its ring again under the chunk's
+//! same e that its replica was verified from disk and is on a volume in service, and it checks its ring again under the chunk's
 //! lock as it removes. Both halves are needed: with either left out, two changes of the ring that give and take an owner let two
 //! nodes drop on each other's word.
 //!
-//! Asking touches the owner's copy with the moment at which the chunk was seen to be referred to. Otherwise an owner that found
-//! its own old copy unreferenced before that moment, and was slow to remove it, would remove it after it has confirmed it: a write
-//! may have come in between that made the chunk count on the word of this node, and not of the owner.
+//! Asking touches the owner's replica with the stamp at which the chunk was seen referenced. Otherwise an owner that found its own
+//! old replica unreferenced before that stamp, and was slow to remove it, would remove it after it has confirmed it: a write may
+//! have come in between that made the chunk count on the word of this node, and not of the owner.
 //!
-//! A copy that an open window may count on is not dropped, whoever else has the chunk: a receipt that was given for it must
-//! stay true until it is of no use any more (P1).
+//! A replica that an open window may rely on is not dropped, even if other nodes have the chunk: its receipt must stay true
+//! for as long as it can be used (P1).
 
 use super::Context;
 use crate::store::volume::{RemoveOutcome, ReplicaTimes};
@@ -29,7 +29,7 @@ pub(super) struct PlacementVersion {
 }
 
 impl Context {
-    /// Drops a chunk if all of its owners have it. Answers whether it is gone.
+    /// Drops a chunk if all of its owners have it. Returns whether it is gone.
     pub(super) async fn drop_unowned(
         &self,
         chunk: ReferencedChunk,

@@ -1,7 +1,7 @@
-//! Chunks that lie on several disks of this node: all copies go but one.
+//! Chunks stored on several disks of this node: all replicas but one are removed.
 //!
-//! It happens when a disk comes back that was out while its node ran, or could not say what it has while a chunk was written. Disks
-//! come back at a start only, so this ends when one pass has found nothing; what the other makes after that stays until the next run.
+//! It happens when a disk returns that was out while its node ran, or could not say what it has while a chunk was written. Disks
+//! return at a start only, so this ends when one pass has found nothing; what the other makes after that stays until the next run.
 
 use super::Context;
 use super::round::RoundError;
@@ -13,7 +13,7 @@ use std::time::Duration;
 const PASS_MAX: Duration = Duration::from_secs(60);
 
 impl Context {
-    /// Goes once over all that is held, or as far as time allows. Answers whether nothing lies twice any more.
+    /// Makes one pass over all chunks, or as far as time allows. Returns whether no duplicates are left.
     pub(super) async fn leave_one_of_each(&self) -> Result<bool, RoundError> {
         let begun = self.clock.monotonic();
         let (mut after, mut single) = (ScanStart::SlotStart(Slot(0)), true);
@@ -22,7 +22,7 @@ impl Context {
             if !doubles.chunks.is_empty() {
                 let horizon = self.peers.placement(Vec::new()).await?.horizon;
                 for address in doubles.chunks {
-                    // A disk that is back may hold millions. Copies that went are not found again by the next pass.
+                    // A disk that is back may hold millions. Removed replicas are not found again by the next pass.
                     if self.clock.monotonic().saturating_sub(begun) >= PASS_MAX {
                         return Ok(false);
                     }

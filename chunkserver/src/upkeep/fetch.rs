@@ -1,9 +1,8 @@
-//! Fetching a chunk that this node owns from whichever node has a good copy, and storing it as any chunk is stored.
+//! Fetching a chunk that this node owns from whichever node has a good replica, and storing it as any chunk is stored.
 //!
-//! Owners fetch what they lack; nobody pushes. So nothing that was collected while a node was away can come back with it: what
-//! it has and nothing refers to is asked for by no one. The bytes are checked against the address before they are stored, and
-//! the copy is fsynced, read back when it is looked at the next time, and counted like any other. Its touch is none: no window
-//! was told about this copy.
+//! Owners fetch what they lack; no node pushes. So nothing that was collected while a node was away can return with it: no
+//! node requests its unreferenced chunks. The bytes are checked against the address before they are stored, and the replica is
+//! fsynced, verified when it is next checked, and counted like any other. Its touch is none: no window knows of this replica.
 
 use super::Context;
 use bytes::Bytes;
@@ -18,14 +17,14 @@ use cairn_common::wire::repair::ReferencedChunk;
 pub(super) enum FetchOutcome {
     /// It is here, durably.
     Stored,
-    /// Some node does not answer, or this one has no room: try again.
+    /// Some node does not answer, or this one has no space: try again.
     Deferred,
-    /// Every node has said that it does not have it, or that its copy is bad.
+    /// Every node has reported that it does not have it, or that its replica is bad.
     Lost,
 }
 
 impl Context {
-    /// Fetches one chunk from the first of `nodes` that has a good copy.
+    /// Fetches one chunk from the first of `nodes` that has a good replica.
     pub(super) async fn fetch(&self, chunk: ReferencedChunk, nodes: Vec<(NodeId, ReadToken)>) -> FetchOutcome {
         if matches!(self.store.is_set_aside(chunk.address).await, Ok(true)) {
             // It may be good after all, and then it need not come from anywhere.
@@ -65,7 +64,7 @@ impl Context {
         match self.checked(address, slice.data, whole).await {
             Some(verified) => Ok(verified),
             None => {
-                // Its node looks for itself; whether it hears of this does not matter here.
+                // Its node verifies the replica itself; whether the report arrives does not matter here.
                 let _ = peer.report_bad(StatChunk { address, token }).await;
                 Err(ChunkError::Damaged)
             }

@@ -1,19 +1,19 @@
-//! What a chunkserver does so that every chunk lies where it belongs, and nothing else lies here.
+//! Upkeep: keeps every chunk on the nodes that own it, and nothing else on this one.
 //!
-//! - [`round`]: compares all slots with the masters' references, again and again, and puts right what differs:
+//! - [`round`]: compares all slots with the masters' references, repeatedly, and repairs what differs:
 //!   - [`fetch`]: chunks that this node owns and lacks come from nodes that have them (repair, moves, hand-offs going home);
-//!   - [`drop_unowned`]: chunks that belong to others go, once those have them (the drop rule);
-//!   - [`collect`]: chunks that nothing refers to go, once nobody can refer to them any more.
-//! - [`scrub`]: reads every copy back and sets bad ones aside, which the next round fetches anew.
-//! - [`duplicates`]: of a chunk that lies on two disks of this node, one copy goes.
-//! - [`drain_disks`]: chunks leave a disk that is to be taken out for the node's other disks.
-//! - [`reclaim`]: compacts packs in which little lives.
+//!   - [`drop_unowned`]: chunks that belong to others are dropped once those have them (the drop rule);
+//!   - [`collect`]: unreferenced chunks are removed once no new reference is possible.
+//! - [`scrub`]: verifies every replica and quarantines bad ones, which the next round fetches anew.
+//! - [`duplicates`]: of a chunk stored on two disks of this node, one replica is removed.
+//! - [`drain_disks`]: chunks leave a draining disk for the node's other disks.
+//! - [`reclaim`]: compacts packs with little live data.
 //!
-//! There is no other way in which a copy is removed by itself. All of it can be broken off anywhere: what is to be done follows
-//! from what is held and what is referred to, and is found again.
+//! Nothing else removes a replica automatically. All of it can be interrupted anywhere: what is to be done follows from what is
+//! held and what is referenced, and is found again.
 //!
 //! Why nodes compare themselves with the references and not with each other: it takes one comparison instead of one with every
-//! other owner, it finds a chunk that no owner has, and what nothing refers to spreads to nobody.
+//! other owner, it finds a chunk that no owner has, and unreferenced chunks never spread.
 
 mod collect;
 mod compare;
@@ -47,14 +47,14 @@ use std::time::Duration;
 const IDLE_PARTS: u32 = 20;
 /// …but nothing waits for longer than this to be compared again.
 const REST_MAX: Duration = Duration::from_secs(60 * 60);
-/// The same while a disk is short of room: what was removed is to be free soon.
+/// The same while a disk is short of space: what was removed is to be free soon.
 const REST_WHEN_FULL_MAX: Duration = Duration::from_secs(3 * 60);
-/// Shortest pause between two looks at disks that are to be taken out, while a node rests.
+/// Shortest pause between two polls of draining disks, while a node rests.
 const EMPTYING_PAUSE: Duration = Duration::from_secs(1);
 /// Pause between two passes of the scrub, unless set.
 const SCRUB_PAUSE: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// How upkeep goes.
+/// Settings of upkeep.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct UpkeepSettings {
     /// Pause between two rounds that found nothing to do.
@@ -63,7 +63,7 @@ pub struct UpkeepSettings {
     pub fetch_bytes_per_second: u64,
     /// Pause before each pass of the scrub.
     pub scrub_pause: Duration,
-    /// Bytes a second that are read back.
+    /// Bytes a second that the scrub reads.
     pub scrub_bytes_per_second: u64,
 }
 
@@ -106,7 +106,7 @@ impl Context {
         Context { store, view, peers, progress, clock, computing, settings, fetching, scrubbing }
     }
 
-    /// Runs until it is told to stop, or the masters say that this run is over.
+    /// Runs until it is told to stop, or the masters say that this run has ended.
     pub(crate) async fn run(self, signals: Signals) {
         tokio::select! {
             biased;
@@ -148,8 +148,8 @@ impl Context {
         }
     }
 
-    /// Waits for so long, or until the cluster has changed. Disks that are to be taken out do not wait: what still had to stay on them
-    /// at the last pass may go soon after, and somebody stands there to pull the disk.
+    /// Waits for so long, or until the cluster has changed. Draining disks do not wait: what still had to stay on them at the last
+    /// pass may move soon after, and an operator is waiting to pull the disk.
     async fn rest(&self, time: Duration) {
         let end = self.clock.monotonic() + time;
         let pause = self.settings.pause.max(EMPTYING_PAUSE);

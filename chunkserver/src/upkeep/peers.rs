@@ -1,4 +1,4 @@
-//! Ways to the other chunkservers, and to the masters, as upkeep uses them.
+//! Connections to the other chunkservers, and to the masters, as upkeep uses them.
 
 use super::view::ClusterView;
 use cairn_common::chunk::ChunkAddress;
@@ -14,11 +14,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 /// Connections to other chunkservers.
 pub(crate) trait ChunkserverConnector: Send + Sync {
-    /// A way to the node at this base URL.
+    /// A connection to the node at this base URL.
     fn at(&self, node: NodeId, address: &str) -> Arc<dyn ChunkService>;
 }
 
-/// Ways over the network. Connections are kept for as long as an address stays the same; tokens say what may be asked.
+/// Connections over the network. They are kept for as long as an address stays the same; tokens say what may be asked.
 pub(crate) struct RemoteChunkservers {
     cluster: ClusterId,
     transport: Arc<dyn Transport>,
@@ -57,7 +57,7 @@ impl ChunkserverConnector for RemoteChunkservers {
     }
 }
 
-/// Whom upkeep asks.
+/// The masters and chunkservers that upkeep calls.
 pub(crate) struct Peers {
     node: NodeId,
     master: Arc<dyn Master>,
@@ -65,12 +65,12 @@ pub(crate) struct Peers {
 }
 
 impl Peers {
-    /// In the name of `node`.
+    /// On behalf of `node`.
     pub(crate) fn new(node: NodeId, master: Arc<dyn Master>, chunkservers: Box<dyn ChunkserverConnector>) -> Peers {
         Peers { node, master, chunkservers }
     }
 
-    /// A way to a chunkserver; `None`: the membership does not know it.
+    /// A connection to a chunkserver; `None`: the membership does not know it.
     pub(super) fn chunkserver(&self, view: &ClusterView, node: NodeId) -> Option<Arc<dyn ChunkService>> {
         let membership = view.membership()?;
         let address = &membership.nodes.get(&node)?.address;

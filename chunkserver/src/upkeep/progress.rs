@@ -1,4 +1,4 @@
-//! How far upkeep is, for the masters and for metrics.
+//! Upkeep's progress, for the masters and for metrics.
 
 use cairn_common::ids::{Epoch, Stamp};
 use cairn_common::wire::repair::{ChunkTotals, UpkeepReport};

@@ -1,4 +1,4 @@
-//! How fast upkeep may go: bytes a second, so that clients come first.
+//! Upkeep's rate limit, in bytes a second, so that clients come first.
 
 use cairn_common::seam::Clock;
 use std::sync::atomic::{AtomicU64, Ordering};

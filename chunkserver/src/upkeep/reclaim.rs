@@ -1,13 +1,13 @@
-//! Giving space back: packs in which little lives are compacted.
+//! Reclaiming space: packs with little live data are compacted.
 
 use super::Context;
 use crate::store::volume::{Compaction, Volume};
 use cairn_common::limits::FREE_PERCENT;
 use std::sync::Arc;
 
-/// A pack in which at most this share of the bytes lives, in percent, is worth copying what lives.
+/// A pack with at most this share of live bytes, in percent, is worth compacting.
 const SPARSE_PERCENT: u64 = 50;
-/// The same on a volume that is short of room, and on one that is nearly full.
+/// The same on a volume that is short of space, and on one that is nearly full.
 const SPARSE_WHEN_SHORT_PERCENT: u64 = 75;
 const SPARSE_WHEN_FULL_PERCENT: u64 = 90;
 /// A volume with less than this share of its space free, in percent, is nearly full.
@@ -36,7 +36,7 @@ fn free_percent(volume: &Volume) -> u64 {
 }
 
 impl Context {
-    /// Whether a disk of this node is short of room.
+    /// Whether a disk of this node is short of space.
     pub(super) fn is_short_of_room(&self) -> bool {
         self.store.volumes().iter().any(|volume| volume.is_serving() && is_short(free_percent(volume)))
     }
@@ -49,7 +49,7 @@ impl Context {
             sparse.retain(|(_, written, live)| is_sparse(*written, *live, free));
             sparse.sort_by_key(|(_, written, live)| live.saturating_mul(1000) / written.max(&1));
             for (pack, _, live) in sparse {
-                // What is copied is read and written once each: in the background, or as fast as lost chunks are made up for.
+                // What is copied is read and written once each: in the background, or at the repair rate.
                 let rate = if is_short(free) { &self.fetching } else { &self.scrubbing };
                 rate.spend(live).await;
                 let compacted: Arc<Volume> = Arc::clone(volume);

@@ -1,7 +1,7 @@
-//! A round: every slot compared with what the masters refer to, and what differs put right.
+//! A round: every slot compared with the masters' references, and what differs repaired.
 //!
 //! Most slots are as they should be and cost sixteen bytes in groups of sixty-four. Nothing is remembered between rounds but
-//! what the masters are told, so a round that is broken off, by a restart or a change of the ring, is begun anew.
+//! the reports to the masters, so a round that is interrupted, by a restart or a change of the ring, starts over.
 
 use super::Context;
 use super::collect::Candidates;
@@ -38,7 +38,7 @@ pub(super) enum RoundError {
 #[derive(Debug, Default)]
 pub(super) struct Round {
     epoch: Epoch,
-    /// The moment at which it began, and the start of the oldest window then.
+    /// When it began, and the start of the oldest window then.
     began: Stamp,
     horizon: Stamp,
     missing: ChunkTotals,

@@ -1,9 +1,9 @@
-//! The scrub: every copy is read back from the disk and hashed, at a set rate, over and over.
+//! The scrub: every replica is read from the disk and hashed, at a set rate, over and over.
 //!
-//! A copy that is bad is set aside by the store; to the next round it is missing, and is fetched from a node where it is good.
+//! A bad replica is quarantined by the store; the next round sees it as missing, and fetches it from a node with a good one.
 //!
-//! How far it is lies on the disks, so that a node that is restarted every day gets through all the same; and with it when each slot
-//! was read back last.
+//! Its progress is stored on the disks, so that a node that restarts every day still completes it; so is each slot's last scrub
+//! time.
 
 use super::Context;
 use crate::store::volume::ScrubCursor;
@@ -13,11 +13,11 @@ use cairn_common::ring::SLOTS;
 use cairn_common::wire::chunk::HeldChunk;
 use std::time::Duration;
 
-/// After so many slots it is noted how far it is.
+/// Progress is stored after this many slots.
 const NOTED_SLOTS: u16 = 256;
 
 impl Context {
-    /// Runs for ever, with a pause before each pass; goes on where the last run of this node was.
+    /// Runs forever, with a pause before each pass; resumes where the node's last run stopped.
     pub(super) async fn scrub(&self, pause: Duration) {
         let pause_ms = u64::try_from(pause.as_millis()).unwrap_or(u64::MAX);
         let mut mark = self.store.scrubbed();
@@ -40,7 +40,7 @@ impl Context {
         }
     }
 
-    /// Reads back what lies in `mark.slot` and behind.
+    /// Scrubs `mark.slot` and all later slots.
     async fn pass(&self, mark: &mut ScrubCursor) {
         for slot in (mark.slot.0..SLOTS as u16).map(Slot) {
             self.progress.change(|upkeep| upkeep.scrub.slot = slot);
@@ -58,13 +58,13 @@ impl Context {
         }
     }
 
-    /// Shows a time and not an age: that stays right while nothing goes on.
+    /// Shows a time and not an age: that stays right while nothing happens.
     fn show_oldest(&self) {
         let seconds = self.store.oldest_slot_ms() / 1_000;
         metrics::gauge!("cairn_scrub_oldest_slot_timestamp_seconds").set(seconds as f64);
     }
 
-    /// Returns whether all that lies in the slot was read.
+    /// Returns whether the whole slot was read.
     async fn scrub_slot(&self, slot: Slot) -> Result<bool, crate::store::index::IndexError> {
         let (mut after, mut all) = (None, true);
         loop {
@@ -79,7 +79,7 @@ impl Context {
         }
     }
 
-    /// Returns whether the copy was read, good or bad.
+    /// Returns whether the replica was read, good or bad.
     async fn scrub_chunk(&self, held: &HeldChunk) -> bool {
         self.scrubbing.spend(u64::from(held.length)).await;
         match self.store.verify(held.address).await {

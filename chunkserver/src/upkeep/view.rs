@@ -1,7 +1,7 @@
-//! The cluster as this node knows it: who is in it, the newest ring, and what the leader wants known.
+//! The cluster as this node knows it: who is in it, the newest ring, and the leader's directives.
 //!
 //! There is one per process. Everything that depends on the ring's number asks it here, so that "this node is at ring e" has
-//! one meaning: a node confirms copies, and drops its own, only as what it is *now*.
+//! one meaning: a node confirms replicas, and drops its own, only as what it is *now*.
 
 use cairn_common::ids::{Epoch, NodeId, Slot};
 use cairn_common::limits::REPLICAS_MAX;
@@ -85,7 +85,7 @@ impl ClusterView {
         self.changed.notified().await;
     }
 
-    /// Has whoever waits for news look.
+    /// Wakes the task that waits for news.
     pub(crate) fn kick(&self) {
         self.changed.notify_one();
     }
@@ -96,8 +96,8 @@ impl ClusterView {
         owners.position(|owner| owner == self.node).unwrap_or(usize::MAX)
     }
 
-    /// Whether chunks of a slot that this node owns and lacks are on their way from earlier owners, all of which are there; if
-    /// not, they are to be made again.
+    /// Whether chunks of a slot that this node owns and lacks are on their way from earlier owners, all of which are up; if
+    /// not, they are to be re-replicated.
     pub(crate) fn moves_here(&self, slot: Slot, copies: u8) -> bool {
         let known = self.known();
         let Some(membership) = &known.membership else { return false };

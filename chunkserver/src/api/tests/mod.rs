@@ -190,7 +190,7 @@ async fn only_nodes_of_the_cluster_may_ask_for_inventories() {
     }
 }
 
-/// Sends raw bytes and returns everything that comes back.
+/// Sends raw bytes and returns the whole response.
 async fn exchange(served: &Served, request: &[u8]) -> Vec<u8> {
     let mut stream = served.connect().await;
     stream.write_all(request).await.unwrap();

@@ -10,7 +10,7 @@ use cairn_common::ids::{Domain, Slot, Stamp, VolumeId};
 use proptest::prelude::*;
 use std::sync::Arc;
 
-/// Runs `case` on both indexes, each in an empty folder.
+/// Runs `case` on both indexes, each in an empty directory.
 fn on_both(case: impl Fn(&dyn Indexes, &std::path::Path)) {
     let folder = tempfile::tempdir().unwrap();
     case(&MemoryIndexes::default(), folder.path());

@@ -42,7 +42,7 @@ struct Rows {
 }
 
 impl MemoryIndex {
-    /// Goes back to what was flushed last.
+    /// Rolls back to what was flushed last.
     pub fn crash(&self) {
         let mut state = self.lock();
         state.rows = state.flushed.clone();
@@ -53,7 +53,7 @@ impl MemoryIndex {
         self.lock().failing = failing;
     }
 
-    /// Fails every question from now on, or no longer.
+    /// Fails every read from now on, or no longer.
     pub fn set_unreadable(&self, unreadable: bool) {
         self.lock().unreadable = unreadable;
     }
@@ -149,7 +149,7 @@ impl MemoryIndexes {
         self.lock().get(folder).map(|(_, index)| index.clone())
     }
 
-    /// Every index goes back to what was flushed last.
+    /// Every index rolls back to what was flushed last.
     pub fn crash(&self) {
         self.lock().values().for_each(|(_, index)| index.crash());
     }

@@ -1,4 +1,4 @@
-//! The index of a volume: where each chunk lies. A cache of what the packs say, never the truth.
+//! The index of a volume: where each chunk is stored. A cache of what the packs say, never the truth.
 //!
 //! It is written without a log and without syncs. Each batch carries the pack positions that it covers, and a crash leaves the
 //! state after *some* batch, with everything before it: whatever the packs hold past the positions found at start is read and
@@ -54,7 +54,7 @@ impl IndexBatch {
     }
 }
 
-/// Where chunks lie. Shared by reference; readers do not wait for the one writer.
+/// Where chunks are stored. Shared by reference; readers do not wait for the one writer.
 pub trait ChunkIndex: Send + Sync {
     /// The row of a chunk.
     fn get(&self, address: &ChunkAddress) -> Result<Option<ChunkRow>, IndexError>;
@@ -75,12 +75,12 @@ pub trait ChunkIndex: Send + Sync {
     fn flush(&self, wait: bool) -> Result<(), IndexError>;
 }
 
-/// Where a scan goes on.
+/// Where a scan resumes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ScanStart {
     /// At the first row of this slot.
     SlotStart(Slot),
-    /// Behind this chunk of this slot.
+    /// After this chunk of this slot.
     Chunk(Slot, ChunkAddress),
 }
 

@@ -57,7 +57,7 @@ impl RocksIndexes {
         table.set_block_cache(&self.cache);
         table.set_cache_index_and_filter_blocks(true);
         table.set_pin_l0_filter_and_index_blocks_in_cache(true);
-        // Most questions are about chunks that are not there.
+        // Most lookups are for chunks that do not exist.
         table.set_bloom_filter(10.0, false);
         // In pieces of a block, so that a lookup reads little when the cache cannot hold those of all files.
         table.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);

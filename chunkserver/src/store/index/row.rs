@@ -5,7 +5,7 @@ use super::IndexError;
 use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::{Slot, Stamp};
 
-/// Where a chunk lies, and what is known about it.
+/// Where a chunk is stored, and what is known about it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ChunkRow {
     /// Its record.
@@ -25,9 +25,9 @@ pub struct PackRow {
     pub covered: u32,
     /// Nothing will ever be appended; it ends at `covered`.
     pub sealed: bool,
-    /// Bytes of records that chunks lie in, with all that surrounds them.
+    /// Bytes of live chunks' records, including their overhead.
     pub live_bytes: u64,
-    /// Chunks that lie in it.
+    /// Live chunks in it.
     pub live_chunks: u32,
     /// Damaged records in it that are not settled: the pack stays as long as there are any.
     pub bad: u32,
@@ -39,9 +39,9 @@ pub struct PackRow {
 pub enum QuarantineReason {
     /// Its bytes were durable once and are not what they were.
     Damaged = 1,
-    /// The disk does not give its bytes.
+    /// The disk cannot read its bytes.
     Unreadable = 2,
-    /// It was being written when the power went, among others that are whole. Most likely nobody ever got a receipt for it.
+    /// It was being written at a power loss, among intact records. Most likely no receipt was issued for it.
     Torn = 3,
 }
 
@@ -50,7 +50,7 @@ pub enum QuarantineReason {
 pub struct QuarantinedRow {
     /// Length of the chunk, in bytes.
     pub length: u32,
-    /// Why it is set aside.
+    /// Why it is quarantined.
     pub why: QuarantineReason,
 }
 

@@ -1,4 +1,4 @@
-//! Emptying a disk that is to be taken out: its chunks go to the node's other disks.
+//! Draining a disk: its chunks move to the node's other disks.
 
 use super::super::index::{IndexError, ScanStart};
 use super::super::volume::{ReadError, RemoveOutcome, ReplicaTimes, Volume};
@@ -16,13 +16,13 @@ pub(crate) enum MoveError {
     /// No other disk takes it.
     #[error(transparent)]
     Put(#[from] PutError),
-    /// The copy that is one too many now cannot be removed.
+    /// The surplus replica cannot be removed.
     #[error(transparent)]
     Append(#[from] super::AppendError),
 }
 
 impl Store {
-    /// The next chunks of a volume behind `after`, with their lengths; none: there are no more.
+    /// The next chunks of a volume after `after`, with their lengths; none: there are no more.
     pub(crate) async fn chunks_of(
         &self,
         volume: &Arc<Volume>,
@@ -34,7 +34,7 @@ impl Store {
     }
 
     /// Moves a chunk from a draining volume to another one of this node, unless it was touched at `horizon` or later: a receipt names
-    /// the volume, and must stay true while it can be used. It goes only once the other copy is durable.
+    /// the volume, and must stay true while it can be used. It is removed only once the other replica is durable.
     pub(crate) async fn move_off(
         &self,
         from: &Arc<Volume>,
@@ -46,7 +46,7 @@ impl Store {
         let stored = self.put(chunk, touched).await?;
         let to = self.volumes.iter().find(|volume| volume.id() == stored.volume).cloned();
         let is_there = move || to.is_some_and(|to| to.is_serving() && to.find(&address).is_ok_and(|row| row.is_some()));
-        // Whoever touched it meanwhile counts on this copy.
+        // A writer that touched it meanwhile relies on this replica.
         let remove_if = Box::new(move |holding: ReplicaTimes| holding.touched <= touched && is_there());
         if from.remove(address, remove_if).await? == RemoveOutcome::Kept {
             tracing::debug!(%address, "a chunk was touched while it was moved to another disk");
@@ -55,11 +55,11 @@ impl Store {
     }
 }
 
-/// A chunk, read back from the disk, and when it was touched last. `None`: it may not go yet, or there is no good copy.
+/// A chunk, verified from disk, and when it was touched last. `None`: it may not move yet, or there is no good replica.
 fn read(volume: &Volume, address: ChunkAddress, horizon: Stamp) -> Result<Option<(VerifiedChunk, Stamp)>, ReadError> {
     let Some(row) = volume.find(&address)? else { return Ok(None) };
     let touched = row.touched.max(volume.touch_floor());
-    // A bad one is set aside, and made again from another node's.
+    // A bad replica is quarantined, and re-replicated from another node.
     if touched >= horizon || volume.verify(&address)?.is_none() {
         return Ok(None);
     }

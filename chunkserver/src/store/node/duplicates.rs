@@ -1,7 +1,7 @@
-//! Chunks that lie on several volumes of a node, and getting rid of all copies but one.
+//! Chunks stored on several volumes of a node, and removing all replicas but one.
 //!
-//! A volume that was out for some runs comes back with what was made again on the others meanwhile. Two copies on one node are
-//! no more than one to whoever counts copies, and take the space of two.
+//! A volume that was out for some runs returns with chunks that were re-replicated to the others meanwhile. Two replicas on
+//! one node count as one, and take the space of two.
 
 use super::super::index::{IndexError, ScanStart};
 use super::super::volume::{AppendError, ReadError, RemoveOutcome, Volume};
@@ -11,30 +11,30 @@ use cairn_common::ids::{Slot, Stamp};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// A copy too many that is still there.
+/// A duplicate replica that was not removed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum DuplicateError {
-    /// A copy cannot be read.
+    /// A replica cannot be read.
     #[error(transparent)]
     Read(#[from] ReadError),
     /// A volume does not know what it holds.
     #[error(transparent)]
     Index(#[from] IndexError),
-    /// A copy cannot be removed.
+    /// A replica cannot be removed.
     #[error(transparent)]
     Append(#[from] AppendError),
 }
 
-/// Some of the chunks that lie on several volumes.
+/// Some of the chunks that are on several volumes.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct DuplicateChunks {
     pub(crate) chunks: Vec<ChunkAddress>,
-    /// Behind what the others are; `None`: these are the last.
+    /// Where the scan resumes; `None`: these are the last.
     pub(crate) next: Option<ScanStart>,
 }
 
 impl Store {
-    /// Looks through the next stretch of what is held for chunks that lie on more than one volume in service.
+    /// Scans the next batch of stored chunks for those on more than one volume in service.
     pub(crate) async fn doubles(&self, after: ScanStart) -> Result<DuplicateChunks, IndexError> {
         let volumes: Vec<Arc<Volume>> = self.volumes.iter().filter(|volume| volume.is_serving()).cloned().collect();
         if volumes.len() < 2 {
@@ -43,8 +43,8 @@ impl Store {
         self.run(move || doubles(&volumes, after)).await
     }
 
-    /// Leaves one copy of a chunk: one that was read back just now, and that a window may count on rather than another. The others go,
-    /// unless they were touched at `horizon` or later, for a receipt names the volume. Answers whether one is left.
+    /// Keeps one replica of a chunk: one that was just verified, preferably one that a window may rely on. The others are removed,
+    /// unless touched at `horizon` or later, because a receipt names the volume. Returns whether only one is left.
     pub(crate) async fn remove_duplicates(
         &self,
         address: ChunkAddress,
@@ -66,7 +66,7 @@ impl Store {
 
 fn doubles(volumes: &[Arc<Volume>], after: ScanStart) -> Result<DuplicateChunks, IndexError> {
     let mut rows: BTreeMap<(Slot, ChunkAddress), usize> = BTreeMap::new();
-    // Up to where every volume has told all that it has.
+    // Up to where every volume has listed all that it has.
     let mut end: Option<(Slot, ChunkAddress)> = None;
     for volume in volumes {
         let page = volume.scan(after, Slot(u16::MAX), DIGEST_ROWS)?;
@@ -82,8 +82,8 @@ fn doubles(volumes: &[Arc<Volume>], after: ScanStart) -> Result<DuplicateChunks,
     Ok(DuplicateChunks { chunks: chunks.collect(), next: end.map(|(slot, address)| ScanStart::Chunk(slot, address)) })
 }
 
-/// The volume with the copy that was touched last, of those that are good. Bad ones are set aside. `None` as well where every copy was
-/// touched at `horizon` or later: none may go, so none is read.
+/// The volume with the replica that was touched last, of those that are good. Bad ones are quarantined. `None` as well where every
+/// replica was touched at `horizon` or later: none may be removed, so none is read.
 fn good_copy(
     volumes: &[Arc<Volume>],
     address: &ChunkAddress,

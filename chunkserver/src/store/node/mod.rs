@@ -1,8 +1,8 @@
 //! All volumes of a node as one store.
 //!
-//! A chunk lies on one of the volumes; a question asks each. A new chunk goes where there is room, spread by its address; if a
-//! volume fails or fills up while it is being written, the next one takes it. One that stalls is the last choice, one that is to be
-//! taken out is none. Blocking work runs on a bounded pool.
+//! A chunk is stored on one of the volumes; a lookup queries each. A new chunk goes to a volume with free space, chosen by its
+//! address; if that fails or fills up during the write, the next one takes it. A stalled volume is used last. A draining volume
+//! gets no new chunks. Blocking work runs on a bounded pool.
 
 mod drain;
 mod duplicates;
@@ -46,10 +46,10 @@ pub struct StoredCopy {
 /// A chunk that was not stored.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PutError {
-    /// No volume has room.
+    /// No volume has free space.
     #[error("no volume has room")]
     Full,
-    /// Every volume that has room failed; what the last one said.
+    /// Every volume with free space failed; the last one's error.
     #[error("volume {volume}: {reason}")]
     Failed {
         /// Which.
@@ -60,7 +60,7 @@ pub enum PutError {
     /// No volume is in service.
     #[error("no volume is in service")]
     NoVolume,
-    /// The process or the machine has run out of something for a moment.
+    /// The process or the machine is temporarily out of a resource.
     #[error(transparent)]
     Short(Shortage),
 }
@@ -92,7 +92,7 @@ impl WriteCandidate {
         Ok(WriteCandidate { volume: Arc::clone(volume), prepared: volume.prepare(address)? })
     }
 
-    /// Those of `volumes` that have a good copy. An error: there is none, and one of them cannot say.
+    /// Those of `volumes` that have a good replica. An error: there is none, and one of them cannot say.
     fn with_copy<'a>(
         volumes: impl Iterator<Item = &'a Arc<Volume>>,
         address: &ChunkAddress,
@@ -129,7 +129,7 @@ impl Store {
         &self.volumes
     }
 
-    /// Makes a chunk durable on one volume. `touched`: start of the upload window that wrote it. A copy that is there is read from
+    /// Makes a chunk durable on one volume. `touched`: start of the upload window that wrote it. An existing replica is read from
     /// the disk and hashed first, and replaced if it is bad. Dropping the future leaves it open whether the chunk is stored.
     pub async fn put(&self, chunk: VerifiedChunk, touched: Stamp) -> Result<StoredCopy, PutError> {
         let address = chunk.address();
@@ -149,9 +149,9 @@ impl Store {
         Err(failed)
     }
 
-    /// Attests a chunk anew for the window that wrote or found it here, after reading it back; with [`DedupScope::Domain`] also for a
-    /// window that never showed its bytes. `None`: it is not here, or is not for this window: whoever cannot show the bytes and may not
-    /// read everything learns nothing (P5).
+    /// Attests a chunk anew for the window that wrote or found it here, after verifying it; with [`DedupScope::Domain`] also for a
+    /// window that never showed its bytes. `None`: it is not here, or is not for this window: a caller that cannot show the bytes and
+    /// may not read everything learns nothing (P5).
     pub async fn touch(
         &self,
         address: ChunkAddress,
@@ -176,7 +176,7 @@ impl Store {
         Ok(None)
     }
 
-    /// A chunk for reading, on whichever volume has it; volumes that take no changes any more are asked last.
+    /// A chunk for reading, on whichever volume has it; volumes that no longer take changes are asked last.
     pub(crate) async fn open(&self, address: ChunkAddress) -> Result<ChunkReader, ReadError> {
         let mut serving = self.volumes.iter().filter(|volume| volume.is_serving());
         if let Some(reader) = serving.find_map(|volume| volume.open_known(&address)) {
@@ -198,25 +198,25 @@ impl Store {
         self.pool.run(find).await
     }
 
-    /// How far reading everything back is: as far as on the disk that has seen least of it.
+    /// The scrub's progress: that of the disk that is furthest behind.
     pub(crate) fn scrubbed(&self) -> ScrubCursor {
         let marks = self.volumes.iter().filter(|volume| volume.is_serving()).map(|volume| volume.scrubbed());
         marks.min_by_key(|mark| (mark.ended_ms, mark.slot)).unwrap_or_default()
     }
 
-    /// All that lies in a slot was read back at `now_ms` or since, on every disk.
+    /// Records that the whole slot was scrubbed at `now_ms` or since, on every disk.
     pub(crate) fn slot_read_back(&self, slot: Slot, now_ms: u64) {
         let serving = self.volumes.iter().filter(|volume| volume.is_serving());
         serving.for_each(|volume| volume.slot_read_back(slot, now_ms));
     }
 
-    /// When the slot was read back that has waited longest, in milliseconds since 1970; 0: one never was.
+    /// The oldest scrub time of any slot, in milliseconds since 1970; 0: some slot was never scrubbed.
     pub(crate) fn oldest_slot_ms(&self) -> u64 {
         let serving = self.volumes.iter().filter(|volume| volume.is_serving());
         serving.map(|volume| volume.oldest_slot_ms()).min().unwrap_or(0)
     }
 
-    /// Leaves on every disk how far reading everything back is. Where that fails, the next start reads more.
+    /// Stores the scrub's progress on every disk. Where that fails, the next start reads more.
     pub(crate) async fn leave_scrubbed(&self, mark: ScrubCursor) {
         let volumes = self.volumes.clone();
         let leave = move || {
@@ -261,7 +261,7 @@ impl Store {
         self.pool.run(find).await
     }
 
-    /// Reads every copy of a chunk from the disk and hashes it; bad ones are set aside. Returns whether a good one is left.
+    /// Verifies every replica of a chunk from disk; bad ones are quarantined. Returns whether a good one is left.
     pub async fn verify(&self, address: ChunkAddress) -> Result<bool, ReadError> {
         let volumes = self.volumes.clone();
         let check = move || {
@@ -274,7 +274,7 @@ impl Store {
         self.pool.run(check).await
     }
 
-    /// The same on the word of a reader: a few at a time, the others are not heard.
+    /// The same after a reader's report: a few at a time, further reports are dropped.
     pub async fn verify_reported(&self, address: ChunkAddress) {
         let Ok(_permit) = self.checks.try_acquire() else { return };
         match self.verify(address).await {
@@ -283,14 +283,14 @@ impl Store {
         }
     }
 
-    /// For tests: nothing is checked on the word of a reader while the answer is held.
+    /// For tests: no reader's report is checked while the returned permit is held.
     #[cfg(test)]
     pub(crate) fn without_checks(&self) -> tokio::sync::SemaphorePermit<'_> {
         self.checks.try_acquire_many(REPORTED_CHECKS_MAX as u32).expect("no check is under way")
     }
 
-    /// Reads a chunk back and hashes it, and has every removal spare it that was decided on before `touched` or has been done by now:
-    /// its length, if a good copy is on a volume in service, fsynced.
+    /// Verifies a chunk from disk, and has every removal spare it that was decided on before `touched` or has been done by now: its
+    /// length, if a good replica is on a volume in service, fsynced.
     pub async fn confirm(&self, address: ChunkAddress, touched: Stamp) -> Result<Option<u32>, PutError> {
         let volumes = self.volumes.clone();
         let prepared = self.pool.run(move || {
@@ -307,7 +307,7 @@ impl Store {
         Ok(None)
     }
 
-    /// Whether a bad record of the chunk is set aside on any volume.
+    /// Whether a bad record of the chunk is quarantined on any volume.
     pub async fn is_set_aside(&self, address: ChunkAddress) -> Result<bool, IndexError> {
         let volumes = self.volumes.clone();
         let look = move || {
@@ -321,7 +321,7 @@ impl Store {
         self.pool.run(look).await
     }
 
-    /// Removes every copy of a chunk, durably, each if `remove_if` says so when nothing else can happen to it any more.
+    /// Removes every replica of a chunk, durably, each if `remove_if` agrees when no other change can intervene.
     pub async fn remove(
         &self,
         address: ChunkAddress,
@@ -381,19 +381,19 @@ impl Store {
         self.pool.run(ask).await;
     }
 
-    /// How each volume is, as far as is known without waiting for any disk.
+    /// Each volume's status, as far as is known without waiting for any disk.
     pub fn reports(&self) -> Vec<VolumeReport> {
         self.volumes.iter().map(|volume| volume.report()).collect()
     }
 }
 
-/// Where a chunk may go: the volume that has a good copy, or else all with room, in the order that its address chooses. And what is wrong if
-/// that is nowhere.
+/// Where a chunk may go: the volume that has a good replica, or else all with space, in the order that its address chooses. And the error if
+/// there is none.
 fn targets(volumes: &[Arc<Volume>], address: &ChunkAddress) -> (Vec<WriteCandidate>, PutError) {
     let (mut without, mut failed) = (Vec::new(), PutError::NoVolume);
     for volume in volumes.iter().filter(|volume| volume.is_serving() && !volume.is_draining()) {
         match WriteCandidate::look(volume, address) {
-            // It began to meanwhile, and may have said that it is empty.
+            // It began draining meanwhile, and may have reported that it is empty.
             Ok(_) if volume.is_draining() => {}
             Ok(target) if target.prepared.row.is_some() => return (vec![target], failed),
             Ok(target) => without.push(target),
@@ -417,7 +417,7 @@ fn targets(volumes: &[Arc<Volume>], address: &ChunkAddress) -> (Vec<WriteCandida
     (without, failed)
 }
 
-/// Which of several volumes a chunk goes to: each as likely as it has room, decided by the chunk's address.
+/// Which of several volumes a chunk goes to: weighted by free space, decided by the chunk's address.
 fn choose(address: &ChunkAddress, weights: &[u64]) -> usize {
     // In MiB, so that the sum fits whatever the volumes' sizes.
     let weights: Vec<u64> = weights.iter().map(|bytes| bytes >> 20).collect();

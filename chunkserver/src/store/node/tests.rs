@@ -77,7 +77,7 @@ async fn every_copy_is_removed() {
     let (_node, server) = started(&["/disk-1", "/disk-2"]).await;
     let store = server.service().store();
     let one = chunk(1, 1_000);
-    // A second copy, as it is after one volume was out for a while.
+    // A second replica, as it is after one volume was out for a while.
     for volume in store.volumes() {
         let (volume, one) = (Arc::clone(volume), one.clone());
         let prepared = {
@@ -122,7 +122,7 @@ async fn of_a_chunk_that_lies_on_two_volumes_one_good_copy_is_left() {
     let mut all: Vec<ChunkAddress> = [&newer, &in_use, &rotten].map(|one| one.address()).to_vec();
     all.sort();
     assert_eq!(found, all);
-    // The copy that was touched last has gone bad.
+    // The replica that was touched last has gone bad.
     let path = std::path::Path::new("/disk-2/packs/00000001.pack");
     let bytes = cairn_common::seam::Disk::read(&node.disk, path).unwrap();
     let at = bytes.windows(64).position(|window| window == &rotten.data()[150_000..150_064]).unwrap();
@@ -183,7 +183,7 @@ async fn a_disk_that_is_to_be_taken_out_gives_its_chunks_to_the_others_and_takes
     }
 }
 
-/// What the masters go by when they retire a disk that is to be taken out.
+/// What the masters check before they retire a draining disk.
 fn says_that_it_is_empty(volume: &Volume) -> bool {
     let report = volume.report();
     report.draining && report.chunks == 0
@@ -192,7 +192,7 @@ fn says_that_it_is_empty(volume: &Volume) -> bool {
 #[tokio::test]
 async fn a_write_that_chose_a_disk_before_that_was_to_be_taken_out_is_not_left_on_it() {
     let mut node = TestNode::new(&["/disk-1", "/disk-2"]);
-    // Whoever waits does the work, so the write stands still while nobody asks for it.
+    // The waiter does the work, so the write makes no progress while it is not polled.
     node.threads = PoolMode::Inline;
     let server = node.start(&TestMaster::new()).await.unwrap();
     let store = server.service().store();

@@ -10,11 +10,11 @@ use cairn_common::ids::{Domain, Stamp, VolumeId};
 use cairn_common::seam::DiskFile;
 use std::io;
 
-/// A pack with these bytes behind its first page, and with a good record behind them.
+/// A pack with these bytes after its first page, and with a good record after them.
 ///
-/// Twice: as they are, and with the MAC of the first header put right, which no fuzzer finds by itself. Whatever the bytes
-/// are, the walk tells of what lies in the pack in its order, calls only those records good whose bytes match, and finds the
-/// record behind.
+/// Twice: as they are, and with the MAC of the first header put right, which no fuzzer finds unaided. Whatever the bytes
+/// are, the walk reports the pack's contents in order, calls only those records good whose bytes match, and finds the final
+/// record.
 pub fn pack_records(data: &[u8]) {
     let key = PackKey::derive(&[7; 32], VolumeId(5), PackNumber(2));
     walk(data.to_vec(), &key);

@@ -1,7 +1,7 @@
 //! First page of a pack: which pack of which volume it is.
 //!
-//! Nothing that is needed to read the records stands only here: a pack whose first page is damaged is read with the key
-//! from the volume's identity, and the number from its name.
+//! Nothing that is needed to read the records is stored only here: a pack whose first page is damaged is read with the
+//! key from the volume's identity, and the number from its name.
 
 use super::{PAGE_BYTES, PackNumber, SECTOR_BYTES};
 use cairn_common::ids::{BootCount, ClusterId, NodeId, VolumeId};

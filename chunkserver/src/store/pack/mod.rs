@@ -26,7 +26,7 @@ use std::fmt;
 /// What a record starts at a multiple of: a disk writes a sector whole or not at all.
 pub const SECTOR_BYTES: u32 = 512;
 /// What a group starts at a multiple of, so that no page that was once synced is written again: a disk with sectors of 4 KiB
-/// may lose all of one when the power goes while it is rewritten.
+/// may lose all of one if power fails while it is rewritten.
 pub const PAGE_BYTES: u32 = 4096;
 
 /// Number of a pack on its volume. Grows; never used twice.

@@ -21,7 +21,7 @@ pub(crate) enum RecordError {
     /// The header is good, outboard or body are not.
     #[error("the bytes of the record do not match its hash")]
     Body,
-    /// The disk does not give the bytes.
+    /// The disk cannot read the bytes.
     #[error("the record cannot be read: {0}")]
     Io(#[from] io::Error),
 }

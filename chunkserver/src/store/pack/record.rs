@@ -1,6 +1,6 @@
 //! A record: header, outboard, body.
 //!
-//! The header is checked by itself (a MAC under the pack's key), so that a record whose body is damaged is still known by
+//! The header is checked separately (a MAC under the pack's key), so that a record whose body is damaged is still known by
 //! name and length. The body is checked by the hash of the stored bytes, which for a plain chunk is its id, and the outboard
 //! by merging to it.
 
@@ -129,7 +129,7 @@ impl RecordHeader {
         round_up(whole, SECTOR_BYTES) as u32
     }
 
-    /// Bytes of the whole record, with the padding behind it.
+    /// Bytes of the whole record, with the padding after it.
     pub(crate) fn record_bytes(&self) -> u32 {
         let whole = HEADER_BYTES as u64 + u64::from(self.outboard_length) + u64::from(self.stored_length);
         round_up(whole, SECTOR_BYTES) as u32
@@ -159,7 +159,7 @@ impl RecordHeader {
         bytes
     }
 
-    /// Takes a header off the front of `bytes`, which lie at `offset` of the pack that `key` is for.
+    /// Takes a header off the front of `bytes`, which are at `offset` of the pack that `key` is for.
     pub(crate) fn decode(bytes: &[u8], offset: u32, key: &PackKey) -> Result<RecordHeader, HeaderError> {
         let (bytes, _) = bytes.split_first_chunk::<HEADER_BYTES>().ok_or(HeaderError::NotARecord)?;
         let (checked, mac) = bytes.split_at(CHECKED);

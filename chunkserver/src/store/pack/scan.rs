@@ -1,7 +1,7 @@
-//! Walking over a pack from the disk: every record that is there, good or bad, and what lies between.
+//! Scanning a pack from disk: every record, good or bad, and the gaps between.
 //!
-//! Where no header is found the walk goes on sector by sector to the end of the file, so that damage hides nothing behind it.
-//! Whoever walks decides what the findings mean; this file knows only bytes. An error that is not about them ends the walk.
+//! Where no header is found the walk continues sector by sector to the end of the file, so that damage hides nothing after
+//! it. The caller decides what the findings mean; this file knows only bytes. An error that is not about them ends the walk.
 
 use super::{HEADER_BYTES, HeaderError, PackKey, RecordHeader, SECTOR_BYTES};
 use cairn_common::seam::{DiskErrorKind, DiskFile, seeded_bug};
@@ -10,7 +10,7 @@ use std::ops::Range;
 
 /// Bytes that are read at a time.
 const WINDOW_BYTES: u64 = 4 << 20;
-/// Bytes that are given up together where the disk cannot read.
+/// Bytes that are skipped together where the disk cannot read.
 const PAGE_BYTES: u64 = super::PAGE_BYTES as u64;
 
 /// Whether the disk refused to give the bytes.
@@ -32,7 +32,7 @@ pub(crate) enum PackItem {
     Unreadable(Range<u32>),
 }
 
-/// Walks over the bytes `from..until` of a pack, in order, and tells `each` what it meets. An error of `each` ends the walk.
+/// Walks over the bytes `from..until` of a pack, in order, and passes each item to `each`. An error of `each` ends the walk.
 pub(crate) fn scan<E: From<io::Error>>(
     file: &dyn DiskFile,
     key: &PackKey,
@@ -118,7 +118,7 @@ struct SectorRun {
 }
 
 impl SectorRun {
-    /// Adds a sector; gives back the stretch that it ends, if it ends one.
+    /// Adds a sector; returns the run that it ends, if it ends one.
     fn extend(&mut self, kind: SectorKind, sector: Range<u32>) -> Option<PackItem> {
         if kind == self.kind {
             self.range.end = sector.end;
@@ -145,7 +145,7 @@ struct ScanBuffer<'a> {
 }
 
 impl ScanBuffer<'_> {
-    /// The bytes `at..end`, which must lie before `until`. Never looks back.
+    /// The bytes `at..end`, which must be before `until`. Never looks back.
     fn get(&mut self, at: u32, end: u32) -> io::Result<&[u8]> {
         let (at, end) = (u64::from(at), u64::from(end));
         if end > self.start + self.bytes.len() as u64 {
@@ -154,7 +154,7 @@ impl ScanBuffer<'_> {
         Ok(&self.bytes[(at - self.start) as usize..(end - self.start) as usize])
     }
 
-    /// Forgets what lies before `at` and reads on, at least to `end`.
+    /// Discards what is before `at` and reads on, at least to `end`.
     fn slide(&mut self, at: u64, end: u64) -> io::Result<()> {
         let kept = ((at - self.start) as usize).min(self.bytes.len());
         self.bytes.drain(..kept);

@@ -1,7 +1,7 @@
 //! The pack that is being appended to.
 //!
-//! Order of its making: allocated, header written and synced, folder synced; only then may the first record go in. So no
-//! receipt is ever given for a pack whose name a crash could take.
+//! Order of creation: allocated, header written and synced, directory synced; only then may the first record go in. So
+//! no receipt is ever given for a pack whose name a crash could lose.
 
 use super::super::pack::{PAGE_BYTES, PackHeader, PackKey, PackNumber, Position, round_up};
 use super::folder::VolumeFolder;
@@ -13,7 +13,7 @@ use cairn_common::seam::{DiskFile, OpenMode, seeded_bug};
 use std::io;
 use std::path::Path;
 
-/// An open pack with room behind `end`.
+/// An open pack with free space after `end`.
 pub(super) struct ActivePack {
     pub(super) key: PackKey,
     file: Box<dyn DiskFile>,
@@ -21,7 +21,7 @@ pub(super) struct ActivePack {
     end: u32,
     /// Allocated length.
     size: u32,
-    /// It lies where other chunks may not: what is left of it is for the next backup. Not known any more after a restart.
+    /// It uses space that other chunks may not: the rest of it is for the next backup. Not known after a restart.
     is_for_backups: bool,
 }
 
@@ -70,7 +70,7 @@ impl ActivePack {
         made.inspect_err(|_| remove_unbegun(folder, &path))
     }
 
-    /// Goes on with a pack that was checked up to `end`, and is zeros from there on.
+    /// Resumes a pack that was checked up to `end`, and is zeros from there on.
     pub(super) fn resume(
         identity: &VolumeIdentity,
         number: PackNumber,

@@ -1,10 +1,10 @@
 //! The one thread that changes a volume.
 //!
-//! It takes every change that waits, writes the records of all of them, makes them durable with one fdatasync, tells the index,
-//! and only then answers. While it syncs, the next group gathers. Because nothing else changes the volume, a change that was
-//! decided here cannot be overtaken: confirming a copy, removing it, moving it and replacing it are in one order.
+//! It takes every change that is queued, writes the records of all of them, makes them durable with one fdatasync, updates the
+//! index, and only then answers. While it syncs, the next group gathers. Because nothing else changes the volume, a change that
+//! was decided here cannot be overtaken: confirming a replica, removing it, moving it and replacing it are in one order.
 //!
-//! An error of a write or a sync is final (P6): it fails the whole group and seals the pack for ever; EIO retires the volume.
+//! A write or sync error is final (P6): it fails the whole group and seals the pack permanently; EIO retires the volume.
 
 use super::super::index::IndexError;
 use super::super::pack::{PackNumber, Position};
@@ -46,12 +46,12 @@ impl Appender {
         let rows = Arc::new(rows);
         let appender = Appender { shared, active, next_number, rows, unindexed: None, unflushed_bytes: 0 };
         appender.show_room();
-        // Whoever needs it tries again.
+        // The next change that needs it retries.
         let _ = reserve::ensure(&appender.shared);
         appender
     }
 
-    /// Works until it is told to stop, or nobody can ask any more.
+    /// Runs until it is told to stop, or all senders are gone.
     pub(super) fn run(mut self, mut queue: mpsc::Receiver<VolumeOp>) {
         while let Some(first) = queue.blocking_recv() {
             if self.turn(first, &mut queue).is_break() {
@@ -60,7 +60,7 @@ impl Appender {
         }
     }
 
-    /// Carries out `first` and what waits behind it, up to the size of a group. `Break`: it was told to stop.
+    /// Carries out `first` and the jobs queued after it, up to the size of a group. `Break`: it was told to stop.
     pub(super) fn turn(&mut self, first: VolumeOp, queue: &mut mpsc::Receiver<VolumeOp>) -> ControlFlow<()> {
         let mut weight = first.weight();
         let mut jobs = vec![first];
@@ -128,7 +128,7 @@ impl Appender {
         Ok(CommitGroup::new(self.active.as_ref(), self.changes()))
     }
 
-    /// Whether anything can be changed now: the volume is well, and the index has taken all that is durable.
+    /// Whether anything can be changed now: the volume is healthy, and the index has taken all that is durable.
     pub(super) fn check(&mut self) -> Result<(), AppendError> {
         if let VolumeHealth::Failed(reason) | VolumeHealth::Retired(reason) = self.shared.health() {
             return Err(AppendError::Failed(reason));
@@ -140,7 +140,7 @@ impl Appender {
         Changes::new(Arc::clone(&self.shared.index), Arc::clone(&self.rows))
     }
 
-    /// Makes room and starts a new group with the job in it. Without room the job is refused.
+    /// Allocates space and starts a new group with the job in it. Without space the job is refused.
     fn stage_with_room(&mut self, job: VolumeOp, bytes: u32, purpose: Purpose) -> Option<CommitGroup> {
         match self.make_room(bytes, purpose).and_then(|()| self.begin()) {
             Ok(mut group) => match stage(&self.shared, &mut group, job) {
@@ -155,7 +155,7 @@ impl Appender {
         }
     }
 
-    /// Makes a group durable, then visible, then known to those who wait for it; in this order and no other.
+    /// Makes a group durable, then visible, then notifies its waiters; in this order and no other.
     fn commit(&mut self, group: CommitGroup) {
         if group.is_empty() {
             return;
@@ -212,7 +212,7 @@ impl Appender {
         }
     }
 
-    /// Gives up a group that cannot be told from the index any more; nothing of it was written.
+    /// Aborts a group after an index error; nothing of it was written.
     fn abandon(&self, group: CommitGroup, error: &IndexError) -> Option<CommitGroup> {
         self.shared.index_failed(error);
         let (_, answers) = group.into_parts();
@@ -228,13 +228,13 @@ impl Appender {
         }
     }
 
-    /// Makes the index durable, if need be in the room that is kept for it.
+    /// Makes the index durable, if need be in the space reserved for it.
     pub(super) fn flush_index_now(&mut self) -> Result<(), AppendError> {
         reserve::lend_index_room(&self.shared);
         Ok(self.shared.index.flush(true)?)
     }
 
-    /// A write or a sync failed, which is final. Whatever was being written is not there, and the pack is sealed for ever.
+    /// A write or a sync failed, which is final. What was being written is lost, and the pack is sealed permanently.
     pub(super) fn fail(&mut self, error: &io::Error, doing: &str) -> AppendError {
         let volume = self.shared.identity.volume;
         self.active = None;

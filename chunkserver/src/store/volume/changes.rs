@@ -1,8 +1,8 @@
 //! What a run of records does to the index. The same rules for records that are being appended and for those that a start
 //! finds.
 //!
-//! The one rule behind all: an event at a position changes only what is older than itself. So a record may be applied twice,
-//! and a stretch of a pack that the index covers already may be read again.
+//! The one rule throughout: an event at a position changes only what is older than itself. So a record may be applied twice,
+//! and a range of a pack that the index covers already may be read again.
 
 use super::super::index::{ChunkIndex, ChunkRow, IndexBatch, IndexError, PackRow, QuarantinedRow};
 use super::super::pack::{PackNumber, Position, RecordHeader};
@@ -25,7 +25,7 @@ pub(super) struct Changes {
     rows: BTreeMap<ChunkAddress, Option<ChunkRow>>,
     packs: BTreeMap<PackNumber, Option<PackRow>>,
     bad: BTreeMap<(ChunkAddress, Position), Option<QuarantinedRow>>,
-    /// Chunks that lie elsewhere now, or nowhere: readers must not use what they remember of them.
+    /// Chunks that moved or were removed: readers must not use their cached locations.
     moved: Vec<ChunkAddress>,
 }
 
@@ -67,7 +67,7 @@ impl Changes {
         Ok(row)
     }
 
-    /// A whole record of the chunk lies at `row.position`.
+    /// A whole record of the chunk is at `row.position`.
     pub(super) fn found(&mut self, address: ChunkAddress, row: ChunkRow) -> Result<(), IndexError> {
         let before = self.row(&address)?;
         match before {
@@ -105,7 +105,7 @@ impl Changes {
         Ok(before)
     }
 
-    /// The record of the chunk at `position` is bad. It is set aside, unless something newer of the chunk is there.
+    /// The record of the chunk at `position` is bad. It is quarantined, unless the chunk has a newer record.
     pub(super) fn set_aside(
         &mut self,
         address: ChunkAddress,
@@ -127,7 +127,7 @@ impl Changes {
         Ok(true)
     }
 
-    /// The record at `row.position` was set aside, and is good. `false`: it was removed or replaced meanwhile.
+    /// The record at `row.position` was quarantined, and is good. `false`: it was removed or replaced meanwhile.
     pub(super) fn take_back(&mut self, address: ChunkAddress, row: ChunkRow) -> Result<bool, IndexError> {
         let is_there = self.is_set_aside(&address, row.position)?;
         if is_there {
@@ -175,7 +175,7 @@ impl Changes {
         Written { batch, moved: self.moved }
     }
 
-    /// A chunk no longer lies at `row`.
+    /// A chunk is no longer stored at `row`.
     fn leaves(&mut self, address: &ChunkAddress, row: ChunkRow) {
         let pack = self.pack(row.position.pack);
         pack.live_bytes = pack.live_bytes.saturating_sub(u64::from(RecordHeader::chunk_bytes(row.length)));
@@ -183,7 +183,7 @@ impl Changes {
         self.moved.push(*address);
     }
 
-    /// Damaged records of the chunk up to `position` are of no interest any more.
+    /// Damaged records of the chunk up to `position` no longer matter.
     fn settle(&mut self, address: &ChunkAddress, position: Position) -> Result<(), IndexError> {
         if !self.any_bad && self.bad.is_empty() {
             return Ok(());

@@ -1,9 +1,9 @@
 //! What the findings in a pack mean. Pure: events in, verdicts out.
 //!
-//! A bad record is judged by what comes behind it. Every header names the start of its group, and everything before a group was
+//! A bad record is classified by what follows it. Every header names the start of its group, and everything before a group was
 //! durable when the group was written: a bad record before the start of a *later* group was acknowledged once and is damaged.
-//! One in the same group as a good record may have been torn when the power went, before anyone got a receipt. One with
-//! nothing good behind it is the tail, and is cut.
+//! One in the same group as a good record may have been torn by a power loss, before any receipt was issued. One with nothing
+//! good after it is the tail, and is cut.
 
 use super::super::index::QuarantineReason;
 use super::super::pack::{PackItem, RecordHeader, Unreadable};
@@ -20,7 +20,7 @@ pub(super) enum RecoveryAction {
     PinPack(Range<u32>),
 }
 
-/// Something bad, until it is known what lies behind it.
+/// Something bad, until it is known what follows it.
 #[derive(Clone, Debug)]
 enum Suspect {
     Record(RecordHeader, Unreadable),
@@ -55,21 +55,21 @@ impl Suspect {
     }
 }
 
-/// Judges the events of one pack, in their order.
+/// Classifies the events of one pack, in their order.
 #[derive(Debug)]
 pub(super) struct RecordClassifier {
     undecided: Vec<Suspect>,
-    /// Behind the last good record.
+    /// The end of the last good record.
     end: u32,
     met_anything: bool,
 }
 
-/// What lies behind the last good record.
+/// What follows the last good record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Tail {
-    /// Behind the last good record; never before where the walk began.
+    /// The end of the last good record; never before where the walk began.
     pub(super) end: u32,
-    /// Something other than zeros lies behind it.
+    /// Something other than zeros follows it.
     pub(super) is_dirty: bool,
     /// The disk could not read something: nothing may be cut.
     pub(super) is_unreadable: bool,

@@ -1,8 +1,8 @@
-//! Compaction: what still lives in a pack is appended again, and the pack is deleted.
+//! Compaction: a pack's live records are appended again, and the pack is deleted.
 //!
 //! Everything that is copied is read from the disk and hashed first. A pack with a record that fails stays: its bad bytes may
-//! be the last trace of a chunk. The pack goes only after its copies are durable, the index points at them, and the index
-//! itself is durable; a crash at any point leaves a copy too many, never one too few.
+//! be the last trace of a chunk. The pack is deleted only after its copies are durable, the index points at them, and the
+//! index itself is durable; a crash at any point leaves a copy too many, never one too few.
 
 use super::super::index::QuarantinedRow;
 use super::super::pack::{HEADER_BYTES, PackNumber, Position, RecordHeader, RecordKind, SECTOR_BYTES};
@@ -45,7 +45,7 @@ impl From<io::Error> for CompactError {
     }
 }
 
-/// Moves what lives in `number` elsewhere and deletes the pack. Blocks on the disk.
+/// Moves the live records of `number` elsewhere and deletes the pack. Blocks on the disk.
 pub(super) fn compact(volume: &Volume, number: PackNumber) -> Result<Compaction, CompactError> {
     let rows = volume.shared.pack_rows();
     let Some(row) = rows.get(&number).filter(|row| row.sealed && row.bad == 0) else { return Ok(Compaction::Kept) };
@@ -67,7 +67,7 @@ pub(super) fn compact(volume: &Volume, number: PackNumber) -> Result<Compaction,
     while u64::from(offset) + HEADER_BYTES as u64 <= u64::from(row.covered) {
         file.read_exact_at(&mut head, u64::from(offset))?;
         let Ok(header) = RecordHeader::decode(&head, offset, &key) else {
-            // Padding, or damage. If a chunk lies there, its row keeps the pack.
+            // Padding, or damage. If a chunk is stored there, its row keeps the pack.
             offset += SECTOR_BYTES;
             continue;
         };
@@ -101,7 +101,7 @@ struct Moving<'a> {
 }
 
 impl Moving<'_> {
-    /// Sends the chunk on its way if it lives at `at`. `false`: its record is bad, and was set aside.
+    /// Sends the chunk on its way if it lives at `at`. `false`: its record is bad, and was quarantined.
     fn chunk(&mut self, header: &RecordHeader, at: Position) -> Result<bool, CompactError> {
         let shared = &self.volume.shared;
         if shared

@@ -2,9 +2,9 @@
 //!
 //! ```text
 //! ROOT/lock              held (flock) while a process serves the volume
-//! ROOT/volume.identity   who it is
+//! ROOT/volume.identity   its identity
 //! ROOT/clean             left by a clean stop, taken away at start
-//! ROOT/scrubbed          how far reading everything back is, and when each slot was read back last
+//! ROOT/scrubbed          the scrub's progress, and each slot's last scrub time
 //! ROOT/retired           the volume will never serve again; says why
 //! ROOT/reserve           space of one pack, kept free for removal and compaction
 //! ROOT/reserve.index     a little more, for the index
@@ -22,7 +22,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// A locked folder that is a volume, or may become one.
+/// A locked directory that is a volume, or may become one.
 pub struct VolumeFolder {
     disk: Arc<dyn Disk>,
     root: PathBuf,
@@ -35,18 +35,18 @@ impl std::fmt::Debug for VolumeFolder {
     }
 }
 
-/// What a folder is.
+/// What a directory is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FolderState {
     /// Nothing yet: it can become a new volume.
     Empty,
     /// A volume.
     Volume(VolumeIdentity),
-    /// A volume that was taken out for ever, and why.
+    /// A volume that was retired permanently, and why.
     Retired(VolumeIdentity, String),
 }
 
-/// A folder that cannot be used.
+/// A directory that cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum FolderError {
     /// Another process serves it.
@@ -58,7 +58,7 @@ pub enum FolderError {
     /// Its identity is of another release.
     #[error("{0}/volume.identity has format {1}, which this release does not know: use the newer release")]
     IdentityNewer(PathBuf, u8),
-    /// There are packs, and nobody knows whose.
+    /// There are packs, but no identity.
     #[error("{0} holds packs but no volume.identity: restore it, or empty the folder to make it a new volume")]
     IdentityLost(PathBuf),
     /// The disk failed.
@@ -67,7 +67,7 @@ pub enum FolderError {
 }
 
 impl VolumeFolder {
-    /// Locks a folder, which is made if it is missing.
+    /// Locks a directory, creating it if it is missing.
     pub fn lock(disk: Arc<dyn Disk>, root: &Path) -> Result<VolumeFolder, FolderError> {
         let failed = |error| FolderError::Disk(root.to_owned(), error);
         disk.create_dir_all(root).map_err(failed)?;
@@ -84,7 +84,7 @@ impl VolumeFolder {
         }
     }
 
-    /// What the folder is now.
+    /// What the directory is now.
     pub fn state(&self) -> Result<FolderState, FolderError> {
         let failed = |error| FolderError::Disk(self.root.clone(), error);
         let bytes = match self.disk.read(&self.identity_path()) {
@@ -107,7 +107,7 @@ impl VolumeFolder {
         match self.disk.read(&self.retired_path()) {
             Ok(bytes) => {
                 let text = String::from_utf8_lossy(&bytes);
-                // A mark that an earlier life of the disk left says nothing about this one.
+                // A marker from an earlier incarnation of the disk does not apply to this one.
                 let reason = text.strip_prefix(&format!("{}\n", identity.volume)).map(str::to_owned);
                 Ok(match reason {
                     Some(reason) => FolderState::Retired(identity, reason),
@@ -119,13 +119,13 @@ impl VolumeFolder {
         }
     }
 
-    /// The last part of the path, for people.
+    /// The last part of the path, for operators.
     pub fn label(&self) -> String {
         let name = self.root.file_name().unwrap_or(self.root.as_os_str());
         name.to_string_lossy().into_owned()
     }
 
-    /// Where the folder is.
+    /// Where the directory is.
     pub fn root(&self) -> &Path {
         &self.root
     }
@@ -134,13 +134,13 @@ impl VolumeFolder {
         &*self.disk
     }
 
-    /// Writes the identity durably, and makes the folder of the packs.
+    /// Writes the identity durably, and makes the directory of the packs.
     pub(super) fn write_identity(&self, identity: &VolumeIdentity) -> io::Result<()> {
         self.disk.create_dir_all(&self.packs_path())?;
         self.disk.replace(&self.identity_path(), &identity.encode())
     }
 
-    /// The mark of a clean stop. Without it, or with a damaged one, the stop was unclean.
+    /// The clean-stop marker. Without it, or with a damaged one, the stop was unclean.
     pub(super) fn clean_mark(&self) -> io::Result<Option<CleanMark>> {
         match self.disk.read(&self.clean_path()) {
             Ok(bytes) => Ok(CleanMark::decode(&bytes)),
@@ -149,7 +149,7 @@ impl VolumeFolder {
         }
     }
 
-    /// Takes the mark away, durably: from here on the volume may change.
+    /// Removes the marker, durably: from here on the volume may change.
     pub(super) fn take_clean_mark_away(&self) -> io::Result<()> {
         match self.disk.remove(&self.clean_path()) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -157,17 +157,17 @@ impl VolumeFolder {
         }
     }
 
-    /// Leaves the mark of a clean stop.
+    /// Writes the clean-stop marker.
     pub(super) fn leave_clean_mark(&self, mark: &CleanMark) -> io::Result<()> {
         self.disk.replace(&self.clean_path(), &mark.encode())
     }
 
-    /// How far reading everything back was, as it was left there last; `None`: nothing was, or it makes no sense.
+    /// The scrub state as last stored; `None`: none was stored, or it is invalid.
     pub(super) fn scrubbed(&self) -> Option<SlotScrubTimes> {
         SlotScrubTimes::decode(&self.disk.read(&self.root.join("scrubbed")).ok()?)
     }
 
-    /// Leaves how far reading everything back is, encoded.
+    /// Stores the encoded scrub state.
     pub(super) fn leave_scrubbed(&self, scrubbed: &[u8]) -> io::Result<()> {
         self.disk.replace(&self.root.join("scrubbed"), scrubbed)
     }

@@ -16,7 +16,7 @@ const UNCACHED_MIN_BYTES: u32 = 256 << 10;
 /// What fills a record up to a sector.
 static PADDING: [u8; SECTOR_BYTES as usize] = [0; SECTOR_BYTES as usize];
 
-/// Tells someone how it ended.
+/// Reports the result to a waiter.
 type Acknowledge = Box<dyn FnOnce(Result<(), AppendError>) + Send>;
 
 /// Where a group goes.
@@ -33,7 +33,7 @@ struct Place {
 pub(super) struct CommitGroup {
     place: Option<Place>,
     pieces: Vec<Bytes>,
-    /// Bytes of its chunks that no reader is expected at soon.
+    /// Bytes of its chunks that are not expected to be read soon.
     cold_bytes: u32,
     pub(super) changes: Changes,
     acknowledge: Vec<Acknowledge>,
@@ -60,7 +60,7 @@ impl CommitGroup {
         }
     }
 
-    /// Whether there is a pack with room for `bytes` more of this purpose.
+    /// Whether there is a pack with space for `bytes` more of this purpose.
     pub(super) fn fits(&self, bytes: u32, purpose: Purpose) -> bool {
         let takes = |place: &Place| purpose != Purpose::Chunk || !place.is_for_backups;
         self.place.as_ref().is_some_and(|place| takes(place) && bytes <= place.size - place.end)
@@ -75,7 +75,7 @@ impl CommitGroup {
         self.acknowledge.is_empty() && self.pieces.is_empty() && self.changes.is_empty()
     }
 
-    /// Adds the record of a chunk, which fits; returns where it will lie.
+    /// Adds the record of a chunk, which fits; returns its position.
     pub(super) fn append_chunk(&mut self, chunk: &VerifiedChunk, touched: Stamp) -> Position {
         self.cold_bytes += if chunk.is_cold() { chunk.length() } else { 0 };
         self.append(chunk.outboard().values(), Some(chunk.data()), |offset, start| {
@@ -83,7 +83,7 @@ impl CommitGroup {
         })
     }
 
-    /// Adds the record of a removal, which fits; returns where it will lie.
+    /// Adds the record of a removal, which fits; returns its position.
     pub(super) fn append_tombstone(&mut self, address: ChunkAddress) -> Position {
         self.append(&[], None, |offset, start| RecordHeader::tombstone(address, offset, start))
     }
@@ -155,7 +155,7 @@ impl CommitGroup {
     }
 }
 
-/// Who waits for a group.
+/// The waiters of a group.
 pub(super) struct GroupWaiters {
     acknowledge: Vec<Acknowledge>,
     promises: bool,

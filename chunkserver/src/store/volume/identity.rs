@@ -1,4 +1,4 @@
-//! Who a volume is: a small file on the disk itself, replaced whole.
+//! A volume's identity: a small file on the disk itself, replaced whole.
 //!
 //! A disk whose boot count is behind the last run in which it served is a clone or an old image; a disk that was not shut down
 //! cleanly has lost the touches since its index was last flushed, so every chunk on it counts as touched when it was started again.
@@ -21,7 +21,7 @@ pub struct VolumeIdentity {
     pub generation: Generation,
     /// Its node.
     pub node: NodeId,
-    /// This life of the disk.
+    /// This incarnation of the disk.
     pub volume: VolumeId,
     /// The run of the node in which it last served.
     pub boot: BootCount,
@@ -105,7 +105,7 @@ impl CleanMark {
         sealed(bytes)
     }
 
-    /// `None`: no mark of ours; the stop counts as unclean.
+    /// `None`: not a valid marker; the stop counts as unclean.
     pub(crate) fn decode(bytes: &[u8]) -> Option<CleanMark> {
         let checked: &[u8; 21] = unsealed(bytes, CLEAN_MAGIC)?.try_into().ok()?;
         let (boot, end) = (checked[9..13].try_into().ok()?, checked[13..].try_into().ok()?);
@@ -114,7 +114,7 @@ impl CleanMark {
     }
 }
 
-/// The bytes with their checksum behind them.
+/// The bytes with their checksum appended.
 pub(super) fn sealed(mut bytes: Vec<u8>) -> Vec<u8> {
     let checksum = blake3::hash(&bytes);
     bytes.extend_from_slice(checksum.as_bytes());

@@ -1,7 +1,7 @@
-//! Chunks on their way to a volume.
+//! Writes in flight to a volume.
 //!
 //! A write chooses its volume before it is durable there, at times long before: the next volume takes it when the first one fails.
-//! So a volume that is to be taken out and holds nothing is empty only when no write is under way that chose it before.
+//! So a draining volume that holds nothing is empty only when no write is in flight that chose it before.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -18,8 +18,8 @@ pub(super) struct InflightWrites {
 pub(super) struct InflightWrite(Arc<AtomicUsize>);
 
 impl InflightWrites {
-    /// Counts a chunk. Whoever chooses a volume does so before asking whether it is draining: then either the choice sees that it
-    /// is, or [`InflightWrites::are_over`] sees the chunk.
+    /// Counts a chunk. The caller that chooses a volume does so before checking whether it is draining: then either the choice
+    /// sees that it is, or [`InflightWrites::are_over`] sees the chunk.
     pub(super) fn expect(&self) -> InflightWrite {
         self.coming.fetch_add(1, Ordering::SeqCst);
         InflightWrite(Arc::clone(&self.coming))
@@ -34,7 +34,7 @@ impl InflightWrites {
         self.draining.store(draining, Ordering::SeqCst);
     }
 
-    /// Whether the volume is draining and nothing will come any more: what it holds from here on only gets less.
+    /// Whether the volume is draining and no more writes will arrive: from here on it only shrinks.
     pub(super) fn are_over(&self) -> bool {
         self.is_draining() && self.coming.load(Ordering::SeqCst) == 0
     }

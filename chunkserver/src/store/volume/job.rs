@@ -12,16 +12,16 @@ use tokio::sync::oneshot;
 /// Why a change was not made durable.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AppendError {
-    /// The volume has no room. Nothing is broken.
+    /// The volume has no free space. Nothing is broken.
     #[error("the volume is full")]
     Full,
-    /// The process or the machine has run out of something for a moment. Nothing is broken.
+    /// The process or the machine is temporarily out of a resource. Nothing is broken.
     #[error(transparent)]
     Short(#[from] Shortage),
-    /// The volume has failed and takes no changes any more.
+    /// The volume has failed and no longer takes changes.
     #[error("the volume has failed: {0}")]
     Failed(String),
-    /// The index does not take the change. The bytes are durable, and will be found; nobody was told so.
+    /// The index does not take the change. The bytes are durable, and will be found; they were not acknowledged.
     #[error("{0}")]
     Index(String),
 }
@@ -49,7 +49,7 @@ pub enum RemoveOutcome {
     Removed,
     /// It was not there.
     Absent,
-    /// The condition did not hold any more.
+    /// The condition no longer held.
     Kept,
 }
 
@@ -62,13 +62,13 @@ pub struct ReplicaTimes {
     pub verified_ms: u64,
 }
 
-/// The last look before a removal, while nothing else can happen to the chunk.
+/// The last check before a removal, while nothing else can happen to the chunk.
 pub type RemoveIf = Box<dyn FnOnce(ReplicaTimes) -> bool + Send>;
 
 /// A change to a volume. All changes of a volume go through one thread, so that "the chunk's lock" of the protocols is the
 /// order of that thread.
 pub(super) enum VolumeOp {
-    /// Make the chunk durable. A copy at `trusted_from` or behind is known to be good: it was read back and hashed, or was
+    /// Make the chunk durable. A replica at `trusted_from` or later is known to be good: it was verified from disk, or was
     /// appended after the caller looked. Then nothing is written, and the answer waits for the same sync.
     Put {
         chunk: VerifiedChunk,
@@ -78,7 +78,7 @@ pub(super) enum VolumeOp {
         answer: Answer<PlacedChunk>,
         arrival: InflightWrite,
     },
-    /// The same without the bytes. `None`: it is not there any more.
+    /// The same without the bytes. `None`: it no longer exists.
     Touch {
         address: ChunkAddress,
         touched: Stamp,
@@ -88,19 +88,19 @@ pub(super) enum VolumeOp {
     },
     /// Remove the chunk if the condition still holds.
     Remove { address: ChunkAddress, remove_if: RemoveIf, answer: Answer<RemoveOutcome> },
-    /// Compaction: append a copy of the chunk that lies at `from`, if it still lies there.
+    /// Compaction: append a copy of the chunk stored at `from`, if it is still there.
     Move { chunk: VerifiedChunk, from: Position, verified_ms: u64, answer: Answer<()> },
     /// Compaction: keep a removal that an older pack may need.
     KeepTombstone { address: ChunkAddress, answer: Answer<()> },
-    /// The chunk at `position` was read back and is good.
+    /// The chunk at `position` was verified and is good.
     Verified { address: ChunkAddress, position: Position, verified_ms: u64 },
     /// The record at `position` is bad.
     Quarantine { address: ChunkAddress, position: Position, bad: QuarantinedRow, answer: Answer<()> },
-    /// The record that was set aside at `row.position` is good after all. `false`: nothing is set aside there any more.
+    /// The quarantined record at `row.position` is good after all. `false`: it is no longer quarantined.
     TakeBack { address: ChunkAddress, row: ChunkRow, answer: Answer<bool> },
-    /// Compaction: delete a pack in which nothing lives. `false`: something does.
+    /// Compaction: delete a pack without live records. `false`: it has some.
     DropPack { pack: PackNumber, answer: Answer<bool> },
-    /// Make the index durable, leave the mark of a clean stop, and end.
+    /// Make the index durable, write the clean-stop marker, and end.
     Stop { answer: Answer<()> },
 }
 

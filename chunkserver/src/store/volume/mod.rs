@@ -1,10 +1,10 @@
-//! A volume: one folder on one disk, and the packs, the index and the thread that belong to it.
+//! A volume: one directory on one disk, and the packs, the index and the thread that belong to it.
 //!
 //! Promises: what was answered as placed is on the disk, fsynced, and is found again after any crash; what was answered as
 //! removed stays removed; a record that does not verify is never attested and never served once that is known. Relies on the
 //! disk telling the truth about its syncs; where it does not, hashes show it.
 //!
-//! Questions block on the disk and belong on a pool. Changes are sent to the appender (`append`) and awaited.
+//! Reads block on the disk and belong on a pool. Changes are sent to the appender (`append`) and awaited.
 
 mod active;
 mod append;
@@ -71,13 +71,13 @@ pub struct Volume {
 /// What was found out about a chunk before it is put or touched.
 #[derive(Debug)]
 pub(crate) struct Prepared {
-    /// Copies at this position or behind are good.
+    /// Replicas at this position or later are good.
     trusted_from: Position,
-    /// When the copy that is there was found good; 0: there is none.
+    /// When the existing replica was found good; 0: there is none.
     verified_ms: u64,
-    /// Its row, if there is a good copy.
+    /// Its row, if there is a good replica.
     pub(crate) row: Option<ChunkRow>,
-    /// The volume is not empty while this is there.
+    /// The volume does not count as empty while this exists.
     arrival: InflightWrite,
 }
 
@@ -87,7 +87,7 @@ impl Volume {
         self.shared.identity.volume
     }
 
-    /// How it is.
+    /// Its health.
     pub fn health(&self) -> VolumeHealth {
         self.shared.health()
     }
@@ -97,7 +97,7 @@ impl Volume {
         self.health() == VolumeHealth::Serving
     }
 
-    /// Whether nothing new is to be stored on it, because it is to be taken out.
+    /// Whether nothing new is to be stored on it, because it is draining.
     pub(crate) fn is_draining(&self) -> bool {
         self.shared.arrivals.is_draining()
     }
@@ -131,13 +131,13 @@ impl Volume {
         &self.findings
     }
 
-    /// Packs with what lives in them: number, length of the file, bytes that live.
+    /// Packs with their live data: number, length of the file, live bytes.
     pub fn packs(&self) -> Vec<(PackNumber, u64, u64)> {
         let rows = self.shared.pack_rows();
         rows.iter().map(|(number, row)| (*number, u64::from(row.covered), row.live_bytes)).collect()
     }
 
-    /// Damaged records that are set aside and not settled: address, length in bytes.
+    /// Damaged records that are quarantined and not settled: address, length in bytes.
     pub fn set_aside(&self) -> Result<Vec<(ChunkAddress, u32)>, IndexError> {
         Ok(self
             .shared
@@ -147,17 +147,17 @@ impl Volume {
             .collect())
     }
 
-    /// Whether a bad record of the chunk is set aside. Blocks on the index.
+    /// Whether a bad record of the chunk is quarantined. Blocks on the index.
     pub(crate) fn has_set_aside(&self, address: &ChunkAddress) -> Result<bool, IndexError> {
         Ok(!self.shared.ask_index(|index| index.bad(Some(address)))?.is_empty())
     }
 
-    /// How far reading everything back is.
+    /// The scrub's progress.
     pub(crate) fn scrubbed(&self) -> ScrubCursor {
         self.shared.scrubbed().mark
     }
 
-    /// Leaves on the disk how far reading everything back is, and when each slot was. Blocks on the disk.
+    /// Stores the scrub's progress and each slot's scrub time. Blocks on the disk.
     pub(crate) fn leave_scrubbed(&self, mark: ScrubCursor) -> io::Result<()> {
         let bytes = {
             let mut scrubbed = self.shared.scrubbed();
@@ -167,12 +167,12 @@ impl Volume {
         self.shared.folder.leave_scrubbed(&bytes)
     }
 
-    /// All that lies in a slot was read back at `now_ms` or since.
+    /// Records that the whole slot was scrubbed at `now_ms` or since.
     pub(crate) fn slot_read_back(&self, slot: Slot, now_ms: u64) {
         self.shared.scrubbed().read_back(slot, now_ms);
     }
 
-    /// When all that lay in a slot was read back last, in milliseconds since 1970; 0: never.
+    /// When a slot was last fully scrubbed, in milliseconds since 1970; 0: never.
     pub(crate) fn slot_scrubbed_ms(&self, slot: Slot) -> u64 {
         self.shared.scrubbed().slot_ms(slot)
     }
@@ -182,7 +182,7 @@ impl Volume {
         self.shared.scrubbed().oldest_ms()
     }
 
-    /// How it is, for the masters, with its space as it was last asked for. Never waits for the disk.
+    /// Its status, for the masters, with its space as it was last queried. Never waits for the disk.
     pub fn report(&self) -> VolumeReport {
         let fault = match self.health() {
             VolumeHealth::Failed(reason) | VolumeHealth::Retired(reason) => Some(reason),
@@ -235,8 +235,8 @@ impl Volume {
         }
     }
 
-    /// Looks at what is there of a chunk before it is put or touched: a copy is read from the disk and hashed, and set aside if
-    /// it is bad. Blocks on the disk.
+    /// Checks for a chunk before it is put or touched: a replica is read from the disk and hashed, and quarantined if it is
+    /// bad. Blocks on the disk.
     pub(crate) fn prepare(&self, address: &ChunkAddress) -> Result<Prepared, ReadError> {
         let arrival = self.shared.arrivals.expect();
         let absent = Prepared { trusted_from: self.shared.appended(), verified_ms: 0, row: None, arrival };
@@ -258,14 +258,14 @@ impl Volume {
             Checked::Bad(row, bad) => {
                 let (address, position) = (*address, row.position);
                 self.shared.set_aside.found_bad(address, position);
-                // If the volume takes no changes any more, it will not take the chunk either.
+                // If the volume no longer takes changes, it will not take the chunk either.
                 let _ = self.ask_blocking(|answer| VolumeOp::Quarantine { address, position, bad, answer });
                 Ok(absent)
             }
         }
     }
 
-    /// Reads a chunk from the disk and hashes it; a bad copy is set aside. `None`: there is none that is good. Blocks on the disk.
+    /// Verifies a chunk from disk; a bad replica is quarantined. `None`: there is no good one. Blocks on the disk.
     pub(crate) fn verify(&self, address: &ChunkAddress) -> Result<Option<ChunkRow>, ReadError> {
         let prepared = self.prepare(address)?;
         let Some(row) = prepared.row else { return Ok(None) };
@@ -306,13 +306,13 @@ impl Volume {
         self.ask(|answer| VolumeOp::Remove { address, remove_if, answer }).await
     }
 
-    /// Moves what lives in a sealed pack elsewhere and deletes it. Blocks on the disk.
+    /// Moves the live records of a sealed pack elsewhere and deletes it. Blocks on the disk.
     pub fn compact(&self, pack: PackNumber) -> Result<Compaction, CompactError> {
         compact::compact(self, pack)
     }
 
-    /// Finishes what waits, flushes the index and leaves the mark of a clean stop. Later changes are refused; the folder is
-    /// unlocked when the volume is dropped.
+    /// Finishes queued changes, flushes the index and writes the clean-stop marker. Later changes are refused; the
+    /// directory is unlocked when the volume is dropped.
     pub async fn stop(&self) -> Result<(), AppendError> {
         self.ask(|answer| VolumeOp::Stop { answer }).await
     }
@@ -344,14 +344,14 @@ impl Volume {
 }
 
 impl Drop for Volume {
-    /// Waits until the appender has finished what it was given: the folder's lock must not outlive the volume.
+    /// Waits until the appender has finished what it was given: the directory's lock must not outlive the volume.
     fn drop(&mut self) {
         drop(self.queue.take());
         self.worker.join();
     }
 }
 
-/// Nobody is there to change the volume any more.
+/// The appender has stopped.
 fn gone() -> AppendError {
     AppendError::Failed("it has stopped".to_owned())
 }

@@ -1,20 +1,20 @@
 //! Detects overcommitted disks: thin volumes or images whose backing store is full.
 //!
-//! Space is allocated in whole packs, so no write into one should find too little. One that does costs its pack, and may be a matter
-//! of the moment. After two in a row the disk counts as full for a while, whatever its file system says: chunks go elsewhere at once, and
-//! whoever looks after the cluster is told.
+//! Space is allocated in whole packs, so no write into one should find too little. One that does costs its pack, and may be transient.
+//! After two in a row the disk counts as full for a while, whatever its file system says: chunks go elsewhere immediately, and the
+//! operator is notified.
 
 use cairn_common::seam::DiskErrorKind;
 use std::io;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// So many writes without room in a row are no accident.
+/// This many consecutive writes without space are no accident.
 const IN_A_ROW: u32 = 2;
 /// Then the disk counts as full for this long.
 const FULL: Duration = Duration::from_secs(60);
 
-/// What a write or a sync of allocated space failed with, if it was for lack of room.
+/// What a write or a sync of allocated space failed with, if it was for lack of space.
 #[derive(Debug, thiserror::Error)]
 #[error("space that was allocated is not there: {0}")]
 struct NotThere(io::Error);
@@ -27,7 +27,7 @@ pub(super) fn in_allocated(error: io::Error) -> io::Error {
     }
 }
 
-/// Whether writes find the room that was allocated for them.
+/// Whether writes find the space that was allocated for them.
 #[derive(Debug, Default)]
 pub(super) struct OvercommitDetector(Mutex<OvercommitState>);
 
@@ -76,7 +76,7 @@ mod tests {
         dry.note(&in_allocated(no_room()), now);
         dry.found_room();
         dry.note(&in_allocated(no_room()), now);
-        // No room to allocate any is what the file system knows of.
+        // A failed allocation is a shortage that the file system knows of.
         dry.note(&no_room(), now);
         assert!(!dry.is_full(now));
         dry.note(&in_allocated(no_room()), now);

@@ -1,4 +1,4 @@
-//! Packs that come and go: the appender begins a new one when the old one is full, and deletes one in which nothing lives.
+//! Pack rotation: the appender starts a new pack when the old one is full, and deletes packs without live records.
 
 use super::super::index::PackRow;
 use super::super::pack::{PAGE_BYTES, PackNumber};
@@ -19,8 +19,8 @@ impl Appender {
         if self.active.as_ref().is_some_and(|active| active.room_for(purpose) >= bytes) {
             return Ok(());
         }
-        // The reserve may have been used up while there was no space, and there may be some now. Nobody writes chunks to a node that
-        // is being emptied, so removal itself has to look.
+        // The reserve may have been used up while there was no space, and there may be some now. A draining node gets no chunk
+        // writes, so removal itself has to check.
         reserve::ensure(&self.shared)?;
         let space = self.shared.space().map_err(|error| match Shortage::of(&error) {
             Some(shortage) => shortage.into(),
@@ -75,7 +75,7 @@ impl Appender {
         self.index(changes.finish())
     }
 
-    /// Deletes a sealed pack in which nothing lives. The index must never again point into it, so it is flushed first.
+    /// Deletes a sealed pack without live records. The index must never again point into it, so it is flushed first.
     pub(super) fn drop_pack(&mut self, number: PackNumber) -> Result<bool, AppendError> {
         let nothing_lives = |row: &PackRow| row.sealed && row.live_chunks == 0 && row.bad == 0;
         if !self.rows.get(&number).is_some_and(nothing_lives) {
@@ -85,7 +85,7 @@ impl Appender {
         self.flush_index_now()?;
         let disk = self.shared.folder.disk();
         let removed = match disk.remove(&self.shared.folder.pack_path(number)) {
-            // The last try ended before its name was gone for good.
+            // The last try ended before the unlink was durable.
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             removed => removed,
         };

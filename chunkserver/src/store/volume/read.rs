@@ -1,8 +1,8 @@
 //! Reading chunks, and checking them against the disk.
 //!
-//! A read looks a chunk up once, remembers where it lies together with its outboard, and then serves any groups of it with one
-//! pread. It does not check what it serves: the reader does, at the last place that handles the bytes (P3). What is not right
-//! comes back as a report, and then the disk itself is asked.
+//! A read looks a chunk up once, caches its location together with its outboard, and then serves any groups of it with one
+//! pread. It does not check what it serves: the reader does, at the last place that handles the bytes (P3). The reader reports
+//! bad bytes, and then the replica is verified from disk.
 
 use super::super::index::{ChunkRow, IndexError, QuarantineReason, QuarantinedRow};
 use super::super::lru::Lru;
@@ -21,7 +21,7 @@ pub enum ReadError {
     /// It is not on this volume.
     #[error("the chunk is not here")]
     Absent,
-    /// The disk does not give its bytes.
+    /// The disk cannot read its bytes.
     #[error("the copy cannot be read: {0}")]
     Disk(#[from] io::Error),
     /// The index does not say where it is.
@@ -58,7 +58,7 @@ impl ChunkReader {
         &self.location.outboard
     }
 
-    /// Bytes of the chunk, as they are on disk or in its cache. The range must lie in the chunk. Blocks on the disk.
+    /// Bytes of the chunk, as they are on disk or in its cache. The range must be within the chunk. Blocks on the disk.
     pub(crate) fn read(&self, start: u32, end: u32) -> io::Result<Bytes> {
         let mut bytes = vec![0; (end - start) as usize];
         self.file.read_exact_at(&mut bytes, self.offset(start, end))?;
@@ -85,7 +85,7 @@ struct Location {
     outboard: Bytes,
 }
 
-/// Places of chunks that were read lately.
+/// Locations of recently read chunks.
 pub(super) struct Locations {
     state: Mutex<(Lru<ChunkAddress, Arc<Location>>, u64)>,
 }
@@ -97,7 +97,7 @@ impl Default for Locations {
 }
 
 impl Locations {
-    /// Forgets chunks that lie elsewhere now, or nowhere.
+    /// Forgets chunks that moved or were removed.
     pub(super) fn forget(&self, moved: &[ChunkAddress]) {
         if moved.is_empty() {
             return;
@@ -107,7 +107,7 @@ impl Locations {
         moved.iter().for_each(|address| state.0.remove(address));
     }
 
-    /// What is remembered, and the number of forgettings so far.
+    /// The cached location, and the number of invalidations so far.
     fn get(&self, address: &ChunkAddress) -> (Option<Arc<Location>>, u64) {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         (state.0.get(address), state.1)
@@ -174,7 +174,7 @@ pub(super) enum Checked {
 }
 
 /// Reads the record of a chunk from the disk, past the page cache, and hashes it. A record that fails is read a second time,
-/// so that one flipped bit on the way does not condemn a copy. Nor does an error that is not about its bytes.
+/// so that one flipped bit on the way does not condemn a replica. Nor does an error that is not about its bytes.
 pub(super) fn check(shared: &Shared, address: &ChunkAddress) -> Result<Checked, ReadError> {
     let mut tries = 0;
     loop {
@@ -197,7 +197,7 @@ pub(super) fn check(shared: &Shared, address: &ChunkAddress) -> Result<Checked, 
     }
 }
 
-/// Reads a record that is set aside once more. `None`: it is still bad.
+/// Rereads a quarantined record. `None`: it is still bad.
 pub(super) fn read_again(
     shared: &Shared,
     address: &ChunkAddress,

@@ -1,7 +1,7 @@
 //! The reserve: space that is allocated in advance, so that a disk without a free block still serves removal and compaction.
 //!
 //! One file of zeros *becomes* a pack by being renamed: a tombstone can always be written. While it has not its full size the
-//! volume takes no chunks. Another, smaller one is given back when the index has to be flushed and there is no room for it.
+//! volume takes no chunks. Another, smaller one is released when the index has to be flushed and there is no space for it.
 
 use super::super::pack::PAGE_BYTES;
 use super::folder::VolumeFolder;
@@ -16,13 +16,13 @@ const USEFUL_BYTES: u64 = 1 << 20;
 /// What a start needs: a new identity, and what RocksDB writes when it is opened.
 const START_BYTES: u64 = 2 << 20;
 
-/// Brings the reserve to its full size if there is room, or as near to it as there is; returns whether it has it. An error: it could not be
-/// looked after now.
+/// Brings the reserve to its full size if there is space, or as near to it as there is; returns whether it has it. An error: it could not
+/// be maintained now.
 pub(super) fn ensure(shared: &Shared) -> Result<bool, Shortage> {
     if shared.index_room_bytes() == 0 {
         match make_index_room(shared) {
             Ok(()) => shared.set_index_room(index_room_for(shared)),
-            // The index may still find room when it needs it.
+            // The index may still find space when it needs it.
             Err(error) => tracing::debug!(volume = %shared.identity.volume, %error, "no room is kept for the index"),
         }
     }
@@ -43,14 +43,14 @@ pub(super) fn ensure(shared: &Shared) -> Result<bool, Shortage> {
     Ok(shared.reserve_bytes() == wanted)
 }
 
-/// Takes the reserve: whoever asked makes a pack of it now. `false`: there is none.
+/// Takes the reserve: the caller makes a pack of it now. `false`: there is none.
 pub(super) fn take(shared: &Shared) -> bool {
     let there = shared.reserve_bytes() > 0;
     shared.set_reserve(0);
     there
 }
 
-/// Gives the room that is kept for the index to it, if it could not be flushed otherwise.
+/// Releases the space reserved for the index, if it could not be flushed otherwise.
 pub(super) fn lend_index_room(shared: &Shared) {
     let disk = shared.folder.disk();
     let wanted = index_room_for(shared);
@@ -128,7 +128,7 @@ fn open_or_create(shared: &Shared) -> io::Result<Box<dyn DiskFile>> {
     }
 }
 
-/// Sees to it that a volume on a full disk can be started: gives back the index's room, or some of the reserve or, where that has
+/// Ensures that a volume on a full disk can be started: releases the index's space, or some of the reserve or, where that has
 /// become a pack, some of what was allocated to the last pack and never written.
 pub(super) fn make_room_to_start(folder: &VolumeFolder) -> io::Result<()> {
     let disk = folder.disk();

@@ -1,4 +1,4 @@
-//! How far reading everything back is, and when each slot was read back last: a small file on the disk, replaced whole.
+//! The scrub's progress, and each slot's last scrub time: a small file on the disk, replaced whole.
 
 use super::identity::{sealed, unsealed};
 use cairn_common::ids::Slot;
@@ -7,7 +7,7 @@ use cairn_common::ring::SLOTS;
 const MAGIC: &[u8; 8] = b"CAIRNSCB";
 const FORMAT: u8 = 2;
 
-/// How far reading everything back is. Without it, it begins anew.
+/// The scrub's progress. Without it, the scrub starts over.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub(crate) struct ScrubCursor {
     /// Slots before this one were read in the pass that is under way; zero: none is.
@@ -18,31 +18,31 @@ pub(crate) struct ScrubCursor {
     pub(crate) due_ms: u64,
 }
 
-/// What a volume knows about its copies being read back.
+/// A volume's scrub state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct SlotScrubTimes {
     pub(super) mark: ScrubCursor,
-    /// When all that lay in each slot was read back last, in seconds since 1970; zero: never.
+    /// When each slot was last fully scrubbed, in seconds since 1970; zero: never.
     slots: Vec<u32>,
 }
 
 impl SlotScrubTimes {
-    /// Of a volume on which nothing was read back yet.
+    /// Of a volume on which nothing was scrubbed yet.
     pub(super) fn nothing() -> SlotScrubTimes {
         SlotScrubTimes { mark: ScrubCursor::default(), slots: vec![0; SLOTS] }
     }
 
-    /// Of a volume that holds nothing: there is nothing to read back in any slot.
+    /// Of a volume that holds nothing: there is nothing to scrub in any slot.
     pub(super) fn empty(now_ms: u64) -> SlotScrubTimes {
         SlotScrubTimes { mark: ScrubCursor::default(), slots: vec![seconds(now_ms); SLOTS] }
     }
 
-    /// All that lies in the slot was read back at `now_ms` or since.
+    /// Records that the whole slot was scrubbed at `now_ms` or since.
     pub(super) fn read_back(&mut self, slot: Slot, now_ms: u64) {
         self.slots[usize::from(slot.0)] = seconds(now_ms);
     }
 
-    /// When all that lay in the slot was read back last, in milliseconds since 1970; zero: never.
+    /// When the slot was last fully scrubbed, in milliseconds since 1970; zero: never.
     pub(super) fn slot_ms(&self, slot: Slot) -> u64 {
         u64::from(self.slots[usize::from(slot.0)]) * 1_000
     }

@@ -1,8 +1,8 @@
-//! Records that were set aside, and reading them again.
+//! Quarantined records, and rereading them.
 //!
-//! A disk that gave an error may give the bytes after all: its cable was loose, or an earlier release took an error of the process for
-//! one of the disk. So whoever asks for a chunk of which there is only such a record has it read once more, from the disk and hashed. If it
-//! is good it is a copy like any other again. That is done once a run and record; what is still bad then stays set aside.
+//! A disk that gave an error may give the bytes after all: its cable was loose, or an earlier release took an error of the process for one
+//! of the disk. So a request for a chunk that has only such a record reads it once more, from the disk and hashed. If it is good it is a
+//! normal replica again. That is done once per run and record; what is still bad then stays quarantined.
 
 use super::super::index::{ChunkRow, IndexBatch};
 use super::super::lru::Lru;
@@ -16,7 +16,7 @@ use cairn_common::limits::{CLOCK_SKEW_MS, SET_ASIDE_KNOWN_MAX};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 
-/// What is known of records that are set aside.
+/// What is known of quarantined records.
 pub(super) struct SetAside {
     /// Whether there may be any. Almost always there are none, and the index is not asked.
     any: AtomicBool,
@@ -29,7 +29,7 @@ impl SetAside {
         SetAside { any: AtomicBool::new(any), bad: Mutex::new(Lru::new(SET_ASIDE_KNOWN_MAX)) }
     }
 
-    /// Takes note of changes that were written.
+    /// Records changes that were written.
     pub(super) fn note(&self, batch: &IndexBatch) {
         if batch.bad.iter().any(|(_, _, row)| row.is_some()) {
             self.any.store(true, Ordering::Release);
@@ -47,7 +47,7 @@ impl SetAside {
 }
 
 impl Volume {
-    /// Reads again what is set aside of a chunk that has no good copy here. Returns whether it has one now. Blocks on the disk.
+    /// Rereads quarantined records of a chunk with no good replica here. Returns whether it has one now. Blocks on the disk.
     pub(super) fn take_back(&self, address: &ChunkAddress) -> Result<bool, ReadError> {
         let shared = &self.shared;
         if !shared.set_aside.any.load(Ordering::Acquire) {
@@ -62,11 +62,11 @@ impl Volume {
                 shared.set_aside.found_bad(*address, position);
                 continue;
             };
-            // Who touched it last went with its row; it may have been just now.
+            // Its last touch was lost with its row; it may have been just now.
             let now_ms = shared.clock.wall_ms();
             let touched = record.header.touched.max(Stamp::before_ms(now_ms.saturating_add(CLOCK_SKEW_MS)));
             let (address, row) = (*address, ChunkRow { touched, verified_ms: now_ms, ..row });
-            // A volume that takes no changes any more will not take this one either.
+            // A volume that no longer takes changes will not take this one either.
             if self.ask_blocking(|answer| VolumeOp::TakeBack { address, row, answer }).unwrap_or(false) {
                 tracing::info!(volume = %self.id(), %address, "a copy that was set aside is good, and serves again");
                 return Ok(true);

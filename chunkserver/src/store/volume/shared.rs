@@ -21,7 +21,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
 
-/// How a volume is.
+/// The health of a volume.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum VolumeHealth {
     /// It takes changes.
@@ -147,7 +147,7 @@ impl Shared {
     }
 
     /// Asks the index. One that cannot be read knows nothing of what the volume holds, so the volume is taken out: its chunks are
-    /// made again elsewhere, and the next start rebuilds or repairs it.
+    /// re-replicated elsewhere, and the next start rebuilds or repairs it.
     pub(super) fn ask_index<T>(
         &self,
         ask: impl FnOnce(&dyn ChunkIndex) -> Result<T, IndexError>,
@@ -164,7 +164,7 @@ impl Shared {
         self.worsen(VolumeHealth::Failed(format!("reading the index: {error}")));
     }
 
-    /// Every record at this position or behind it was, or will be, appended after this question.
+    /// Every record at this position or later was, or will be, appended after this call.
     pub(super) fn appended(&self) -> Position {
         Position::from_number(self.appended.load(Ordering::Acquire))
     }
@@ -235,7 +235,7 @@ impl Shared {
         *self.last_space.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// What is known about copies being read back.
+    /// The scrub state.
     pub(super) fn scrubbed(&self) -> MutexGuard<'_, SlotScrubTimes> {
         self.scrubbed.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -268,7 +268,7 @@ impl Shared {
         Ok(file)
     }
 
-    /// Closes the packs that nobody is reading. Returns whether there were any.
+    /// Closes the packs that have no reader. Returns whether there were any.
     fn close_files(&self) -> bool {
         self.files.lock().unwrap_or_else(PoisonError::into_inner).clear()
     }

@@ -11,7 +11,7 @@ use cairn_common::limits::{PACK_BYTES, PACK_MIN_BYTES, RESERVE_PERCENT};
 const PACK_MAX_BYTES: u32 = 1 << 30;
 /// What the size of a pack is a multiple of.
 const PAGE: u64 = PAGE_BYTES as u64;
-/// Least room for the index.
+/// Minimum space for the index.
 const INDEX_MIN_BYTES: u64 = 2 << 20;
 
 /// What is known about the space of a volume.

@@ -1,4 +1,4 @@
-//! What each change comes to: decided against the rows as they are at this moment, in the order of the appender.
+//! The effect of each change: decided against the current rows, in the order of the appender.
 
 use super::super::index::{ChunkRow, IndexError};
 use super::super::pack::{RecordHeader, SECTOR_BYTES};
@@ -29,7 +29,7 @@ impl Purpose {
 pub(super) enum Staged {
     /// It is in the group, or was answered.
     Done,
-    /// It needs a pack with this much room.
+    /// It needs a pack with this much free space.
     NeedsRoom(VolumeOp, u32, Purpose),
 }
 
@@ -43,7 +43,7 @@ pub(super) fn stage(shared: &Shared, group: &mut CommitGroup, job: VolumeOp) -> 
         }
     };
     let job = match job {
-        // A disk without any room can still say that there is nothing to remove.
+        // A completely full disk can still report that there is nothing to remove.
         VolumeOp::Remove { address, answer, .. } if holding(shared, address, row)?.is_none() => {
             group.tell(answer, RemoveOutcome::Absent);
             return Ok(Staged::Done);
@@ -121,7 +121,7 @@ pub(super) fn stage(shared: &Shared, group: &mut CommitGroup, job: VolumeOp) -> 
     Ok(Staged::Done)
 }
 
-/// The room that a job's record lacks, if it will write one.
+/// The space that a job's record lacks, if it will write one.
 fn room_for(shared: &Shared, group: &CommitGroup, job: &VolumeOp, row: Option<&ChunkRow>) -> Option<(u32, Purpose)> {
     let (bytes, purpose) = match job {
         VolumeOp::Put { trusted_from, .. } if row.is_some_and(|row| row.position >= *trusted_from) => return None,
@@ -136,7 +136,7 @@ fn room_for(shared: &Shared, group: &CommitGroup, job: &VolumeOp, row: Option<&C
     (without_reserve || !group.fits(bytes, purpose)).then_some((bytes, purpose))
 }
 
-/// A copy that is there and good gets a later touch; nothing is written.
+/// An existing good replica gets a later touch; nothing is written.
 fn confirm(
     group: &mut CommitGroup,
     address: ChunkAddress,

@@ -1,7 +1,7 @@
-//! Disks that do not fail and do not answer either: a volume whose writes and syncs stall is spared for a while.
+//! Disks that hang without failing: a volume whose writes and syncs stall is avoided for a while.
 //!
-//! It stays in service: what it has is read, and it takes what no other disk has room for. One stall is forgiven as soon as it is
-//! over, for every disk has some; several in a row are not, until the disk had time to recover.
+//! It stays in service: what it has is read, and it takes what no other disk has space for. One stall is forgiven as soon as it
+//! ends, because every disk has some; several in a row are not, until the disk had time to recover.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;

@@ -17,7 +17,7 @@ use std::io;
 use std::sync::Arc;
 use tokio::sync::{Notify, mpsc};
 
-/// As what the masters admitted a volume.
+/// The identity under which the masters admitted a volume.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Admission {
     /// The cluster.
@@ -51,10 +51,10 @@ pub struct VolumeSeams<'a> {
 /// A volume that does not start.
 #[derive(Debug, thiserror::Error)]
 pub enum VolumeError {
-    /// Its folder is not what it should be.
+    /// Its directory is not what it should be.
     #[error(transparent)]
     Folder(#[from] FolderError),
-    /// It was taken out for ever.
+    /// It was retired permanently.
     #[error("it was retired ({0}): replace the disk, or empty the folder to make it a new volume")]
     Retired(String),
     /// It is another volume than the one that was admitted.
@@ -68,7 +68,7 @@ pub enum VolumeError {
     /// Its packs or its index cannot be brought up.
     #[error(transparent)]
     Recover(#[from] RecoverError),
-    /// Its disk gives errors when it is asked.
+    /// Its disk returns errors on reads.
     #[error("the disk cannot be read: {0}")]
     Read(#[source] io::Error),
     /// Its disk gives errors when something is written or synced.
@@ -95,7 +95,7 @@ impl Volume {
     ) -> Result<Volume, VolumeError> {
         let begun = begin(&folder, admission, seams).inspect_err(|error| {
             if error.is_broken() {
-                // Best effort: the disk may be too broken for that. The masters are told as well.
+                // Best effort: the disk may be too broken for that. The masters are notified as well.
                 let _ = folder.mark_retired(admission.volume, &error.to_string());
             }
         });

@@ -1,7 +1,7 @@
-//! Who carries out a volume's changes: a thread of its own.
+//! What executes a volume's changes: a thread of its own.
 //!
-//! In simulations nothing may happen at the same time, so there whoever waits for a change carries it out, with all that waits
-//! by then. It is the same appender, and the same order.
+//! In simulations nothing may happen at the same time, so there the caller that waits for a change executes it, with all that
+//! is queued by then. It is the same appender, and the same order.
 
 use super::append::Appender;
 use super::job::VolumeOp;
@@ -44,7 +44,7 @@ impl VolumeWorker {
         }
     }
 
-    /// Sends from a thread that may block. `false`: nobody works any more.
+    /// Sends from a thread that may block. `false`: the worker has stopped.
     pub(super) fn send_blocking(&self, queue: &mpsc::Sender<VolumeOp>, job: VolumeOp) -> bool {
         if matches!(self, VolumeWorker::Thread(_)) {
             return queue.blocking_send(job).is_ok();
@@ -60,7 +60,7 @@ impl VolumeWorker {
         sent
     }
 
-    /// Waits for an answer on a thread that may block. `None`: nobody will give it.
+    /// Waits for an answer on a thread that may block. `None`: none will come.
     pub(super) fn wait_blocking<T>(&self, mut answer: oneshot::Receiver<T>) -> Option<T> {
         if matches!(self, VolumeWorker::Thread(_)) {
             return answer.blocking_recv().ok();

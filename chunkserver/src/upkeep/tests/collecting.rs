@@ -1,4 +1,4 @@
-//! What nothing refers to goes, once nobody can refer to it any more, and not too much of it at once.
+//! Unreferenced chunks are collected once no new reference is possible, and not too many at a time.
 
 use super::world::{World, chunks};
 use crate::testing::chunk;

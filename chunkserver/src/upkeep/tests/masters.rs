@@ -37,7 +37,7 @@ pub(super) struct MastersState {
     pub(super) membership: Membership,
     pub(super) ring: Arc<Ring>,
     pub(super) chunks: BTreeMap<(Slot, ChunkAddress), ReferencedChunk>,
-    /// Chunks that are known to have been let go.
+    /// Chunks that are known to have been released.
     pub(super) released: BTreeSet<ChunkAddress>,
     pub(super) stamp: Stamp,
     pub(super) horizon: Stamp,

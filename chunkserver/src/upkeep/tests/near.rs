@@ -1,4 +1,4 @@
-//! Ways to the other nodes of a test, without a network.
+//! Connections to the other nodes of a test, without a network.
 
 use super::super::peers::ChunkserverConnector;
 use crate::service::Service;

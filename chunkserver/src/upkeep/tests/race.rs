@@ -32,7 +32,7 @@ struct Race {
     /// A change of the ring every so many commits.
     ring_every: u64,
     threads: PoolMode,
-    /// Commits that find every copy there, and cycles of collection, without which it has not raced what it was to.
+    /// Commits that find every replica there, and cycles of collection, without which it has not raced what it was to.
     hits_wanted: u64,
     rounds_wanted: u64,
 }
@@ -41,7 +41,7 @@ struct Race {
 #[derive(Debug, Default)]
 struct Count {
     commits: Cell<u64>,
-    /// Commits for which every copy was there already.
+    /// Commits for which every replica was there already.
     hits: Cell<u64>,
     refused: Cell<u64>,
     rounds: Cell<u64>,
@@ -158,7 +158,7 @@ async fn is_stored(world: &World, chunk: &VerifiedChunk) {
     panic!("{} is referred to, and on {copies} nodes", chunk.address());
 }
 
-/// Rounds of one node, for as long as clients go on.
+/// Rounds of one node, for as long as clients run.
 async fn upkeep(world: &World, count: &Count, race: Race, node: NodeId) {
     while count.commits.get() < race.commits {
         match world.context(node).round().await {

@@ -1,4 +1,4 @@
-//! Every copy is read back, also where a node is restarted often.
+//! Every replica is scrubbed, also where a node is restarted often.
 
 use super::world::World;
 use crate::store::volume::ScrubCursor;

@@ -47,8 +47,8 @@ pub(super) async fn a_copy_that_an_open_window_counts_on_is_not_dropped() {
     assert!(!world.has(3, &chunk).await);
 }
 
-/// The owner has decided to remove a copy that nothing refers to. Before it does, an upload is committed on the word of another
-/// node, its window is closed, and that node asks the owner whether it may drop its copy.
+/// The owner has decided to remove a replica that nothing refers to. Before it does, an upload is committed on the word of
+/// another node, its window is closed, and that node asks the owner whether it may drop its replica.
 #[tokio::test]
 pub(super) async fn a_copy_that_was_confirmed_is_not_removed_on_an_older_decision() {
     let world = World::new(2, &[1]).await;

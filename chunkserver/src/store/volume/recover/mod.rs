@@ -4,30 +4,30 @@
 //! read from the disk and hashed; only then is it indexed, and only what is indexed is ever served or attested. So neither a
 //! lost fsync nor an index that ran ahead can turn bytes in memory into a promise.
 //!
-//! What may lie on disk, and what is done about it (one test each in `tests/recovery.rs`):
+//! What may be on disk, and what is done about it (one test each in `tests/recovery.rs`):
 //!
 //! | pack | found | action |
 //! |---|---|---|
 //! | settled | sealed in the index, and as long as that says | nothing is read |
 //! | unfinished | no header, nothing but zeros, unknown to the index | the file is removed |
 //! | empty | header, no record, not the last one | the file is removed |
-//! | continued | header, last one | indexed; appended to behind its last good record |
-//! | ended | header, not the last one | indexed; cut behind its last good record and sealed |
+//! | continued | header, last one | indexed; appended to after its last good record |
+//! | ended | header, not the last one | indexed; cut after its last good record and sealed |
 //! | headless | header damaged, records or an index row there | all of it read again; sealed |
 //! | foreign | header of another volume or pack | nothing read, nothing deleted; rows into it are lost |
 //! | newer | header or record of a newer release | the volume does not start |
-//! | cut short | shorter than the index covers | rows behind its end are lost; the rest is indexed; sealed |
+//! | cut short | shorter than the index covers | rows past its end are lost; the rest is indexed; sealed |
 //! | missing | rows in the index, no file | the rows are lost |
 //!
 //! | record | found | action |
 //! |---|---|---|
 //! | good chunk | header and body verify | row, unless something newer of the chunk is there |
-//! | good tombstone | header verifies | the row goes, if it is older |
-//! | damaged | header good, body not; a later group behind it | set aside, counted |
-//! | torn | header good, body not; only its own group behind it | set aside |
-//! | nameless | no header; a later group behind it | pins the pack, counted |
-//! | tail | bad, nothing good behind it | cut off |
-//! | unreadable | the disk gives an error | set aside or pins the pack; the pack is sealed and never cut |
+//! | good tombstone | header verifies | the row is removed, if it is older |
+//! | damaged | header good, body not; a later group after it | quarantined, counted |
+//! | torn | header good, body not; only its own group after it | quarantined |
+//! | nameless | no header; a later group after it | pins the pack, counted |
+//! | tail | bad, nothing good after it | cut off |
+//! | unreadable | the disk gives an error | quarantined or pins the pack; the pack is sealed and never cut |
 //!
 //! A crash within a start is a start that was never made: each step leaves a state of these tables.
 
@@ -50,7 +50,7 @@ const BATCH_ROWS: usize = 4096;
 /// A volume that cannot be started.
 #[derive(Debug, thiserror::Error)]
 pub enum RecoverError {
-    /// Its disk gives errors when it is asked.
+    /// Its disk returns errors on reads.
     #[error("the disk cannot be read: {0}")]
     Read(#[from] io::Error),
     /// Its disk gives errors when something is written or synced.

@@ -80,7 +80,7 @@ impl Recovery<'_> {
         header.number == number && header.volume == self.identity.volume && header.cluster == self.identity.cluster
     }
 
-    /// No row is kept for such a pack: if its right file comes back, all of it is read again.
+    /// No row is kept for such a pack: if its right file is restored, all of it is read again.
     fn foreign(&mut self, number: PackNumber) -> PackFinding {
         tracing::error!(volume = %self.identity.volume, %number, "a pack is not the one its name says; it is left alone");
         self.lost_from.insert(number, 0);
@@ -96,7 +96,7 @@ impl Recovery<'_> {
         self.end(number, file, tail, length, PackFinding::CutShort)
     }
 
-    /// Reads and judges everything in `from..length`.
+    /// Reads and classifies everything in `from..length`.
     fn walk(&mut self, number: PackNumber, file: &dyn DiskFile, from: u32, length: u32) -> Result<Tail, RecoverError> {
         let key = PackKey::derive(&self.identity.salt, self.identity.volume, number);
         let mut judge = RecordClassifier::new(from);
@@ -173,7 +173,7 @@ impl Recovery<'_> {
         self.commit(changes)
     }
 
-    /// Makes the last pack ready to be appended to: zeros behind its last good record, and space for more.
+    /// Makes the last pack ready to be appended to: zeros after its last good record, and space for more.
     fn resume(
         &mut self,
         number: PackNumber,
@@ -201,7 +201,7 @@ impl Recovery<'_> {
         Ok(PackFinding::Continued)
     }
 
-    /// Seals a pack; what lies behind its last good record is cut off, unless something could not be read.
+    /// Seals a pack; what follows its last good record is cut off, unless something could not be read.
     fn end(
         &mut self,
         number: PackNumber,

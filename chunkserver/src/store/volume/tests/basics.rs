@@ -187,7 +187,7 @@ fn the_mark_of_a_clean_stop_counts_once_and_for_its_own_run() {
     let mark = sim.rig.disk.read(&sim.rig.root.join("clean")).unwrap();
     drop(sim.start());
     assert!(!sim.rig.disk.exists(&sim.rig.root.join("clean")).unwrap());
-    // Somebody puts the old mark back.
+    // The old marker is restored.
     sim.rig.disk.replace(&sim.rig.root.join("clean"), &mark).unwrap();
     assert_eq!(sim.start().touch_floor(), Stamp::from_ms(3_000));
     sim.rig.disk.replace(&sim.rig.root.join("clean"), b"noise").unwrap();

@@ -1,4 +1,4 @@
-//! Compaction keeps what lives, drops what is dead, and never deletes the last trace of anything.
+//! Compaction keeps live records, drops dead ones, and never deletes the last trace of anything.
 
 use super::super::super::index::ChunkIndex;
 use super::super::super::pack::PackNumber;
@@ -62,7 +62,7 @@ fn a_pack_with_a_record_that_fails_is_kept() {
     assert_eq!(volume.set_aside().unwrap().len(), 1);
     assert_eq!(reads(&volume, 0..5)[2], Read::Absent, "the bad copy is not served");
     assert_eq!(volume.compact(FIRST).unwrap(), Compaction::Kept, "and not forgotten");
-    // A good copy settles it, and the pack may go.
+    // A good replica settles it, and the pack may go.
     put(&volume, &chunk(2, MIB)).unwrap();
     assert!(matches!(volume.compact(FIRST).unwrap(), Compaction::Dropped { .. }));
     assert_eq!(reads(&volume, 0..5), [Read::Right, Read::Right, Read::Right, Read::Right, Read::Right]);

@@ -1,4 +1,4 @@
-//! The power goes at every persistent step of everything a volume does.
+//! The power fails at every persistent step of everything a volume does.
 //!
 //! One run of a script counts the steps. Then the script is run again for each step, the power cut before, in and after it,
 //! and every way of losing what was not synced tried. After each cut the volume is started again, and whatever was

@@ -86,7 +86,7 @@ impl Rig {
         self.root.join(format!("packs/{number:08x}.pack"))
     }
 
-    /// Writes a pack as an appender would, group by group, without telling any index. Returns where each record lies.
+    /// Writes a pack as an appender would, group by group, without telling any index. Returns each record's position.
     fn write_pack(&self, number: u32, groups: &[&[PackEntry]]) -> Vec<Position> {
         let folder = VolumeFolder::lock(Arc::clone(&self.disk), &self.root).unwrap();
         let identity = self.identity();

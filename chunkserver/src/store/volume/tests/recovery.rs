@@ -46,7 +46,7 @@ fn a_settled_pack_is_not_read() {
 
 #[test]
 fn an_unfinished_pack_is_removed() {
-    // The power goes after each step of making the first pack; whatever survives is removed.
+    // The power fails after each step of making the first pack; whatever survives is removed.
     for (op, cut) in
         [(DiskOp::Create, PowerCut::After), (DiskOp::Allocate, PowerCut::After), (DiskOp::Write, PowerCut::Before)]
     {

@@ -1,4 +1,4 @@
-//! Running out of open files or memory for a moment costs time and nothing else; and what was set aside without reason is taken back.
+//! Running out of open files or memory briefly costs time and nothing else; and wrongly quarantined records are restored.
 
 use super::super::super::index::{ChunkRow, QuarantineReason, QuarantinedRow};
 use super::super::super::pack::{HEADER_BYTES, PackNumber, Position};
@@ -34,7 +34,7 @@ fn all_right(volume: &Volume, chunks: &[VerifiedChunk]) {
     }
 }
 
-/// Sets a chunk's record aside, whatever it is like, as an earlier release did with those that it could not open.
+/// Quarantines a chunk's record, whatever its state, as an earlier release did with those that it could not open.
 fn condemn(volume: &Volume, chunk: &VerifiedChunk) -> Position {
     let (address, row) = (chunk.address(), volume.find(&chunk.address()).unwrap().unwrap());
     let (position, bad) = (row.position, QuarantinedRow { length: row.length, why: QuarantineReason::Unreadable });
@@ -151,14 +151,14 @@ fn what_was_set_aside_without_reason_is_taken_back() {
     sim.damage(positions[3], HEADER_BYTES as u32 + 10);
     let volume = sim.start();
     assert_eq!(volume.set_aside().unwrap().len(), 4);
-    // By whoever reads it, whoever checks it, and whoever brings it again.
+    // By a read, by a verification, and by another put.
     assert_eq!(read(&volume, &chunks[0]), Read::Right);
     assert!(volume.verify(&chunks[1].address()).unwrap().is_some());
     assert_eq!(put(&volume, &chunks[2]).unwrap().position, positions[2], "nothing is written");
     assert_eq!(read(&volume, &chunks[3]), Read::Absent, "it is really bad");
     assert_eq!(volume.set_aside().unwrap(), [(chunks[3].address(), 100)]);
     check_counts(&sim.index());
-    // Nobody knows who counts on it, so it goes no sooner than what is written now.
+    // Its last touch is unknown, so it is removed no sooner than what is written now.
     let row = volume.find(&chunks[0].address()).unwrap().unwrap();
     assert!(row.touched >= Stamp::from_ms(row.verified_ms) && row.verified_ms > 0);
     drop(volume);

@@ -1,4 +1,4 @@
-//! Many threads at once on a real disk, with restarts between, against a plain map.
+//! Many concurrent threads on a real disk, with restarts between, against a plain map.
 
 use super::super::super::index::RocksIndexes;
 use super::super::super::pack::PackNumber;

@@ -14,14 +14,14 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 impl Plane {
-    /// A node gave a receipt for a chunk that it was sent, or asked about, at `began`: the copy it speaks of is good.
+    /// A node gave a receipt for a chunk that it was sent, or asked about, at `began`: that replica is good.
     pub(super) fn attested(&self, node: NodeId, address: ChunkAddress, volume: VolumeId, began: Duration) {
-        // A copy on another of its disks may be good.
+        // A replica on another of its disks may be good.
         let rot = self.rotten.lock().unwrap().get(&(node, address)).copied().filter(|rot| rot.volume == volume);
         let runs = {
             let mut machines = self.machines.lock().unwrap();
             let machine = machines.get_mut(&node).expect("one of ours");
-            // It was visible when the receipt was given, which may be after somebody last looked, and before somebody looks again.
+            // It was visible when the receipt was given, which may be after the last check, and before the next.
             machine.held.entry(address).or_insert(volume);
             machine.is_running() && machine.disk.has_power()
         };
@@ -41,7 +41,7 @@ impl Plane {
         }
     }
 
-    /// Whether a node's copy has rotted and nobody has noticed yet.
+    /// Whether a node's replica is corrupt and this is still undetected.
     pub(super) fn is_rotten(&self, node: NodeId, address: ChunkAddress) -> bool {
         let Some(rot) = self.rotten.lock().unwrap().get(&(node, address)).copied() else { return false };
         let machines = self.machines.lock().unwrap();
@@ -49,7 +49,7 @@ impl Plane {
         let mut volumes = server.service().store().volumes().iter().filter(|volume| volume.id() == rot.volume);
         volumes.any(|volume| {
             let is_there = volume.find(&address).is_ok_and(|row| row.is_some_and(|row| row.position == rot.position));
-            // A rotten record at the end of a pack is cut off by the next start, and the chunk may be written again in its place.
+            // A bad record at the end of a pack is cut off by the next start, and the chunk may be written again in its place.
             is_there && !is_good(&machines[&node], volume, address, rot.position)
         })
     }
@@ -69,8 +69,8 @@ impl Plane {
         }
     }
 
-    /// A node is back: what was visible when somebody last looked, it still has. Left out is what it may rightly have removed
-    /// between that look and its end: what belonged to others at one of the rings, and what nothing referred to then. For that
+    /// A node is back: what was visible at the last check, it still has. Left out is what it may rightly have removed between
+    /// that check and its end: what belonged to others at one of the rings, and what nothing referred to then. For that
     /// another may have made a reference since, on the word of other nodes; [`Plane::committed`] sees to those of this one.
     pub(super) fn check_return(&self, node: NodeId) {
         if self.struck() == Some(node) {
@@ -91,7 +91,7 @@ impl Plane {
         }
     }
 
-    /// Whether every node runs, and every owner has a good copy of all it should.
+    /// Whether every node runs, and every owner has a good replica of all it should.
     pub(super) fn is_whole(&self) -> bool {
         let rotten: Vec<(NodeId, ChunkAddress)> = self.rotten.lock().unwrap().keys().copied().collect();
         if rotten.into_iter().any(|(node, address)| self.is_rotten(node, address)) {
@@ -147,7 +147,7 @@ impl Plane {
     }
 }
 
-/// Whether the disk has the right bytes of a copy.
+/// Whether the disk has the right bytes of a replica.
 fn is_good(machine: &Machine, volume: &Volume, address: ChunkAddress, position: Position) -> bool {
     let dropped =
         machine.disk.open(&pack_path(volume, position), OpenMode::Read).and_then(|file| file.drop_cache(0, 0));

@@ -1,4 +1,4 @@
-//! Virtual time: it stands still while anything can be done, and then goes on to the next moment that somebody waits for.
+//! Virtual time: it stands still while anything can be done, and then jumps to the next time that a task waits for.
 
 use cairn_common::seam::Clock;
 use futures::future::BoxFuture;
@@ -39,7 +39,7 @@ impl Timeline {
         BEGINNING_MS + self.now_ms()
     }
 
-    /// Nothing can be done any more: the first who waits goes on.
+    /// All tasks are idle: wakes the first waiter.
     pub(super) fn go_on(&self) {
         let mut waiting = self.lock();
         let Some(((moment, _), waker)) = waiting.wakers.pop_first() else { return };

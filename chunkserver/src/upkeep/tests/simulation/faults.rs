@@ -1,7 +1,7 @@
 //! What goes wrong, and when: all of it drawn from the seed, and none of it more than Cairn promises to survive.
 //!
 //! Crashes, cuts, clocks and full disks may come at any time and together. A disk loses what was acknowledged only while every
-//! other copy is there: one at a time, and the next when all is whole again.
+//! other replica is there: one at a time, and the next when all is whole again.
 
 use super::Plane;
 use super::machine::Machine;
@@ -28,7 +28,7 @@ pub(super) struct FaultRates {
     pub(super) clock: u64,
 }
 
-/// A copy of which a bit was flipped: where it lies, and since when.
+/// A replica with a flipped bit: where it is, and since when.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Rot {
     pub(super) volume: VolumeId,
@@ -36,7 +36,7 @@ pub(super) struct Rot {
     pub(super) since: Duration,
 }
 
-/// The file that holds a copy.
+/// The file that holds a replica.
 pub(super) fn pack_path(volume: &Volume, position: Position) -> PathBuf {
     PathBuf::from(format!("/{}/packs/{}.pack", volume.report().label, position.pack))
 }
@@ -64,7 +64,7 @@ impl Plane {
         let node = nodes[self.random.below(nodes.len() as u64) as usize];
         if self.once_in(self.weather.crash) {
             match self.random.below(8) {
-                // The power goes everywhere.
+                // The power fails everywhere.
                 0 => nodes.iter().for_each(|node| self.crash(*node)),
                 1 => self.crash(node),
                 2 => self.stop(node),
@@ -122,7 +122,7 @@ impl Plane {
         }
     }
 
-    /// There is room again.
+    /// There is free space again.
     pub(super) fn empty(&self, node: NodeId) {
         if self.full.lock().unwrap().remove(&node).is_some() {
             self.machines.lock().unwrap()[&node].disk.set_capacity(super::DISKS_BYTES);
@@ -130,7 +130,7 @@ impl Plane {
     }
 
     pub(super) fn crash(&self, node: NodeId) {
-        // A start on a disk without any room is a fault of its own, and not of this kind.
+        // A start on a disk without any free space is a fault of its own, and not of this kind.
         self.empty(node);
         let policy = self.policy();
         let mut machines = self.machines.lock().unwrap();
@@ -149,7 +149,7 @@ impl Plane {
         }
     }
 
-    /// The power goes before, in or after one of the next steps that change the disk.
+    /// The power fails before, in or after one of the next steps that change the disk.
     fn cut_power_soon(&self, node: NodeId) {
         let cut = [PowerCut::Before, PowerCut::Torn, PowerCut::After][self.random.below(3) as usize];
         let disk = &self.machines.lock().unwrap()[&node].disk;
@@ -173,7 +173,7 @@ impl Plane {
         }
     }
 
-    /// A disk loses something: a bit of one copy, or all of it.
+    /// A disk loses something: a bit of one replica, or all of it.
     fn strike(&self, node: NodeId) {
         let (kind, stamp) = (self.random.below(4), self.masters.lock().state.stamp);
         let machines = self.machines.lock().unwrap();
@@ -198,7 +198,7 @@ impl Plane {
         }
     }
 
-    /// Flips a bit of one of a machine's copies.
+    /// Flips a bit of one of a machine's replicas.
     fn rot(&self, machine: &Machine) -> bool {
         let (rows, Some(server)) = (machine.rows(), machine.server()) else { return false };
         let addresses: Vec<ChunkAddress> = rows.into_keys().collect();

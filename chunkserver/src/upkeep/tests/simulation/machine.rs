@@ -158,7 +158,7 @@ impl Machine {
         held
     }
 
-    /// When each copy of a chunk was touched.
+    /// When each replica of a chunk was touched.
     pub(super) fn touches(&self, address: &ChunkAddress) -> Vec<Stamp> {
         let volumes = self.server().into_iter().flat_map(|server| server.service().store().volumes());
         let touched = |volume: &std::sync::Arc<crate::store::volume::Volume>| {
@@ -245,7 +245,7 @@ impl Machine {
         }
     }
 
-    /// The power goes, or the process is killed.
+    /// The power fails, or the process is killed.
     pub(super) fn crash(&mut self, network: &Network, policy: CrashPolicy, now: Stamp) {
         self.end(network, now);
         self.disk.crash(policy);

@@ -170,7 +170,7 @@ impl Masters {
         }
     }
 
-    /// What ends by itself: windows, references of files that are gone, rings whose moves are finished.
+    /// What expires automatically: windows, references of files that are gone, rings whose moves are finished.
     pub(super) fn keep_house(&self) {
         let now_ms = self.timeline.now_ms();
         let mut inner = self.lock();
@@ -351,7 +351,7 @@ impl MastersInner {
     }
 }
 
-/// The way from a node to the masters.
+/// The connection from a node to the masters.
 pub(super) struct MastersOf(pub(super) Arc<Masters>, pub(super) Arc<Network>);
 
 #[async_trait]

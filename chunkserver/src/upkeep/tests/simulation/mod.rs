@@ -74,11 +74,11 @@ struct Plane {
     masters: Arc<Masters>,
     network: Arc<Network>,
     machines: Mutex<BTreeMap<NodeId, Machine>>,
-    /// Copies of which a bit was flipped.
+    /// Replicas of which a bit was flipped.
     rotten: Mutex<BTreeMap<(NodeId, ChunkAddress), Rot>>,
     /// Whose disk lost something since all was whole, and when.
     struck: Mutex<Option<(NodeId, Stamp)>>,
-    /// Nodes without room, and until when.
+    /// Nodes without free space, and until when.
     full: Mutex<BTreeMap<NodeId, u64>>,
     over: AtomicBool,
 }

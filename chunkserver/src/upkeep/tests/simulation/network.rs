@@ -30,7 +30,7 @@ pub(super) struct NetworkFaultRates {
     pub(super) delay_ms: u64,
 }
 
-/// Who calls or is called: masters are nobody's node.
+/// Who calls or is called: the masters have no node id.
 pub(super) const MASTERS: u32 = 0;
 /// Clients have numbers from here on.
 pub(super) const CLIENTS: u32 = 100;
@@ -90,7 +90,7 @@ impl Network {
         }
         let serve = Arc::new(serve);
         if !self.calm.load(Ordering::Relaxed) && once_in(&self.random, self.roughness.repeat) {
-            // The same once more, some time later; nobody hears the answer.
+            // The same once more, some time later; the reply is dropped.
             let (network, again) = (Arc::clone(self), Arc::clone(&serve));
             tokio::spawn(async move {
                 network.timeline.sleep_ms(network.random.below(5_000)).await;
@@ -117,20 +117,20 @@ impl Network {
         }
     }
 
-    /// A way from someone to a node.
+    /// A link from a caller to a node.
     pub(super) fn way(self: &Arc<Self>, from: u32, to: NodeId) -> Arc<Link> {
         Arc::new(Link { network: Arc::clone(self), from, to })
     }
 }
 
-/// A way to a chunkserver.
+/// A link to a chunkserver.
 pub(super) struct Link {
     network: Arc<Network>,
     from: u32,
     to: NodeId,
 }
 
-/// Ways from one node to the others.
+/// Links from one node to the others.
 pub(super) struct Links(pub(super) Arc<Network>, pub(super) NodeId);
 
 impl ChunkserverConnector for Links {
