@@ -228,7 +228,7 @@ impl Client {
         Client { asker, ..self.clone() }
     }
 
-    /// The same client, which notes owners and storage classes of what it lists. For gateways, behind [`Client::acting_as`].
+    /// The same client, which notes owners and storage classes of what it lists. For gateways, after [`Client::acting_as`].
     pub fn noting_details(&self) -> (Client, NotedDetails) {
         let noted = NotedDetails::default();
         let mut asker = Asker { details: Some(noted.clone()), ..self.asker.clone() };

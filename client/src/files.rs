@@ -169,8 +169,8 @@ impl Client {
         }
     }
 
-    /// What the nodes that may hold a chunk say about it themselves, for an entry of [`Client::locate`]; in the order of its
-    /// tokens. A node that does not answer is an error of kind `Unavailable` or `Unknown`: it says nothing about the copy.
+    /// What the nodes that may hold a chunk report about it, for an entry of [`Client::locate`]; in the order of its tokens.
+    /// A node that does not answer is an error of kind `Unavailable` or `Unknown`: it says nothing about the replica.
     pub async fn copies(&self, entry: &ChunkLocation) -> Vec<(NodeId, Result<ChunkStat, ChunkError>)> {
         let Extent::Chunk { address, .. } = entry.entry.extent else { return Vec::new() };
         let view = self.view();

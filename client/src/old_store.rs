@@ -19,7 +19,7 @@ impl Client {
         }
     }
 
-    /// With which old store a bucket goes on, if it does; and whether any bucket of the cluster does. Only gateways are told the secret.
+    /// The old store that a bucket falls back to, if any; and whether any bucket of the cluster has one. Only gateways get the secret.
     pub async fn old_store(&self, bucket: &BucketName) -> Result<(Option<OldStore>, bool), Error> {
         match self.ask(MasterRequest::OldStore { bucket: bucket.clone() }).await {
             Ok(MasterReply::OldStore { store, any }) => Ok((store.map(|store| *store), any)),

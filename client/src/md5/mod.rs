@@ -17,7 +17,7 @@ use tokio::sync::oneshot;
 
 /// Fewest bodies among which it pays to wait.
 const COMPANY_MIN: usize = 3;
-/// Most memory of a body that waits for company. Fewer than [`LANES`] bodies wait, so they leave more than half of the smallest budget to others.
+/// Most memory of a body that waits for a batch. Fewer than [`LANES`] bodies wait, so they leave more than half of the smallest budget to others.
 const WAITING_MAX_BYTES: usize = 2 << 20;
 /// With more memory than this in its backlog, an upload waits before it hands over the next bytes.
 const BACKLOG_MAX_BYTES: usize = 3 << 20;
@@ -77,7 +77,7 @@ impl Bodies {
         self.waiting().enumerate().any(|(before, (_, body))| before + 1 >= company || body.is_urgent())
     }
 
-    /// Fills a thread's lanes, with urgent bodies first. One that is at work takes any company.
+    /// Fills a thread's lanes, with urgent bodies first. A running thread takes any body.
     fn fill(&mut self, ids: &mut Vec<u64>, jobs: &mut Vec<Job>) {
         if jobs.is_empty() && !self.is_due() {
             return;
