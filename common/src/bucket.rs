@@ -1,7 +1,7 @@
-//! What a bucket is configured with, and the labels that buckets and files carry.
+//! Bucket configuration, and the tags of buckets and files.
 //!
-//! Each of these settings is kept by itself, because each is read by other people: the quota by every write, what is public
-//! by strangers, the tags by tools that account for costs.
+//! Each setting is stored separately, because each has different readers: every write reads the quota, anonymous requests
+//! the public prefixes, and cost accounting tools the tags.
 
 use crate::cors::{CorsError, CorsRule, check_cors};
 use crate::encryption::GatewayKey;
@@ -17,7 +17,7 @@ use crate::website::{Website, WebsiteError};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Labels: names and values that mean nothing to Cairn.
+/// Tags: names and values that mean nothing to Cairn.
 pub type Tags = BTreeMap<String, String>;
 
 /// How a bucket is configured.
@@ -25,21 +25,21 @@ pub type Tags = BTreeMap<String, String>;
 pub struct BucketSettings {
     /// How much it may hold.
     pub quota: Quota,
-    /// Whose files anybody may read: those below these prefixes, which end at a `/` like those of grants. `""`: all.
+    /// Publicly readable files: those below these prefixes, which end at a `/` like those of grants. `""`: all.
     pub public: Vec<String>,
-    /// Its labels.
+    /// Its tags.
     pub tags: Tags,
-    /// Whether it keeps earlier versions.
+    /// Whether it keeps noncurrent versions.
     pub versioning: Versioning,
     /// Whether its versions can be locked.
     pub lock: Option<ObjectLock>,
-    /// What ends by itself.
+    /// Its lifecycle rules.
     pub lifecycle: Vec<LifecycleRule>,
     /// Which scripts browsers let at it.
     pub cors: Vec<CorsRule>,
     /// What it shows as a website.
     pub website: Option<Website>,
-    /// What keeps it from being shown to everybody.
+    /// Its public access block.
     pub public_access_block: Option<PublicAccessBlock>,
     /// Whether it was said that its owner owns what is in it, as is the case anyway.
     pub owner_enforced: bool,
@@ -47,20 +47,20 @@ pub struct BucketSettings {
     pub encrypts: Option<GatewayKey>,
     /// For how long it can be read as it was, in milliseconds; zero: not at all.
     pub history_ms: u64,
-    /// Who is told of what happens in it.
+    /// Its event notification rules.
     pub notifications: Vec<NotificationRule>,
 }
 
-/// What keeps a bucket from being shown to everybody, in S3's words. There are no ACLs, so two of these block what cannot be.
+/// A bucket's public access block, as in S3.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct PublicAccessBlock {
     /// No public ACL can be given.
     pub block_acls: bool,
     /// Public ACLs do not count.
     pub ignore_acls: bool,
-    /// It cannot be configured to show more to everybody.
+    /// It cannot be configured to allow more public access.
     pub block_policy: bool,
-    /// Nobody but its tenant sees anything, whatever is configured.
+    /// Only its tenant has access, whatever is configured.
     pub restrict: bool,
 }
 
@@ -73,8 +73,8 @@ pub struct PublicAccess {
     pub owner_enforced: bool,
 }
 
-/// How much a bucket may hold. Counted are its files in all their versions and whatever open uploads have sent so far, so a started upload has
-/// its room, and two writers can never both get the last of it. Lowering a quota below what is there removes nothing.
+/// How much a bucket may hold. All versions of its files count, and what open uploads have sent so far, so a started upload has
+/// its space, and two writers can never both get the last of it. Lowering a quota below current usage removes nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Quota {
     /// Bytes of files and open uploads; `None`: any number.
@@ -90,29 +90,29 @@ pub struct BucketChange {
     pub quota_bytes: Option<Option<u64>>,
     /// How many files it may hold; `Some(None)`: any number.
     pub quota_files: Option<Option<u64>>,
-    /// What anybody may read.
+    /// Publicly readable prefixes.
     pub public: Option<Vec<String>>,
-    /// Its labels, all of them.
+    /// All of its tags.
     pub tags: Option<Tags>,
-    /// Whether it keeps earlier versions; never off again.
+    /// Whether it keeps noncurrent versions; never off again.
     pub versioning: Option<Versioning>,
-    /// That its versions can be locked, for good. Only of a bucket that keeps versions.
+    /// Enables Object Lock, permanently. Only for a versioned bucket.
     pub lock: Option<ObjectLock>,
-    /// What ends by itself, all rules of it.
+    /// All of its lifecycle rules.
     pub lifecycle: Option<Vec<LifecycleRule>>,
     /// Which scripts browsers let at it, all rules.
     pub cors: Option<Vec<CorsRule>>,
     /// What it shows as a website; `Some(None)`: nothing.
     pub website: Option<Option<Website>>,
-    /// What keeps it from being shown to everybody; `Some(None)`: nothing.
+    /// Its public access block; `Some(None)`: none.
     pub public_access_block: Option<Option<PublicAccessBlock>>,
     /// Whether it says that its owner owns what is in it.
     pub owner_enforced: Option<bool>,
-    /// What everything is encrypted under that is stored in it from here on; `Some(None)`: nothing. What is there stays as it is.
+    /// The key that encrypts everything stored in it from now on; `Some(None)`: none. Existing files do not change.
     pub encrypts: Option<Option<GatewayKey>>,
-    /// For how long it can be read as it was, in milliseconds; zero: not at all, and what is kept of its past is let go.
+    /// How long its history is kept, in milliseconds; zero: not at all, and the existing history is released.
     pub history_ms: Option<u64>,
-    /// Who is told of what happens in it from here on, all rules. They are read from its history, so it must have one.
+    /// All of its notification rules from now on. Events are read from its history, so it must have one.
     pub notifications: Option<Vec<NotificationRule>>,
     /// What must still be so; else nothing is changed.
     pub seen: Option<Box<ExpectedSettings>>,
@@ -123,9 +123,9 @@ pub struct BucketChange {
 pub struct ExpectedSettings {
     /// How much it may hold.
     pub quota: Quota,
-    /// What anybody may read.
+    /// Publicly readable prefixes.
     pub public: Vec<String>,
-    /// Its labels.
+    /// Its tags.
     pub tags: Tags,
     /// For how long it can be read as it was, in milliseconds.
     pub history_ms: u64,
@@ -134,7 +134,7 @@ pub struct ExpectedSettings {
 /// Settings beyond what may be stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 pub enum SettingsError {
-    /// Too many labels.
+    /// Too many tags.
     #[error("{given} tags are too many; at most {max} are kept")]
     TagCount {
         /// How many.
@@ -142,10 +142,10 @@ pub enum SettingsError {
         /// How many there may be.
         max: u32,
     },
-    /// The name of a label is empty or too long.
+    /// The name of a tag is empty or too long.
     #[error("the name of a tag has 1 to {TAG_NAME_MAX_CHARS} characters")]
     TagName,
-    /// The value of a label is too long.
+    /// The value of a tag is too long.
     #[error("the value of a tag has at most {TAG_VALUE_MAX_CHARS} characters")]
     TagValue,
     /// Too many public prefixes.
@@ -169,7 +169,7 @@ pub enum SettingsError {
     /// A website that cannot be kept.
     #[error(transparent)]
     Website(#[from] WebsiteError),
-    /// More of the past than can be kept.
+    /// More history than can be kept.
     #[error("the history of a bucket goes back for {} days at most", HISTORY_MAX_MS / 86_400_000)]
     HistoryLength,
     /// Public prefixes of a bucket that blocks them.
@@ -219,7 +219,7 @@ impl BucketChange {
     }
 }
 
-/// The first limit that the labels of a file break, if any.
+/// The first limit that the tags of a file break, if any.
 pub fn check_file_tags(tags: &Tags) -> Result<(), SettingsError> {
     check_tags(tags, FILE_TAGS_MAX)
 }
@@ -244,7 +244,7 @@ fn count(length: usize) -> u32 {
     u32::try_from(length).unwrap_or(u32::MAX)
 }
 
-/// Whether `key` lies below `prefix`, by component: `a/b` covers `a/b` and `a/b/…`, not `a/bc`.
+/// Whether `key` is under `prefix`, by component: `a/b` covers `a/b` and `a/b/…`, not `a/bc`.
 pub fn covers(prefix: &str, key: &str) -> bool {
     prefix.is_empty()
         || key
@@ -252,7 +252,7 @@ pub fn covers(prefix: &str, key: &str) -> bool {
             .is_some_and(|rest| rest.is_empty() || prefix.ends_with('/') || rest.starts_with('/'))
 }
 
-/// Whether every key that starts with `start` lies below `prefix`: `a` covers all that starts with `a/`, but not with `a`, for `ab` does.
+/// Whether every key that starts with `start` is under `prefix`: `a` covers all that starts with `a/`, but not with `a`, for `ab` does.
 pub fn covers_all(prefix: &str, start: &str) -> bool {
     covers(prefix, start) && (start != prefix || prefix.is_empty() || prefix.ends_with('/'))
 }

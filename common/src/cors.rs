@@ -1,5 +1,5 @@
-//! Cross-origin access: which scripts of other origins browsers let at the files of a bucket. It is the browser that obeys; nobody
-//! gets a right by it.
+//! Cross-origin access (CORS): which other origins' scripts browsers allow to access a bucket's files. The browser enforces it;
+//! it grants no rights.
 
 use crate::limits::{CORS_MAX_BYTES, CORS_RULES_MAX};
 use serde::{Deserialize, Serialize};
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 /// A rule of a bucket.
 #[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct CorsRule {
-    /// Its name, for people.
+    /// Its display name.
     pub id: Option<String>,
     /// Origins it is for, each with at most one `*`.
     pub origins: Vec<String>,

@@ -1,4 +1,4 @@
-//! What the masters keep of how the bytes of a version are encrypted: never a key that anybody could use.
+//! Encryption metadata that the masters store for a version: never a usable key.
 //!
 //! Each version has a random key of its own, sealed under a key of the cluster or of a customer. The bytes are made of one
 //! *stream*, or of one for each part; what a stream is encrypted with follows from that key and the stream's salt. Gateways encrypt and
@@ -10,7 +10,7 @@ use std::fmt;
 /// Bytes of a sealed key: a salt of 16, a nonce of 12, the key's 32, a tag of 16.
 pub const SEALED_BYTES: usize = 76;
 
-/// What tells one stream under a key from all others: random, never used for two bodies.
+/// Distinguishes one stream under a key from all others: random, never used for two bodies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StreamSalt(pub [u8; 16]);
 
@@ -41,7 +41,7 @@ pub enum GatewayKey {
     /// The cluster's, which they ask the masters for.
     #[default]
     Cluster,
-    /// One that they were given under this name, and that nobody else of the cluster has.
+    /// One that they were given under this name, and that no other part of the cluster has.
     Named(KeyName),
 }
 

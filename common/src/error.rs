@@ -14,13 +14,13 @@ pub enum ErrorKind {
     Conflict,
     /// The request itself is wrong. Retrying does not help.
     Invalid,
-    /// The caller is not who it says, or may not do this.
+    /// The caller failed authentication, or is not authorized.
     Denied,
     /// Not now: too few nodes, overload, a leader change. Nothing happened; retrying makes sense.
     Unavailable,
-    /// No room, or a quota is used up.
+    /// No free space, or a quota is used up.
     NoSpace,
-    /// Bytes do not match their hash and no good copy was found.
+    /// Bytes do not match their hash and no good replica was found.
     Corrupt,
     /// It may or may not have happened: the request was sent and no answer came.
     Unknown,

@@ -1,7 +1,7 @@
-//! Events: what happened to a file, in the words of S3, and how far a reader of events is.
+//! Events: what happened to a file, in S3's terms, and the position of an event reader.
 //!
-//! An event is a row of a bucket's history, written by the command that made the change. It says what is seen under a key from then
-//! on: an earlier version that comes back because newer ones were removed is told as a copy, which is how one brings it back by hand.
+//! An event is a row of a bucket's history, written by the command that made the change. It gives the key's current state from then
+//! on: a noncurrent version that becomes current because newer ones were deleted is reported as a copy, like a manual restore.
 
 use crate::ids::Stamp;
 pub use crate::old_names::event::*;
@@ -16,15 +16,15 @@ pub enum EventKind {
     Copy,
     /// A multipart upload was completed.
     Multipart,
-    /// An earlier version is seen again: newer ones were removed for good.
+    /// A noncurrent version is current again: newer ones were permanently deleted.
     Again,
-    /// It was removed for good, or moved away.
+    /// It was permanently deleted, or moved away.
     Delete,
-    /// It was removed where versions are kept: a mark lies over it.
+    /// It was deleted in a versioned bucket: a delete marker hides it.
     Mark,
-    /// A rule of the lifecycle removed it for good.
+    /// A lifecycle rule deleted it permanently.
     Expire,
-    /// A rule of the lifecycle put a mark over it.
+    /// A lifecycle rule created a delete marker for it.
     ExpireMark,
     /// A form of a browser stored it.
     Post,
@@ -68,8 +68,8 @@ impl EventKind {
     }
 }
 
-/// How far a reader of events is: it has all before `stamp`, and those of `stamp` up to and with `key`. Stamps only grow, and all events
-/// of one are written at once, so who goes on from here misses none.
+/// An event reader's position: all before `stamp`, and those of `stamp` up to and including `key`. Stamps only grow, and all events
+/// of one are written atomically, so a reader that resumes here misses none.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 pub struct EventPosition {
     /// The stamp that is looked at.
@@ -79,7 +79,7 @@ pub struct EventPosition {
 }
 
 impl EventPosition {
-    /// Behind everything that happened up to and with a stamp.
+    /// The position after all events up to and including a stamp.
     pub fn after(stamp: Stamp) -> EventPosition {
         EventPosition { stamp: Stamp(stamp.0.saturating_add(1)), key: String::new() }
     }

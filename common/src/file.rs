@@ -1,4 +1,4 @@
-//! What a file version is, beside its bytes: attributes, tags of identity, and conditions on them.
+//! The metadata of a file version: attributes, ETags, and conditions on them.
 
 use crate::bucket::{SettingsError, Tags, check_file_tags};
 use crate::encryption::{Encryption, SEALED_BYTES};
@@ -30,9 +30,9 @@ pub struct Attributes {
     pub user: BTreeMap<String, String>,
     /// Checksums that were given and verified, by algorithm name as S3 spells it.
     pub checksums: BTreeMap<String, Checksum>,
-    /// Labels, which can be changed without making another version.
+    /// Tags, which can be changed without making another version.
     pub tags: Tags,
-    /// What keeps the version from being removed; changed like its labels. A copy does not take it along.
+    /// What keeps the version from being removed; changed like its tags. A copy does not inherit it.
     pub lock: Lock,
     /// How its bytes are encrypted, if they are. It goes with the bytes: only a copy that shares them has it too.
     pub encryption: Option<Encryption>,
@@ -53,13 +53,13 @@ pub struct Checksum {
 pub struct PartChecksums {
     /// The algorithm, as S3 spells it.
     pub algorithm: String,
-    /// Raw values, one behind the other.
+    /// Raw values, concatenated.
     #[serde(with = "serde_bytes")]
     pub values: Vec<u8>,
 }
 
 impl PartChecksums {
-    /// Those of `count` parts behind the first `skip`, out of the checksums of `all` parts.
+    /// Those of `count` parts after the first `skip`, out of the checksums of `all` parts.
     pub fn page(&self, all: usize, skip: usize, count: usize) -> PartChecksums {
         let one = self.values.len().checked_div(all).unwrap_or(0);
         let start = skip.min(all) * one;
@@ -83,7 +83,7 @@ pub enum AttributesError {
         /// All together, in bytes.
         bytes: usize,
     },
-    /// A label that cannot be kept.
+    /// An invalid tag.
     #[error(transparent)]
     Tags(#[from] SettingsError),
     /// What is said about the encryption cannot be true.
@@ -171,7 +171,7 @@ fn digits(bytes: &[u8; 16]) -> String {
     String::from_utf8(digits).expect("digits are text")
 }
 
-/// A condition on the current version of a key, judged in the commit itself, so it is exact.
+/// A condition on the current version of a key, evaluated in the commit itself, so it is exact.
 #[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Condition {
     /// `If-Match`.
@@ -209,7 +209,7 @@ impl ETagCondition {
 /// How a condition turned out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ConditionOutcome {
-    /// Go on.
+    /// Proceed.
     Holds,
     /// Refuse: 412.
     Failed,
@@ -238,23 +238,23 @@ impl Condition {
         tags(&self.if_match) + tags(&self.if_none_match)
     }
 
-    /// Whether nothing is asked.
+    /// Whether it sets no condition.
     pub fn is_empty(&self) -> bool {
         *self == Condition::default()
     }
 
-    /// Whether it asks only that there is anything at all.
+    /// Whether it only requires that the file exists.
     pub fn is_any(&self) -> bool {
         *self == Condition { if_match: Some(ETagCondition::Any), ..Condition::default() }
     }
 
-    /// Whether its outcome tells what the bytes are that are there, and not only whether or since when there are any.
+    /// Whether its outcome reveals something about the content, and not only whether or since when the file exists.
     pub fn tells_of_bytes(&self) -> bool {
         let names_tags = |condition: &Option<ETagCondition>| matches!(condition, Some(ETagCondition::OneOf(_)));
         names_tags(&self.if_match) || names_tags(&self.if_none_match) || self.size.is_some()
     }
 
-    /// Judges the condition in the order of RFC 9110, section 13.2.2. Times have a resolution of one second, as in HTTP.
+    /// Evaluates the condition in the order of RFC 9110, section 13.2.2. Times have a resolution of one second, as in HTTP.
     pub fn evaluate(&self, current: Option<VersionFacts<'_>>) -> ConditionOutcome {
         use ConditionOutcome::{Failed, Holds, NotModified};
         let seconds = |ms: u64| ms / 1000;
@@ -303,8 +303,8 @@ pub struct FileInfo {
     pub tags: ETags,
     /// What was given with it.
     pub attributes: Attributes,
-    /// Whether a chunk of it is known to be good on no node. Looked at for those who ask about a file, not for those who open it:
-    /// they find out.
+    /// Whether one of its chunks has no known good replica. Checked when a file's metadata is requested, not when it is opened:
+    /// readers find out anyway.
     pub damaged: bool,
 }
 

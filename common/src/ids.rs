@@ -1,7 +1,7 @@
 //! Newtypes for every id, so that no two kinds of number can be mixed up.
 //!
 //! Ids that the masters give out (`SessionId`, `WindowId`, `ManifestId`, `VolumeId`, …) are the [`Stamp`] of the log
-//! entry that made them: unique for ever within a cluster, ordered, and the same on every replica of the state.
+//! entry that made them: permanently unique within a cluster, ordered, and the same on every replica of the state.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -95,7 +95,7 @@ macro_rules! numeric_id {
 }
 
 numeric_id!(
-    /// A process of the cluster, for ever: ids are allocated by log entries and never reused.
+    /// Permanent id of a cluster process: ids are allocated by log entries and never reused.
     NodeId(u32), "n"
 );
 numeric_id!(
@@ -115,7 +115,7 @@ numeric_id!(
     Generation(u32), "g"
 );
 numeric_id!(
-    /// Who may share copies of a chunk: today a tenant, later an encryption key.
+    /// Who may share replicas of a chunk: today a tenant, later an encryption key.
     Domain(u32), "d"
 );
 numeric_id!(
@@ -123,7 +123,7 @@ numeric_id!(
     TenantId(u32), "t"
 );
 numeric_id!(
-    /// A bucket for ever: a re-created name gets another number.
+    /// Permanent id of a bucket: a re-created name gets another number.
     BucketId(u64), "bucket-"
 );
 numeric_id!(
@@ -131,7 +131,7 @@ numeric_id!(
     SessionId(u64), "s"
 );
 numeric_id!(
-    /// A stretch of an upload under one lease.
+    /// A span of an upload under one lease.
     WindowId(u64), "w"
 );
 numeric_id!(

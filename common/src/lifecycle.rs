@@ -1,7 +1,7 @@
-//! Lifecycle: rules by which a bucket removes files, earlier versions, lonely marks of removal and forgotten uploads by itself.
+//! Lifecycle: rules that automatically remove files, noncurrent versions, expired delete markers and incomplete uploads.
 //!
-//! What a rule says about one file at one moment is decided here, and is pure: the same function answers who looks for work and
-//! the command that does it. Days end at midnight UTC, as in S3: a file is due at the first midnight after its days are over.
+//! Rules are evaluated here for one file at one point in time, by a pure function that serves both the scan for work and
+//! the command that does it. Days end at midnight UTC, as in S3: a file is due at the first midnight after its days have passed.
 
 use crate::bucket::{Tags, check_file_tags};
 use crate::ids::Stamp;
@@ -15,7 +15,7 @@ use std::num::{NonZeroU32, NonZeroU64};
 
 const DAY_MS: u64 = 86_400_000;
 
-/// How long a day is to lifecycles: 24 hours, but where they are tested. The leader says it with what it proposes, so all masters go by the
+/// Length of a lifecycle day: 24 hours, except in tests. The leader includes it in its proposals, so all masters use the
 /// same.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DayLength(NonZeroU64);
@@ -27,7 +27,7 @@ impl Default for DayLength {
 }
 
 impl DayLength {
-    /// A day that is over in no time, for tests.
+    /// A very short day, for tests.
     pub fn of_seconds(seconds: NonZeroU32) -> DayLength {
         DayLength(NonZeroU64::from(seconds).saturating_mul(NonZeroU64::new(1000).expect("a second has milliseconds")))
     }
@@ -60,7 +60,7 @@ pub struct LifecycleRule {
     pub expire: Option<Expiration>,
     /// When noncurrent versions expire.
     pub noncurrent: Option<NoncurrentExpiration>,
-    /// Days after which an upload that was begun and not ended is given up.
+    /// Days after which an incomplete upload is aborted.
     pub abort_uploads_days: Option<u32>,
 }
 
@@ -71,7 +71,7 @@ pub struct LifecycleFilter {
     pub form: ScopeForm,
     /// Keys that start with this.
     pub prefix: String,
-    /// Files with all of these labels.
+    /// Files with all of these tags.
     pub tags: Tags,
     /// Files larger than this, in bytes.
     pub larger_than: Option<u64>,
@@ -98,14 +98,14 @@ pub enum Expiration {
     Days(u32),
     /// From this moment on, in milliseconds since 1970.
     Date(u64),
-    /// Never; but a mark of removal ends that lies over nothing.
+    /// Never; but a delete marker with no versions under it expires.
     LonelyMarks,
 }
 
 /// When noncurrent versions expire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NoncurrentExpiration {
-    /// So many days after another version or a mark took their place.
+    /// So many days after another version or a delete marker replaced them.
     pub days: u32,
     /// But for so many of the newest of them.
     pub keep: u32,
@@ -135,10 +135,10 @@ pub enum LifecycleError {
     /// A prefix that no key can have.
     #[error("a prefix has at most {KEY_MAX_BYTES} bytes")]
     Prefix,
-    /// What neither marks nor uploads have.
+    /// A filter on something that neither delete markers nor uploads have.
     #[error("uploads and marks of removal have no labels and no size")]
     Scope,
-    /// Labels that no file can have.
+    /// Tags that no file can have.
     #[error("a rule asks for labels that a file can have")]
     Tags,
 }
@@ -148,7 +148,7 @@ pub enum LifecycleError {
 pub struct LifecycleObject<'a> {
     /// Its key.
     pub key: &'a str,
-    /// Its labels.
+    /// Its tags.
     pub tags: &'a Tags,
     /// Its length, in bytes.
     pub length: u64,
@@ -168,7 +168,7 @@ impl LifecycleFilter {
     }
 }
 
-/// The midnight at which so many days are over, in milliseconds since 1970.
+/// The midnight at which so many days have passed, in milliseconds since 1970.
 fn end_ms(since: Stamp, days: u32, day: DayLength) -> u64 {
     let day_ms = day.ms();
     since.ms().saturating_add(u64::from(days) * day_ms).div_ceil(day_ms) * day_ms
@@ -178,7 +178,7 @@ fn over(since: Stamp, days: u32, at: EvaluationTime) -> bool {
     at.now.ms() >= end_ms(since, days, at.day)
 }
 
-/// When a current version that was committed at `since` ends, in milliseconds since 1970, and the rule that ends it. `None`: never by itself.
+/// When a current version that was committed at `since` expires, in milliseconds since 1970, and the rule that expires it. `None`: never.
 pub fn ends_at<'a>(rules: &'a [LifecycleRule], subject: LifecycleObject<'_>, since: Stamp) -> Option<(u64, &'a str)> {
     let ends = rules.iter().filter_map(|rule| {
         let end_ms = rule.current_end_ms(subject, since, DayLength::default())?;
@@ -187,7 +187,7 @@ pub fn ends_at<'a>(rules: &'a [LifecycleRule], subject: LifecycleObject<'_>, sin
     ends.min_by_key(|(end_ms, _)| *end_ms)
 }
 
-/// When an upload that was begun at `since` is given up, in milliseconds since 1970, and the rule that gives it up. `None`: by no rule.
+/// When an upload that was begun at `since` is aborted, in milliseconds since 1970, and the rule that aborts it. `None`: by no rule.
 pub fn upload_ends_at<'a>(rules: &'a [LifecycleRule], key: &str, since: Stamp) -> Option<(u64, &'a str)> {
     let ends = rules
         .iter()
@@ -210,7 +210,7 @@ impl LifecycleRule {
         }
     }
 
-    /// Whether a mark of removal that lies over nothing, and was made at `since`, has ended.
+    /// Whether a delete marker created at `since`, with no versions under it, has expired.
     pub fn ends_lonely_mark(&self, key: &str, since: Stamp, at: EvaluationTime) -> bool {
         self.enabled
             && key.starts_with(&self.scope.prefix)
@@ -223,8 +223,8 @@ impl LifecycleRule {
             }
     }
 
-    /// Whether an earlier version has ended whose place was taken at `replaced`, and beside which there are `newer` earlier
-    /// versions that are newer.
+    /// Whether a noncurrent version has expired that was replaced at `replaced` and has `newer` newer noncurrent
+    /// versions.
     pub fn ends_noncurrent(
         &self,
         subject: LifecycleObject<'_>,
@@ -237,7 +237,7 @@ impl LifecycleRule {
             && self.noncurrent.is_some_and(|rule| newer >= u64::from(rule.keep) && over(replaced, rule.days, at))
     }
 
-    /// Whether an upload that was begun at `since` is to be given up.
+    /// Whether an upload that was begun at `since` is to be aborted.
     pub fn ends_upload(&self, key: &str, since: Stamp, at: EvaluationTime) -> bool {
         self.enabled
             && key.starts_with(&self.scope.prefix)

@@ -1,7 +1,7 @@
 //! Access logs of buckets: where the lines about requests for a bucket are stored. ("Logging requests with server access logging", Amazon S3
 //! User Guide.)
 //!
-//! Gateways write them as the service that policies call [`SERVICE`]. What a policy can ask about a delivery is in [`facts`].
+//! Gateways write them as the service that policies call [`SERVICE`]. What a policy can test about a delivery is in [`facts`].
 
 use crate::ids::TenantId;
 use crate::limits::LOG_PREFIX_MAX_BYTES;
@@ -9,7 +9,7 @@ use crate::name::BucketName;
 use crate::policy::Fact;
 use serde::{Deserialize, Serialize};
 
-/// Who stores the logs, in the words of policies.
+/// The service principal that stores the logs, as policies name it.
 pub const SERVICE: &str = "logging.s3.amazonaws.com";
 
 /// Where the lines about requests for a bucket go.
@@ -28,7 +28,7 @@ pub struct BucketLogging {
 pub enum LogKeyFormat {
     /// The time of the delivery.
     Simple,
-    /// Account, region, bucket and date as folders, then the time.
+    /// Account, region, bucket and date as directories, then the time.
     Partitioned(PartitionDate),
 }
 
@@ -57,7 +57,7 @@ impl BucketLogging {
     }
 }
 
-/// What policies can ask about the delivery of a log about `source`, a bucket of `owner`.
+/// What policies can test about the delivery of a log about `source`, a bucket of `owner`.
 pub fn facts(source: &BucketName, owner: TenantId) -> Vec<(Fact, String)> {
     vec![(Fact::SourceArn, format!("arn:aws:s3:::{source}")), (Fact::SourceAccount, account(owner))]
 }

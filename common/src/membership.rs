@@ -1,4 +1,4 @@
-//! Who is in the cluster: nodes, their volumes, and the rings that place chunks on them. Changed by log entries only.
+//! Cluster membership: nodes, their volumes, and the rings that place chunks on them. Changed by log entries only.
 
 use crate::ids::{BootCount, ClusterId, Epoch, Generation, NodeId, VolumeId};
 use crate::ring::RingSpec;
@@ -24,7 +24,7 @@ impl Roles {
     }
 }
 
-/// Where a node stands.
+/// The state of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum NodeState {
     /// Admitted, has not served yet; in no ring.
@@ -37,14 +37,14 @@ pub enum NodeState {
     Removed,
 }
 
-/// Where a volume stands.
+/// The state of a volume.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum VolumeState {
     /// In service; its receipts count.
     Live,
-    /// Taken out for ever, for instance after an fsync error (P6).
+    /// Permanently out of service, for instance after an fsync error (P6).
     Retired,
-    /// In service, until all that is on it lies on the node's other disks.
+    /// In service, until all its data is on the node's other disks.
     Draining,
 }
 
@@ -60,7 +60,7 @@ impl VolumeState {
 pub struct Volume {
     /// Whether it counts.
     pub state: VolumeState,
-    /// How its node calls it (the last part of its path), for people.
+    /// Its display name on its node: the last part of its path.
     pub label: String,
     /// The last run in which it served, confirmed by `Serve` after the count was stored on it.
     pub served: BootCount,
@@ -78,7 +78,7 @@ impl Volume {
 pub struct Node {
     /// Its id.
     pub id: NodeId,
-    /// Its name, for people; unique among nodes that are not removed.
+    /// Its display name; unique among nodes that are not removed.
     pub name: String,
     /// Its failure domain.
     pub zone: String,
@@ -88,7 +88,7 @@ pub struct Node {
     pub address: String,
     /// What it does.
     pub roles: Roles,
-    /// Where it stands.
+    /// Its state.
     pub state: NodeState,
     /// Its current run: receipts of earlier runs do not count. Granted by `Boot`.
     pub boot: BootCount,
@@ -109,9 +109,9 @@ pub struct Membership {
     pub nodes: BTreeMap<NodeId, Node>,
     /// Rings that readers use, oldest first; writers use the last. Never empty once a chunkserver serves.
     pub rings: Vec<RingSpec>,
-    /// Copies of buckets that ask for no number of their own.
+    /// Default replica count, for buckets that set none.
     pub replicas: u8,
-    /// Whether `replicas` rises by itself to 3 when three chunkservers are there.
+    /// Whether `replicas` rises automatically to 3 once there are three chunkservers.
     pub replicas_rise: bool,
     /// Masters that vote, where there are so many: 1, 3 or 5.
     pub voters: u8,

@@ -21,7 +21,7 @@ pub enum NameError {
         /// Bytes given.
         length: usize,
     },
-    /// Names of snapshots can be told from times.
+    /// Snapshot names are distinguishable from times.
     #[error("a snapshot's name has a letter first, then letters, digits, '-', '_' and '.', 1 to 63 in all")]
     Snapshot,
     /// Names of webhooks stand in ARNs.

@@ -1,7 +1,7 @@
 //! Notifications: which events of a bucket are sent to which webhook.
 //!
-//! Webhooks are named by whoever runs the cluster, and a rule can only name one: it is the masters that call them, from inside the network,
-//! and a user who could say any address would have them call what only the inside can reach.
+//! The cluster's operator defines webhooks, and a rule can only name one: the masters call them from inside the network,
+//! so a user who could give any address could make them call internal hosts.
 
 use crate::event::EventKind;
 use crate::ids::TenantId;
@@ -53,7 +53,7 @@ pub enum NotifyError {
 }
 
 impl NotificationRule {
-    /// Whether the webhook is told of an event.
+    /// Whether an event is sent to the webhook.
     pub fn wants(&self, cause: EventKind, key: &str) -> bool {
         self.events.iter().any(|pattern| covers(pattern, cause.event()))
             && key.as_bytes().starts_with(&decoded(self.prefix.as_deref()))
@@ -110,11 +110,11 @@ pub struct Webhook {
     pub name: WebhookName,
     /// Where: `http://` or `https://`.
     pub url: String,
-    /// What it is told to know who calls, sealed under the cluster key.
+    /// The token that authenticates calls to it, sealed under the cluster key.
     pub sealed_token: Option<Vec<u8>>,
 }
 
-/// Stands before the tenants in the address of a webhook. What follows a `#` is sent to nobody.
+/// Precedes the tenants in the address of a webhook. What follows a `#` is never sent.
 const TENANTS: &str = "#tenants=";
 
 /// The address of a webhook that is for these tenants too.

@@ -1,7 +1,7 @@
 //! The old store of a bucket: another S3 store that has what was not copied from it yet, until the import is finished.
 //!
-//! An administrator of the cluster names it: gateways call it from inside the network, and a user who could say any address would have them
-//! call what only the inside can reach.
+//! A cluster administrator configures it: gateways call it from inside the network, so a user who could give any address could make them
+//! call internal hosts.
 
 use crate::import::{ImportOptions, ImportPass};
 use crate::limits::KEY_MAX_BYTES;
@@ -13,7 +13,7 @@ const TEXT_MAX_BYTES: usize = 1024;
 /// Longest certificates, in bytes.
 const CERTIFICATES_MAX_BYTES: usize = 64 << 10;
 
-/// Another S3 store, and the bucket in it that a bucket here goes on with.
+/// Another S3 store, and the bucket in it that a bucket here continues from.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OldStore {
     /// Where its S3 API is: `http://HOST:PORT`, or the same with `https`.
@@ -26,7 +26,7 @@ pub struct OldStore {
     pub region: String,
     /// The access key there; empty: requests are not signed.
     pub access: String,
-    /// Its secret: sealed under the cluster key in the masters' state, as it is for gateways, and for everybody else empty.
+    /// Its secret: sealed under the cluster key in the masters' state, in plaintext for gateways, and empty for all other callers.
     #[serde(with = "serde_bytes")]
     pub secret: Vec<u8>,
     /// Certificates to trust, in PEM; empty: those that the system trusts.

@@ -1,6 +1,6 @@
-//! How many copies make a write durable.
+//! How many replicas make a write durable.
 
-/// Write quorum of `replicas` copies: W = ⌊R/2⌋ + 1. Of the *configured* number, never of the nodes alive (P1).
+/// Write quorum for a replica count R: W = ⌊R/2⌋ + 1. R is the *configured* count, never the number of live nodes (P1).
 pub fn write_quorum(replicas: u8) -> usize {
     assert!(replicas > 0, "a bucket keeps at least one copy");
     usize::from(replicas) / 2 + 1

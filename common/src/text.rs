@@ -1,7 +1,7 @@
-//! Text files as people save them: with a byte-order mark, in UTF-16, with the line ends of another system.
+//! Text files as users save them: with a byte-order mark, in UTF-16, with the line ends of another system.
 //!
 //! Keys, tokens, certificates, policies and settings all come in such files, and what reads them knows plain UTF-8 alone. Everything
-//! that a person wrote is read here.
+//! that a user wrote is read here.
 
 use std::fs::File;
 use std::io::{self, Read as _};

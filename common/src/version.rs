@@ -1,8 +1,8 @@
-//! Versions of a file beside the current one, and what keeps them from being removed.
+//! Noncurrent versions of a file, and the locks that keep versions from being deleted.
 //!
-//! A bucket keeps no earlier versions until versioning is switched on; from then on it can be suspended, never switched off.
+//! A bucket keeps no noncurrent versions until versioning is switched on; from then on it can be suspended, never switched off.
 //! A version that was made while it was on has an id of its own: its stamp. All others are the `null` version of their key, of
-//! which there is at most one. A bucket with Object Lock keeps versions that are locked from everybody until their time is over.
+//! which there is at most one. A bucket with Object Lock keeps locked versions from being deleted until their retention expires.
 //!
 //! What is only read can also be asked for as it was at an earlier time ([`VersionSelector::AsOf`]), whether or not the bucket keeps versions.
 //! What changes or removes a version takes a [`VersionId`], so the past cannot be changed.
@@ -68,7 +68,7 @@ impl FromStr for VersionId {
     }
 }
 
-/// Whether a bucket keeps earlier versions.
+/// Whether a bucket keeps noncurrent versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub enum Versioning {
     /// It never did.
@@ -83,13 +83,13 @@ pub enum Versioning {
 /// How strictly a version is retained.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RetentionMode {
-    /// Whoever may configure the bucket can take it off, by saying so.
+    /// A caller that may configure the bucket can bypass it explicitly.
     Governance,
-    /// Nobody can, and it can only become longer.
+    /// It cannot be bypassed, only extended.
     Compliance,
 }
 
-/// Until when a version is kept from everybody.
+/// Until when a version is protected from deletion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Retention {
     /// How strictly.
@@ -108,13 +108,13 @@ pub struct Lock {
 }
 
 impl Lock {
-    /// What says among user metadata, with the value `OFF`, that somebody took a hold off the version, or stored it without one: S3 tells that from
-    /// a version of which nothing was ever said.
+    /// In user metadata, with the value `OFF`, records that a hold was removed or the version was stored without one: S3 distinguishes that from
+    /// a version whose hold was never set.
     pub const HOLD_KEY: &'static str = "x-amz-object-lock-legal-hold";
     /// Its value.
     pub const HOLD_OFF: &'static str = "OFF";
 
-    /// Whether the version must not be removed at `now`. `bypass`: by someone who may take governance off, and says so.
+    /// Whether the version must not be removed at `now`. `bypass`: the caller may bypass governance, and asks to.
     pub fn holds(&self, now: Stamp, bypass: bool) -> bool {
         self.legal_hold
             || self.retention.is_some_and(|retention| {
@@ -148,10 +148,10 @@ pub enum Period {
 }
 
 impl Period {
-    /// The longest that can be asked for, in days: a hundred years.
+    /// The longest that can be requested, in days: a hundred years.
     pub const DAYS_MAX: u32 = 36_500;
 
-    /// In days, if it is one that can be asked for.
+    /// In days, if it is one that can be requested.
     pub fn days(self) -> Option<u32> {
         let days = match self {
             Period::Days(days) => Some(days),
@@ -161,7 +161,7 @@ impl Period {
     }
 }
 
-/// The retention that a version gets which asks for none.
+/// The retention of a version that requests none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DefaultRetention {
     /// How strictly.
@@ -170,15 +170,15 @@ pub struct DefaultRetention {
     pub period: Period,
 }
 
-/// Object Lock of a bucket. Once a bucket has it, it has it for good.
+/// Object Lock of a bucket. Once enabled, it is permanent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct ObjectLock {
-    /// For versions that ask for none.
+    /// For versions that request none.
     pub default: Option<DefaultRetention>,
 }
 
 impl ObjectLock {
-    /// The lock of a version that is made at `now` and asks for `wanted`.
+    /// The lock of a version that is created at `now` and requests `wanted`.
     pub fn of_new(&self, wanted: Lock, now: Stamp) -> Lock {
         const DAY_MS: u64 = 86_400_000;
         let of_default = |default: DefaultRetention| {

@@ -1,7 +1,7 @@
 //! A bucket as a website: which file a path means, what is shown instead of an error, and what is redirected where.
 //!
 //! Decided here, and pure. An address that a redirect leads to is made of what the bucket's owner wrote, literally, and of what the visitor
-//! asked for, encoded: so nobody can make a link to the site that leads anywhere else than its owner says.
+//! asked for, encoded: so no link to the site can redirect anywhere but where its owner says.
 
 use crate::limits::{KEY_MAX_BYTES, WEBSITE_MAX_BYTES, WEBSITE_RULES_MAX};
 pub use crate::old_names::website::*;
@@ -22,7 +22,7 @@ pub enum Website {
     },
     /// Its files.
     Files {
-        /// The file of a folder that stands for it, such as `index.html`.
+        /// The index document of a directory, such as `index.html`.
         index: String,
         /// The key of the file that is shown in place of an error of the visitor's.
         error: Option<String>,
@@ -82,7 +82,7 @@ pub enum WebsiteError {
     /// Too many rules, or too much altogether.
     #[error("a website has at most {WEBSITE_RULES_MAX} routing rules, and {WEBSITE_MAX_BYTES} bytes altogether")]
     Size,
-    /// No name of a file in a folder.
+    /// Not a valid name of a file in a directory.
     #[error("the suffix of the index document is the name of a file, without a slash")]
     Index,
     /// No key.
@@ -94,7 +94,7 @@ pub enum WebsiteError {
     /// No name of a host.
     #[error("the host of a redirect is a name, with a port if it needs one")]
     Host,
-    /// A status that redirects nobody.
+    /// A status that is not a redirect.
     #[error("a redirect has the status 301, 302, 303, 307 or 308")]
     Status,
     /// No status of an error.
@@ -124,12 +124,12 @@ impl Website {
 }
 
 impl RoutingRule {
-    /// Whether it is for a key, where the answer would be `error`; `None`: before anybody looked.
+    /// Whether it is for a key, where the answer would be `error`; `None`: before the lookup.
     pub fn fits(&self, key: &str, error: Option<u16>) -> bool {
         self.error == error && self.prefix.as_ref().is_none_or(|prefix| key.starts_with(prefix))
     }
 
-    /// What comes behind the slash of the address that it leads to.
+    /// What follows the slash of the address that it leads to.
     pub fn leads_to(&self, key: &str) -> String {
         let prefix = self.prefix.as_deref().unwrap_or_default();
         match &self.key {
@@ -195,7 +195,7 @@ fn escaped(text: &str, stays: impl Fn(u8) -> bool) -> String {
     escaped
 }
 
-/// An address on the same host, of what comes behind its first slash. Two slashes at its start would name another host.
+/// An address on the same host, from what follows its first slash. Two slashes at its start would name another host.
 pub fn on_same_host(behind: &str) -> String {
     match behind.strip_prefix('/') {
         Some(rest) => format!("/%2F{rest}"),

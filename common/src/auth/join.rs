@@ -1,6 +1,6 @@
 //! Join tokens: what lets one process become a node.
 //!
-//! What a token is good for is written in its id, by which the masters know it: nobody else's token has that id, and no row or message had to
+//! A token's scope is encoded in its id, by which the masters know it: no other token has that id, and no row or message had to
 //! change for it. Ids without it are those of tokens for any role.
 
 use super::keys::Secret;

@@ -1,4 +1,4 @@
-//! Secrets, and what is derived from what.
+//! Secrets and key derivation.
 
 use super::proof::{Mac, MacInput};
 use crate::ids::{Generation, NodeId};

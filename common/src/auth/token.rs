@@ -17,7 +17,7 @@ pub enum TokenError {
     /// Altered, made for another node, another chunk, or another use.
     #[error("the token is not valid here")]
     Invalid,
-    /// Its time is over; ask the masters for a new one.
+    /// It has expired; request a new one from the masters.
     #[error("the token has expired")]
     Expired,
 }
@@ -35,8 +35,8 @@ pub struct WriteToken {
     pub limit_bytes: u64,
     /// Last millisecond (since 1970) at which the node accepts it.
     pub expires_ms: u64,
-    /// Whether its bearer may get receipts for chunks of the domain by naming them, without showing their bytes. Only for those
-    /// who may read everything of the tenant: to them a hash says nothing that they could not have (P5).
+    /// Whether its bearer may get receipts for chunks of the domain by naming them, without showing their bytes. Only for callers
+    /// that may read all of the tenant's data: a hash reveals nothing to them that they could not read (P5).
     pub allows_dedup: bool,
     /// The proof.
     pub mac: Mac,
@@ -58,7 +58,7 @@ pub struct ReadToken {
 pub struct Receipt {
     /// Generation of the key it was made with.
     pub key: KeyId,
-    /// Which node says so.
+    /// The node that issued it.
     pub node: NodeId,
     /// Which of its volumes holds the chunk.
     pub volume: VolumeId,
@@ -108,7 +108,7 @@ impl TokenKeys {
         self.sign(WriteToken { key: self.key, domain, window, limit_bytes, expires_ms, allows_dedup: false, mac })
     }
 
-    /// Masters: the same write token for somebody who may read everything of the tenant.
+    /// Masters: the same write token for a caller that may read all of the tenant's data.
     pub fn with_dedup(&self, token: WriteToken) -> WriteToken {
         self.sign(WriteToken { allows_dedup: true, ..token })
     }

@@ -8,9 +8,9 @@
 //! | 4 | zero: no more pages |
 //! | 32 | BLAKE3 over everything before |
 //!
-//! Numbers are big endian. Pages are the masters' own business. Nothing of a file is used before its hash was found right from
+//! Numbers are big endian. The masters define the page format. Nothing of a file is used before its hash is verified from
 //! the first byte to the last: half a namespace that looks whole would be worse than none. The file holds the cluster's key:
-//! with it anybody is the cluster.
+//! its holder can impersonate the cluster.
 
 pub mod pieces;
 

@@ -12,10 +12,10 @@
 //! | rest but 16 | encrypted: length of the bytes in it (4), the bytes, zeros |
 //! | 16 | tag, over all the above |
 //!
-//! Numbers are big endian. A piece says by itself what it is of, and lies in a domain of its own, so that all that is left of a
-//! cluster are chunkservers and its key: their inventories name the pieces, and nobody needs to remember where they are.
+//! Numbers are big endian. Pieces are self-describing and stored in their own domain, so a restore needs only the
+//! chunkservers and the cluster key: their inventories list the pieces, and no record of their locations is needed.
 //! A backup holds every secret of the cluster, and a chunkserver must not know those of others: so pieces are encrypted under a
-//! key that follows from the cluster's, which masters and nobody else have.
+//! key derived from the cluster key, which only masters have.
 
 use crate::auth::{ClusterKey, SealError};
 use crate::ids::{Domain, Stamp, TenantId};
@@ -39,7 +39,7 @@ pub const HEAD: std::ops::Range<u32> = 0..HEAD_BYTES as u32;
 /// Name of the bucket that pieces are kept in.
 pub const BUCKET: &str = "cairn-metadata-backups";
 
-/// The domain that pieces lie in.
+/// The domain that pieces are stored in.
 pub fn domain() -> Domain {
     TenantId::MASTERS.domain()
 }
@@ -49,7 +49,7 @@ pub fn domain() -> Domain {
 pub struct BackupId {
     /// The stamp of the newest command in the backup.
     pub stamp: Stamp,
-    /// Tells it from another backup of the same stamp.
+    /// Distinguishes it from another backup of the same stamp.
     pub attempt: u64,
 }
 

@@ -70,7 +70,7 @@ impl Chunker {
         Chunker { chunking, buffer: BytesMut::new() }
     }
 
-    /// Makes room for all that is pushed before the next cut: what is left of the stream is moved once, not once a piece.
+    /// Reserves space for all that is pushed before the next cut: what is left of the stream is moved once, not once a piece.
     pub fn reserve(&mut self, bytes: usize) {
         self.buffer.reserve(bytes);
     }
@@ -89,7 +89,7 @@ impl Chunker {
         if self.buffer.len() < self.chunking.lookahead() { None } else { Some(self.cut()) }
     }
 
-    /// The next `length` bytes, if they are there and are the chunk of that address. It is a chunk of this stream if its bytes were cut out of
+    /// The next `length` bytes, if buffered and the chunk with that address. It is a chunk of this stream if its bytes were cut out of
     /// another one before the end of that, and were followed by the same byte: that is all that decides where a chunk ends. This takes a
     /// hash, and no search for the end.
     pub fn next_if(&mut self, address: ChunkAddress, length: u32) -> Option<VerifiedChunk> {

@@ -1,6 +1,6 @@
-//! How far an import is that runs in the cluster, and who does what of it.
+//! Progress of an import that runs in the cluster, and which gateway does which task.
 //!
-//! The masters only keep it: gateways read it, change it by these functions, and store it if nobody else has meanwhile. Leases save work and nothing
+//! The masters only store it: gateways read it, change it with these functions, and write it back by compare-and-set. Leases save work and nothing
 //! else depends on them, or on clocks: masters refuse a version that is imported twice.
 
 use super::ImportReport;
@@ -8,9 +8,9 @@ use crate::ids::Stamp;
 use crate::name::BucketName;
 use serde::{Deserialize, Serialize};
 
-/// For how long a task is left to a gateway that says nothing, in milliseconds.
+/// How long an unresponsive gateway keeps a task, in milliseconds.
 const LEASE_MS: u64 = 15_000;
-/// Tasks of one import that are under way at once.
+/// Concurrent tasks of one import.
 const LEASES_MAX: usize = 64;
 /// Failures that are kept by name.
 const FAILURES_MAX: usize = 100;
@@ -29,11 +29,11 @@ pub struct Amount {
 /// A piece of an import.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ImportTask {
-    /// Sums up what is missing, for those who want to know how long it takes.
+    /// Totals what is missing, to estimate how long the import takes.
     Survey,
     /// Copies what is missing of some keys.
     Range {
-        /// Behind this one.
+        /// After this key.
         after: String,
         /// Up to and with this one.
         until: String,
@@ -47,7 +47,7 @@ pub enum ImportTask {
 pub struct Lease {
     /// Which.
     pub task: ImportTask,
-    /// Who does it: a number that each run of a gateway draws.
+    /// The holder: a number that each gateway run picks.
     pub holder: u64,
     /// When another one may take it, in milliseconds since 1970.
     pub until_ms: u64,
@@ -58,7 +58,7 @@ pub struct Lease {
 pub enum NextTask {
     /// This.
     Take(ImportTask),
-    /// A range that begins behind this key. The listing of the old store tells where it should end.
+    /// A range that begins after this key. The listing of the old store determines where it should end.
     RangeAfter(String),
 }
 
@@ -69,7 +69,7 @@ pub struct ImportJob {
     pub bucket: BucketName,
     /// From where, as a URL.
     pub source: String,
-    /// When it was started, which tells it from others into the same bucket.
+    /// When it was started, which distinguishes it from others into the same bucket.
     pub started: Stamp,
     /// When it was stored last. A change of it is refused if that is another stamp by now.
     pub changed: Stamp,
@@ -83,7 +83,7 @@ pub struct ImportJob {
     pub copied: Amount,
     /// Why the last task that ended did not succeed. It is tried again.
     pub problem: Option<String>,
-    /// How many objects and settings failed for good.
+    /// How many objects and settings failed permanently.
     pub failed: u64,
     /// The first hundred of them, each with the reason.
     pub failures: Vec<(String, String)>,
@@ -126,7 +126,7 @@ impl ImportJob {
         }
     }
 
-    /// Gives a task to a gateway. `false`: it is not what is next any more.
+    /// Gives a task to a gateway. `false`: it is no longer the next task.
     pub fn take(&mut self, task: &ImportTask, holder: u64, now_ms: u64) -> bool {
         match (self.next_task(now_ms), task) {
             (Some(NextTask::Take(next)), _) if next == *task => self.end(task),

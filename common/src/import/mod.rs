@@ -1,4 +1,4 @@
-//! Imports from other S3 stores: what one is to bring, what it came to, and how gateways share one that runs in the cluster.
+//! Imports from other S3 stores: their options, their results, and how gateways share one that runs in the cluster.
 
 mod hours;
 mod job;
@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 /// What an import does beside copying current versions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImportOptions {
-    /// Copies earlier versions and delete markers.
+    /// Copies noncurrent versions and delete markers.
     pub versions: bool,
     /// Removes what it has brought, once that is gone from the old store.
     pub deletes: bool,
@@ -26,7 +26,7 @@ pub struct ImportOptions {
 /// A pass over a bucket that gateways make.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImportPass {
-    /// Objects that each gateway copies at once.
+    /// Objects that each gateway copies concurrently.
     pub jobs: u16,
     /// For all gateways together; `None`: no limit.
     pub bytes_per_second: Option<u64>,
@@ -55,7 +55,7 @@ pub struct ImportReport {
     pub newer_here: u64,
     /// Objects that are here alone.
     pub only_here: u64,
-    /// Earlier versions that cannot come along, because later ones of their keys are here.
+    /// Noncurrent versions that cannot be imported, because later versions of their keys exist here.
     pub versions_left_out: u64,
     /// Objects that were read in full on both sides.
     pub read: u64,

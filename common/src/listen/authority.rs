@@ -45,7 +45,7 @@ pub enum IssueError {
     Encode(String),
 }
 
-/// Makes certificates that everyone accepts who trusts [`CertificateAuthority::certificate_pem`].
+/// Issues certificates for clients that trust [`CertificateAuthority::certificate_pem`].
 pub struct CertificateAuthority {
     key: Key,
     name: String,
@@ -128,7 +128,7 @@ impl CertificateAuthority {
         CertificateAuthority { key, name }
     }
 
-    /// Its certificate, for those who are to trust it.
+    /// Its certificate, for clients that are to trust it.
     pub fn certificate_pem(&self) -> Result<String, IssueError> {
         let encoded = self.params().and_then(|params| params.self_signed(&self.key));
         encoded.map(|certificate| certificate.pem()).map_err(|error| IssueError::Encode(error.to_string()))

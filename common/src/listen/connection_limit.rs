@@ -1,4 +1,4 @@
-//! How many connections each peer has, so that one that opens all it can keeps nobody else out.
+//! Counts connections per peer, so that one peer that opens all it can does not lock others out.
 
 use crate::net::Peer;
 use std::collections::BTreeMap;

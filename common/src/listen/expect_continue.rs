@@ -1,7 +1,7 @@
 //! Requests whose body was never asked for.
 //!
 //! A client that sent `Expect: 100-continue` keeps its body until it is asked for it. If it gets its answer instead, some clients send
-//! the body anyway and some do not (RFC 9110 section 10.1.1 allows both), so nobody knows whether what comes next on the connection is
+//! the body anyway and some do not (RFC 9110 section 10.1.1 allows both), so it is unknown if what comes next on the connection is
 //! that body or another request. Such a connection is closed: read on, the first bytes of a request would be taken for a body.
 
 use axum::body::Body;
@@ -31,7 +31,7 @@ impl ExpectContinue {
         (request.map(|inner| Body::new(WaitingBody { inner, asked })), unasked)
     }
 
-    /// Has the connection closed behind `response` if the body was not asked for.
+    /// Closes the connection after `response` if the body was not requested.
     pub(super) fn close(self, response: &mut Response) {
         if self.0.is_some_and(|asked| !asked.load(Ordering::Acquire)) {
             response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));

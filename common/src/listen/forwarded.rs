@@ -1,8 +1,8 @@
 //! Whose request a proxy passes on, and whether it came over TLS.
 //!
-//! A proxy adds the address that it was called from to `X-Forwarded-For`, behind what the header said already. So the list is read from
-//! its end: as long as an address is that of a trusted proxy, the one before it counts. What stands further to the front was written by
-//! somebody whom nobody vouches for.
+//! A proxy appends its caller's address to `X-Forwarded-For`. So the list is read from
+//! its end: as long as an address is that of a trusted proxy, the one before it counts. Entries further to the front come from
+//! an untrusted source.
 
 use crate::policy::AddressBlock;
 use http::HeaderMap;

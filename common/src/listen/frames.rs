@@ -1,4 +1,4 @@
-//! The route on which a connection becomes one of frames.
+//! The route that upgrades a connection to a framed one.
 
 use super::server::ConnectionPlace;
 use crate::net::handshake::{HandshakeError, Verifier};
@@ -18,7 +18,7 @@ use std::sync::Arc;
 pub struct FrameService {
     /// Answers requests.
     pub handler: Arc<dyn FrameHandler>,
-    /// Knows who may connect.
+    /// Authenticates peers.
     pub verifier: Arc<dyn Verifier>,
     /// For time limits.
     pub clock: Arc<dyn Clock>,
@@ -48,7 +48,7 @@ async fn upgrade(State(service): State<FrameService>, mut request: Request) -> R
         };
         let FrameService { handler, verifier, clock, random } = service;
         let mut serving = pin!(serve(io, peer, clock.as_ref(), random.as_ref(), verifier.as_ref(), handler));
-        // It counts like any other connection; but nobody waits for it to end, which it never does by itself.
+        // It counts like any other connection; but shutdown does not wait for it, because it never ends on its own.
         let shutdown = place.as_ref().map(|place| place.shutdown.clone()).unwrap_or_default();
         let ended = tokio::select! {
             biased;

@@ -1,4 +1,4 @@
-//! How long the head of a request may take.
+//! Timeout for reading the head of a request.
 //!
 //! Between two requests a connection may rest: proxies keep theirs for a minute or two and send an upload on one that the server
 //! must not close at that moment. A head that has begun, and the first one of a new connection, has to arrive quickly. hyper has

@@ -1,6 +1,6 @@
-//! `/livez` and `/readyz`, open to everyone: whether a process lives, and whether it can serve now.
+//! `/livez` and `/readyz`, unauthenticated: whether a process is alive, and whether it can serve now.
 //!
-//! Whoever finds out whether it can serve says so beforehand. So an answer costs nothing, however many ask.
+//! Readiness is set in advance by the code that determines it. So an answer costs nothing, however many probes come.
 
 use axum::Router;
 use axum::extract::State;
@@ -12,9 +12,9 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// Who asked for readiness so short a while ago will ask again: a load balancer, a probe.
+/// A client that probed readiness this recently will probe again: a load balancer, say.
 const WATCHED: Duration = Duration::from_secs(60);
-/// How long a process that stops waits for somebody to ask, if nobody did lately.
+/// How long a stopping process waits for a probe, if there was none recently.
 const NOTICE: Duration = Duration::from_millis(200);
 
 /// Whether a process can serve now. As text it is the answer of `/readyz`.
@@ -28,7 +28,7 @@ pub enum Readiness {
     NoMasters,
     /// The masters refuse this node.
     Removed,
-    /// It was told to end.
+    /// It is shutting down.
     Stopping,
 }
 
@@ -49,11 +49,11 @@ impl fmt::Display for Readiness {
     }
 }
 
-/// What a process says of its health. Cloned to whoever decides, and to whoever answers.
+/// A process's health status. Cloned to the code that sets it and the code that serves it.
 #[derive(Clone, Debug)]
 pub struct Health {
     readiness: Arc<watch::Sender<Readiness>>,
-    /// When somebody asked for it last.
+    /// When it was last probed.
     asked: Arc<watch::Sender<Option<Instant>>>,
 }
 
@@ -100,8 +100,8 @@ impl Health {
         }
     }
 
-    /// Says from now on that the process is stopping, and returns when those who ask for readiness have had `delay` to notice. Where nobody
-    /// asks, or it could not serve anyway, nothing is waited for but a moment. Cancel-safe.
+    /// Reports from now on that the process is stopping, and returns when readiness probes have had `delay` to notice. If nothing
+    /// probes, or it could not serve anyway, it waits only briefly. Cancel-safe.
     pub async fn stop(&self, delay: Duration) {
         let begun = Instant::now();
         if self.readiness.send_replace(Readiness::Stopping) != Readiness::Ready {
@@ -122,7 +122,7 @@ pub fn health_routes(health: Health) -> Router {
     detailed_health_routes(health, || None)
 }
 
-/// The same for a port that is not for everybody: `reason` may know more of why a process cannot serve, in one line.
+/// The same for a non-public port: `reason` may give more detail on why a process cannot serve, in one line.
 pub fn detailed_health_routes(
     health: Health,
     reason: impl Fn() -> Option<String> + Clone + Send + Sync + 'static,
@@ -158,7 +158,7 @@ mod tests {
         assert_eq!(health.answer("/readyz/"), None);
     }
 
-    /// Whether a process that stops waits as long as it may; `asked`: how long before that somebody asked, and whether somebody does so
+    /// Whether a process that stops waits as long as it may; `asked`: how long before that it was probed, and whether it is probed
     /// afterwards.
     async fn waits(readiness: Readiness, asked: Option<Duration>, asks: bool) -> bool {
         let (health, delay) = (Health::new(), NOTICE * 5);

@@ -21,7 +21,7 @@ impl std::fmt::Debug for ProcessMetrics {
     }
 }
 
-/// Begins to count what the process says of itself. Once per process, within a runtime.
+/// Starts recording the process's metrics. Once per process, within a runtime.
 pub fn install_metrics() -> Result<ProcessMetrics, String> {
     let recorder = builder().install_recorder().map_err(|error| error.to_string())?;
     describe();
@@ -36,7 +36,7 @@ fn builder() -> PrometheusBuilder {
     builder.expect("there is a bucket")
 }
 
-/// Tells the recorder of this thread, or of the process, what each metric is.
+/// Describes each metric to the recorder of this thread, or of the process.
 fn describe() {
     for Metric { name, kind, help, .. } in METRICS {
         match kind {
@@ -60,7 +60,7 @@ impl ProcessMetrics {
     }
 }
 
-/// The recorder keeps each sample of a histogram until this adds it up, or somebody reads the metrics.
+/// The recorder keeps each sample of a histogram until this aggregates it, or the metrics are read.
 async fn keep_up(handle: PrometheusHandle, pause: Duration) {
     loop {
         tokio::time::sleep(pause).await;

@@ -1,6 +1,6 @@
 //! Listening: one bounded HTTP/1.1 server for every port of every role, plain or TLS.
 //!
-//! What strangers can make it hold is bounded: connections ([`ListenOptions::connections_max`], and of one peer), the time and size of a request
+//! Unauthenticated clients' load is bounded: connections ([`ListenOptions::connections_max`], and of one peer), the time and size of a request
 //! head, and the TLS handshake's time. Bodies are bounded where they are read.
 
 mod authority;

@@ -1,4 +1,4 @@
-//! Accepting connections and serving them until the process is told to stop.
+//! Accepting connections and serving them until shutdown.
 
 use super::connection_limit::{ConnectionLimiter, ConnectionPermit};
 use super::expect_continue::ExpectContinue;
@@ -58,7 +58,7 @@ impl Default for ListenOptions {
     }
 }
 
-/// Tells everything that serves to finish what it is doing and end. Cloned to whoever must know.
+/// Signals all servers to finish their current work and stop. Cloned to every task that must know.
 #[derive(Clone, Debug)]
 pub struct Shutdown {
     phase: Arc<watch::Sender<ShutdownPhase>>,
@@ -109,7 +109,7 @@ impl Shutdown {
         *self.phase.borrow() == ShutdownPhase::Begun
     }
 
-    /// Has the connection closed behind `response` if the end is near. One that becomes another protocol ends by itself.
+    /// Closes the connection after `response` if shutdown is near. An upgraded connection ends on its own.
     fn close(&self, response: &mut axum::response::Response) {
         let becomes_another = response.status() == http::StatusCode::SWITCHING_PROTOCOLS;
         if !becomes_another && *self.phase.borrow() != ShutdownPhase::Running {
@@ -118,7 +118,7 @@ impl Shutdown {
     }
 }
 
-/// The place of a connection among those of its listener. In the extensions of its requests, for what goes on when the connection has become
+/// A connection's slot in its listener. Stored in the extensions of its requests, for work that continues after an upgrade to
 /// another protocol.
 #[derive(Clone)]
 pub(super) struct ConnectionPlace {
@@ -200,7 +200,7 @@ impl Listener {
                         Some(shortage) => shortage.notice(),
                         None => tracing::debug!(%error, "a connection was not accepted"),
                     }
-                    // Accepting again at once would spin.
+                    // Accepting again immediately would spin.
                     tokio::time::sleep(Duration::from_millis(100)).await;
                     continue;
                 }
@@ -223,7 +223,7 @@ impl Listener {
                 }
             });
         }
-        // Who comes now is refused and asks another node; on an open port that nobody accepts on, he would wait.
+        // New clients are refused and try another node; on an open port that is not accepting, they would wait.
         drop(listener);
         let all = u32::try_from(options.connections_max).unwrap_or(u32::MAX);
         if tokio::time::timeout(grace, permits.acquire_many(all)).await.is_err() {

@@ -1,8 +1,8 @@
-//! How long a peer may take nothing of what is sent to it.
+//! Send timeout: how long a peer may read nothing of what is sent to it.
 //!
-//! The kernel gives up a peer that is gone, but waits for one that is there and reads nothing for as long as that answers. So a connection whose
-//! writes have waited for too long fails. The kernel is told to keep little that is not on its way: else a slow reader would look like one that has
-//! stopped, because megabytes have to leave before there is place for more.
+//! The kernel times out a dead peer, but waits for a live one that reads nothing for as long as it answers. So a connection whose
+//! writes have waited for too long fails. The kernel is set to buffer little unsent data: else a slow reader would look like one that has
+//! stopped, because megabytes have to leave before more can be written.
 
 use socket2::SockRef;
 use std::io;
@@ -105,7 +105,7 @@ mod tests {
                 while reads && theirs.read_exact(&mut piece).await.is_ok() {
                     tokio::time::sleep(limit / 8).await;
                 }
-                // It stays open, whoever reads or not.
+                // It stays open, whether or not it is read.
                 tokio::time::sleep(limit * 100).await;
                 drop(theirs);
             });

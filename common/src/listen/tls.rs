@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The year 10000: no certificate can say that it ends later.
+/// The year 10000: no certificate can expire later.
 const AFTER_ALL_MS: u64 = 253_402_300_800_000;
 
 /// A certificate chain and its key, as PEM files.
@@ -89,26 +89,26 @@ impl Certificate {
     }
 
     /// Whether it is the certificate of an authority (`CA:TRUE`), as `openssl req -x509` makes them. Many programs take such a one for a server's
-    /// only if they were told to trust just it, and some never.
+    /// only if they were configured to trust exactly it, and some never.
     pub fn is_authority(&self, now_ms: u64) -> bool {
         let Some(leaf) = self.0.cert.first() else { return false };
         self.check(std::slice::from_ref(leaf), ServerName::from(Ipv4Addr::LOCALHOST), now_ms)
             .is_some_and(|checked| checked.is_err_and(|error| is_authority(&error)))
     }
 
-    /// Those of `names` that it is not for; all, if none of the authorities made it or it is over.
+    /// Those of `names` that it is not for; all, if none of the authorities issued it or it has expired.
     pub fn missing(&self, names: &[String], authorities_pem: &[u8], now_ms: u64) -> Vec<String> {
         let authorities: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(authorities_pem).collect();
         let authorities = authorities.unwrap_or_default();
         let is_for = |name: &String| {
-            // What a wildcard stands for is one part of a name.
+            // A wildcard matches one label of a name.
             let name = ServerName::try_from(name.replacen('*', "any", 1)).ok()?;
             self.check(&authorities, name, now_ms)?.ok()
         };
         names.iter().filter(|name| is_for(name).is_none()).cloned().collect()
     }
 
-    /// Whether clients that trust these certificates take it for a server's; `None`: nobody can.
+    /// Whether clients that trust these certificates accept it as a server's; `None`: no client can.
     fn check(
         &self,
         trusted: &[CertificateDer<'static>],
@@ -162,11 +162,11 @@ impl CertificateSlot {
         self.current.store(Some(Arc::clone(&certificate.0)));
     }
 
-    /// When the certificate that is shown now ends, in milliseconds since 1970; `None`: there is none, or its end is not known.
+    /// When the current certificate expires, in milliseconds since 1970; `None`: there is none, or its expiry is not known.
     pub fn expires_ms(&self) -> Option<u64> {
         let certificate = Certificate(self.current.load_full()?);
         let leaf = certificate.0.cert.first()?;
-        // Who looks at it after its end hears when that was.
+        // A check after expiry reports when it expired.
         let checked =
             certificate.check(std::slice::from_ref(leaf), ServerName::from(Ipv4Addr::LOCALHOST), AFTER_ALL_MS)?;
         match checked.err()? {
@@ -213,7 +213,7 @@ mod tests {
         Certificate::from_pkcs8(pem.as_bytes(), key.pkcs8()).unwrap()
     }
 
-    /// A fresh connection to `url` by someone who trusts `authority`.
+    /// A fresh connection to `url` by a client that trusts `authority`.
     async fn get(url: &str, authority: &CertificateAuthority) -> Result<u16, CallError> {
         let trust = TlsTrust::Pem(authority.certificate_pem().unwrap().into_bytes());
         let transport = HttpTransport::new(&trust).unwrap();

@@ -13,7 +13,7 @@ use crate::ids::ManifestId;
 use crate::limits::{CHUNK_MAX_BYTES, FILE_MAX_BYTES};
 use serde::{Deserialize, Serialize};
 
-/// What a stretch of a file consists of.
+/// What a range of a file consists of.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Extent {
     /// Bytes of a chunk, from `offset` on.
@@ -22,7 +22,7 @@ pub enum Extent {
         address: ChunkAddress,
         /// Length of the whole chunk, in bytes.
         chunk_length: u32,
-        /// Where in the chunk the stretch starts, in bytes.
+        /// Where in the chunk the range starts, in bytes.
         offset: u32,
     },
     /// Bytes of another manifest (a part of a multipart upload), from `offset` on. Never of one that itself has ranges.
@@ -31,7 +31,7 @@ pub enum Extent {
         manifest: ManifestId,
         /// Its root.
         root: Root,
-        /// Where in it the stretch starts, in bytes.
+        /// Where in it the range starts, in bytes.
         offset: u64,
     },
     /// Zeros. Reserved.
@@ -43,11 +43,11 @@ pub enum Extent {
 pub struct PlacementProfile(pub u8);
 
 impl PlacementProfile {
-    /// R whole copies, R from the bucket.
+    /// R full replicas, R from the bucket.
     pub const REPLICATED: PlacementProfile = PlacementProfile(0);
 }
 
-/// A stretch of a file.
+/// A range of a file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
     /// Its bytes.

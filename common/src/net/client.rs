@@ -1,8 +1,8 @@
-//! The calling side of framed connections.
+//! The client side of framed connections.
 //!
-//! A process that is stopped, or a network that swallows everything, breaks no connection. So a caller who hears nothing for a
-//! while asks the other side for a sign of life, which it gives whatever else it is doing; if none comes, the connection is given
-//! up at once for all calls on it, instead of every call waiting for its own limit.
+//! A process that is stopped, or a network that swallows everything, breaks no connection. So a caller that gets nothing for a
+//! while pings the peer, which answers whatever else it is doing; if no answer comes, the connection is dropped and all
+//! its calls fail immediately, instead of each waiting for its own timeout.
 
 use super::handshake::{self, AuthenticatedStream, HandshakeError, Hello, PeerCredential, SecretSlot};
 use super::pipe::{self, PeerActivity, Reader};
@@ -20,8 +20,8 @@ use std::time::Duration;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::task::AbortHandle;
 
-/// One kept connection to one address, made when first needed and made again after it broke. Shared by reference; calls of
-/// many tasks are in flight at once.
+/// One persistent connection to one address, opened on first use and reopened after it broke. Shared by reference; calls of
+/// many tasks are in flight concurrently.
 pub struct FrameClient {
     address: String,
     transport: Arc<dyn Transport>,
@@ -46,11 +46,11 @@ struct Connection {
     waiting: Mutex<Waiting>,
     hello: Hello,
     pulse: PeerActivity,
-    /// How long it may be silent: longer where connecting, which takes several turns, took long.
+    /// How long it may be unresponsive: longer where connecting, which takes several round trips, took long.
     silence_max: Duration,
     /// When it was last used, in milliseconds on the clock.
     used_ms: AtomicU64,
-    /// The pulse at which a sign of life was last asked for, plus one.
+    /// The pulse at which the last ping was sent, plus one.
     asked: AtomicU64,
     /// What reads from it and what writes to it.
     tasks: OnceLock<[AbortHandle; 2]>,
@@ -94,7 +94,7 @@ impl FrameClient {
         FrameClient { silence_max, ..self }
     }
 
-    /// The same for somebody whose key may be replaced: where its secret is refused, the next ones are tried.
+    /// The same for a caller whose key may be rotated: if its secret is refused, the next ones are tried.
     pub fn with_next_secret(self, next_secret: SecretSlot) -> FrameClient {
         FrameClient { next_secret, ..self }
     }
@@ -164,7 +164,7 @@ impl FrameClient {
         }
     }
 
-    /// Returns when a call that begins now should be given up.
+    /// Returns when a call that begins now should be aborted.
     async fn watch(&self, connection: &Connection, limit: Duration) -> CallError {
         let begun = self.clock.monotonic();
         let (mut pulse, mut heard) = (connection.pulse.now(), begun);
@@ -193,7 +193,7 @@ impl FrameClient {
         let begun = self.clock.monotonic();
         let begun_ms = u64::try_from(begun.as_millis()).unwrap_or(u64::MAX);
         let is_good = |connection: &&Arc<Connection>| {
-            // The other side may be about to close one that rested and that nobody has proved anything on.
+            // The peer may be about to close an idle, unauthenticated connection.
             let rested_ms = begun_ms.saturating_sub(connection.used_ms.swap(begun_ms, Ordering::Relaxed));
             let is_kept = self.credential.identity != Caller::Anonymous || rested_ms < FRAME_IDLE_MS / 2;
             is_kept && !connection.is_broken()
@@ -273,18 +273,18 @@ impl Connection {
         self.sender.is_closed() || self.waiting.lock().unwrap_or_else(PoisonError::into_inner).is_none()
     }
 
-    /// Tells every waiting caller that the connection is broken.
+    /// Notifies every waiting caller that the connection is broken.
     fn give_up(&self) {
-        // Dropping the senders tells them.
+        // Dropping the senders notifies them.
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner).take();
     }
 
-    /// Ends the task that reads, and the one that writes if both are to end: what was queued goes out unless nobody takes it.
+    /// Ends the reader task, and the writer task if both are to end: queued frames are sent unless the peer stops reading.
     fn abort(&self, tasks: usize) {
         self.tasks.get().into_iter().flatten().take(tasks).for_each(AbortHandle::abort);
     }
 
-    /// Asks for a sign of life, once for each time that something was heard. A queue that is full is as silent as the other side.
+    /// Pings the peer, once for each time that something was received. A full queue counts as an unresponsive peer.
     fn ask_for_life(&self, pulse: u64) {
         if self.asked.swap(pulse + 1, Ordering::Relaxed) != pulse + 1 {
             let frame = Frame { kind: Kind::Request, service: Service::Connection, call: 0, body: Bytes::new() };
@@ -294,7 +294,7 @@ impl Connection {
 }
 
 impl Drop for Connection {
-    // A side that is stopped would never end the stream by itself.
+    // A stopped peer would never close the stream.
     fn drop(&mut self) {
         self.abort(1);
     }

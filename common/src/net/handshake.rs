@@ -1,4 +1,4 @@
-//! Who is on the other end of a connection.
+//! Authenticates the peer of a connection.
 //!
 //! The server speaks first: who it is and a challenge. The client answers with its identity and a MAC over both sides' random
 //! numbers, under a secret that both know: an access key's, a node's (which masters can derive), or a join token's. The server
@@ -27,21 +27,21 @@ pub fn key_secret(secret: &str) -> Secret {
 /// An identity and its secret.
 #[derive(Clone, Debug)]
 pub struct PeerCredential {
-    /// Who.
+    /// Its identity.
     pub identity: Caller,
     /// The shared secret; ignored for `Anonymous`.
     pub secret: Secret,
 }
 
 impl PeerCredential {
-    /// Nobody's.
+    /// The anonymous credential.
     pub fn anonymous() -> PeerCredential {
         PeerCredential { identity: Caller::Anonymous, secret: Secret::new([0; 32]) }
     }
 }
 
-/// Secrets that can be replaced, or none. Clones share them. While a node's key is being replaced it has two, the present and the next: whoever it
-/// talks to knows one of both.
+/// Secrets that can be replaced, or none. Clones share them. While a node's key is rotated it has two, the current and the next: every peer it
+/// talks to knows one of them.
 #[derive(Clone, Debug, Default)]
 pub struct SecretSlot(Arc<ArcSwap<Vec<Secret>>>);
 
@@ -128,7 +128,7 @@ pub struct VerifierUnavailable;
 /// The secret of an identity; `None`: unknown.
 pub type SecretLookup = Result<Option<Secret>, VerifierUnavailable>;
 
-/// Knows the secrets of those who may connect.
+/// Knows the secrets of the peers that may connect.
 #[async_trait]
 pub trait Verifier: Send + Sync {
     /// What `identity` proves itself with.
@@ -140,7 +140,7 @@ pub trait Verifier: Send + Sync {
         None
     }
 
-    /// Who this side is.
+    /// This side's identity.
     fn server(&self) -> (ClusterId, Generation);
 }
 
@@ -152,7 +152,7 @@ pub struct AuthenticatedStream {
     pub buffered: BytesMut,
 }
 
-/// The client's side. `expected`: the cluster it wants to talk to; `None`: whichever is there.
+/// The client's side. `expected`: the cluster it wants to talk to; `None`: any.
 pub async fn connect(
     mut io: BoxedIo,
     random: &dyn Random,
@@ -245,7 +245,7 @@ async fn write<T: Serialize>(io: &mut BoxedIo, kind: Kind, message: &T) -> Resul
     Ok(io.flush().await?)
 }
 
-/// Longest frame of a handshake: strangers may not make us buffer more.
+/// Longest frame of a handshake: unauthenticated clients must not make us buffer more.
 const HANDSHAKE_FRAME_MAX: usize = 4096;
 
 async fn read<T: serde::de::DeserializeOwned>(
@@ -254,7 +254,7 @@ async fn read<T: serde::de::DeserializeOwned>(
     kind: Kind,
 ) -> Result<T, HandshakeError> {
     loop {
-        // Decoding makes room for all that a header announces.
+        // Decoding reserves space for all that a header announces.
         if Frame::announced(buffered).is_some_and(|length| length > HANDSHAKE_FRAME_MAX) {
             return Err(HandshakeError::Protocol);
         }

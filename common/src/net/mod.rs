@@ -1,4 +1,4 @@
-//! Framed connections: many small calls in flight over one kept stream, between parties that have proved who they are.
+//! Framed connections: many small calls in flight over one persistent stream, between authenticated peers.
 //!
 //! [`FrameClient`] keeps one connection to one address and makes a new one when it breaks; [`serve`] answers on the other
 //! side; the [handshake] comes first on both. [`RemoteMaster`] and [`RemoteChunkserver`] are the masters and a

@@ -81,7 +81,7 @@ pub(super) struct Reader {
 }
 
 impl Reader {
-    /// Refuses frames with a longer body from here on.
+    /// Refuses frames with a longer body from now on.
     pub(super) fn set_frame_max(&mut self, bytes: usize) {
         self.frame_max = bytes;
     }

@@ -1,7 +1,7 @@
-//! The masters, reached over frames: finds the one that leads, and goes on to another when one is gone.
+//! The masters, reached over frames: finds the leader, and fails over to another master when one is gone.
 //!
-//! A master that is stopped or cut off says nothing, and the others name it as their leader until they notice. So one that was
-//! silent is under suspicion for a while, which is longer than they need: until then it is asked last and not believed to lead.
+//! A master that is stopped or cut off does not answer, and the others name it as their leader until they notice. So one that was
+//! unresponsive is suspect for a while, longer than they need: until then it is called last and not taken for the leader.
 
 use super::FrameClient;
 use super::handshake::{PeerCredential, SecretSlot};
@@ -17,10 +17,10 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-/// How long a call goes on looking for a master that leads.
+/// How long a call keeps looking for the leader.
 const SEARCH_MS: u64 = 8_000;
-/// The same for somebody who wants to know at once, while nothing can be connected to anywhere: a server that is just being replaced
-/// by another is there again by then.
+/// The same for a caller that wants to fail fast, while no address accepts connections: a server that is just being replaced
+/// by another is back by then.
 const FIRST_SEARCH_MS: u64 = 1_000;
 /// Pause between two rounds over all masters.
 const ROUND_PAUSE_MS: u64 = 50;
@@ -34,7 +34,7 @@ pub struct RemoteMaster {
     credential: PeerCredential,
     next_secret: SecretSlot,
     cluster: Option<ClusterId>,
-    /// Whether a call is given up early as long as nothing was ever connected to.
+    /// Whether a call fails early as long as no connection has ever succeeded.
     fails_early: bool,
     state: Mutex<RemoteMasterState>,
 }
@@ -43,7 +43,7 @@ struct RemoteMasterState {
     clients: BTreeMap<String, Arc<FrameClient>>,
     /// Addresses in the order in which to ask them; the first one answered last time.
     order: Vec<String>,
-    /// Addresses that were silent, and when on the clock.
+    /// Addresses that were unresponsive, and when on the clock.
     silent: BTreeMap<String, Duration>,
 }
 
@@ -69,12 +69,12 @@ impl RemoteMaster {
         RemoteMaster { fails_early: true, ..self }
     }
 
-    /// The same for somebody whose key may be replaced: where its secret is refused, the next ones are tried.
+    /// The same for a caller whose key may be rotated: if its secret is refused, the next ones are tried.
     pub fn with_next_secret(self, next_secret: SecretSlot) -> RemoteMaster {
         RemoteMaster { next_secret, ..self }
     }
 
-    /// The same masters, and one more, asked by somebody else.
+    /// The same masters, and one more, with another credential.
     pub fn asked_by(&self, credential: PeerCredential, more: Option<String>) -> RemoteMaster {
         let (transport, clock, random) =
             (Arc::clone(&self.transport), Arc::clone(&self.clock), Arc::clone(&self.random));
@@ -128,7 +128,7 @@ impl RemoteMaster {
         }
     }
 
-    /// How long a call goes on.
+    /// How long a call keeps trying.
     fn search(&self) -> Duration {
         let state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let is_first = self.fails_early && !state.clients.values().any(|client| client.was_reached());
@@ -189,7 +189,7 @@ impl RemoteMaster {
         (connect_limit, patience): (Duration, Duration),
     ) -> Result<Result<MasterReply, MasterError>, CallError> {
         let client = self.client(address);
-        // Whoever cannot be connected to was sent nothing, and another may be asked.
+        // If connecting fails, nothing was sent, and another master may be tried.
         tokio::select! {
             biased;
             connected = client.hello() => connected.map(drop)?,
@@ -234,7 +234,7 @@ impl Master for RemoteMaster {
     /// `caller` is ignored: the connection's credential says who calls.
     async fn call(&self, _caller: &Caller, call: MasterCall) -> Result<MasterReply, MasterError> {
         if self.order().is_empty() {
-            // There is nobody to wait for.
+            // There is no master to wait for.
             return Err(MasterError::Unavailable("no master address is known".to_owned()));
         }
         let body = Bytes::from(encode(&call));
@@ -245,7 +245,7 @@ impl Master for RemoteMaster {
             let (addresses, connect_limit) = self.round();
             for address in addresses {
                 let mut at = address;
-                // A hint is followed at once, but only once: two masters may each believe in the other.
+                // A hint is followed immediately, but only once: two masters may each name the other as leader.
                 for _ in 0..2 {
                     match self.ask(&at, body.clone(), (connect_limit, patience)).await {
                         Ok(Err(MasterError::NotLeader { leader })) => {
@@ -359,7 +359,7 @@ mod tests {
         assert_eq!(lost, MasterError::Unknown, "it may have acted");
         let noticed = clock.monotonic() - before;
         assert!(noticed.as_millis() < 2 * u128::from(MASTER_SILENCE_MAX_MS), "{noticed:?}");
-        // The other one names the silent one until it leads itself.
+        // The other one names the unresponsive one until it leads itself.
         let elected = async {
             clock.sleep(Duration::from_millis(MASTER_SUSPECT_MS / 2)).await;
             new.leads.store(true, Ordering::Relaxed);

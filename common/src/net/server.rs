@@ -1,4 +1,4 @@
-//! The answering side of framed connections.
+//! The server side of framed connections.
 
 use super::handshake::{self, HandshakeError, Verifier};
 use super::pipe;
@@ -25,7 +25,7 @@ pub struct Peer {
 }
 
 impl Peer {
-    /// What counts as one client where each gets a part of what there is: whoever has one address of IPv6 has the 2^64 around it.
+    /// What counts as one client for per-client limits: the holder of one IPv6 address has the 2^64 around it.
     pub fn network(self) -> IpAddr {
         match self.address.to_canonical() {
             IpAddr::V6(address) => IpAddr::V6((address.to_bits() >> 64 << 64).into()),
@@ -33,7 +33,7 @@ impl Peer {
         }
     }
 
-    /// What policies can ask about it.
+    /// What policies can test about it.
     pub fn facts(self) -> Vec<(Fact, String)> {
         vec![(Fact::SourceIp, self.address.to_string()), (Fact::SecureTransport, self.tls.to_string())]
     }
@@ -110,7 +110,7 @@ pub async fn serve(
                     if let Some(body) = handler.request(&caller, peer, frame.service, frame.body).await {
                         assert!(body.len() <= FRAME_MAX_BYTES, "an answer of {} bytes", body.len());
                         let answer = Frame { kind: Kind::Answer, service: frame.service, call: frame.call, body };
-                        // The connection may be gone; the caller then sees that by itself.
+                        // The connection may be gone; the caller then notices that itself.
                         let _ = sender.send(answer).await;
                     }
                     drop(permit);
@@ -193,7 +193,7 @@ mod tests {
         assert_eq!(client.call(Service::Master, Bytes::from_static(b"again")).await.unwrap(), &b"again"[..]);
     }
 
-    /// A connection of nobody in particular, or of the holder of a key, to a server on whose clock time passes quickly.
+    /// An anonymous connection, or that of a key holder, to a server on whose clock time passes quickly.
     async fn accepted(identity: Caller) -> (AuthenticatedStream, tokio::task::JoinHandle<Result<(), HandshakeError>>) {
         struct AnyKey;
         #[async_trait]

@@ -1,4 +1,4 @@
-//! Twins for the tests of framed connections: time that passes as fast as it can, and a server that can be stopped.
+//! Test doubles for framed connections: time that passes as fast as it can, and a server that can be stopped.
 
 use super::handshake::{SecretLookup, Verifier};
 use super::{FrameHandler, serve};
@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// A clock on which time passes while everybody sleeps, and only then: whoever is to wake first does, when nobody had anything to
+/// A clock that advances only while all tasks sleep: the earliest sleeper wakes when no task has had anything to
 /// do for a while.
 #[derive(Clone, Default)]
 pub(super) struct QuickClock(Arc<Mutex<Passed>>);
@@ -25,7 +25,7 @@ struct Passed {
     last: u64,
 }
 
-/// Turns that everybody else gets before a sleep is over: enough for a question and its answer.
+/// Turns that the other tasks get before a sleep ends: enough for a request and its response.
 const TURNS: usize = 100;
 
 /// A sleeper, until it wakes or is dropped.

@@ -1,10 +1,10 @@
 //! Access control lists of S3: who beside its owner may read an object, or list and write a bucket.
 //!
 //! They count in buckets that let objects have them ([`ObjectOwnership`]), and allow what nothing else does: each grant becomes a statement of
-//! the language of policies, which [`authorize`](super::authorize()) judges behind the grants of keys and the policy. A `Deny` holds over them.
+//! the language of policies, which [`authorize`](super::authorize()) evaluates after the grants of keys and the policy. A `Deny` overrides them.
 //! ("Access control list (ACL) overview", Amazon S3 User Guide.)
 //!
-//! The list of an object is kept as text with what else came with it ([`Acl::KEY`]), so it goes wherever the object goes: into earlier versions,
+//! An object's ACL is stored as text with its other metadata ([`Acl::KEY`]), so it follows the object: into noncurrent versions,
 //! history, snapshots and forks.
 
 use super::{Action, Actions, Level, Named, Policy, Principals, Resources, Statement};
@@ -21,9 +21,9 @@ pub enum ObjectOwnership {
     /// The bucket's owner's. Access control lists do not count, and none can be given.
     #[default]
     BucketOwnerEnforced,
-    /// Those of whoever stores them, unless they come with `bucket-owner-full-control`.
+    /// The writer owns them, unless they come with `bucket-owner-full-control`.
     BucketOwnerPreferred,
-    /// Those of whoever stores them.
+    /// The writer owns them.
     ObjectWriter,
 }
 
@@ -36,7 +36,7 @@ pub struct Acl {
     pub grants: Vec<AclGrant>,
 }
 
-/// A permission for somebody.
+/// A permission for a grantee.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AclGrant {
     /// To whom.
@@ -52,9 +52,9 @@ pub enum Grantee {
     Owner,
     /// The keys of a tenant.
     Tenant(TenantId),
-    /// Everybody, also without a key.
+    /// All users, including anonymous ones.
     Everybody,
-    /// Whoever has a key of the cluster.
+    /// Any holder of an access key of the cluster.
     Authenticated,
     /// What writes access logs into buckets.
     LogDelivery,
@@ -80,7 +80,7 @@ pub enum AclPermission {
 pub struct AccessLists {
     /// That of the bucket.
     pub bucket: Acl,
-    /// Whether what is for everybody does not count, in the bucket's list and those of its objects.
+    /// Whether public grants are ignored, in the ACLs of the bucket and of its objects.
     pub ignores_public: bool,
 }
 
@@ -111,7 +111,7 @@ impl Acl {
     /// What the list of an object is called among its user metadata. Objects without one are private.
     pub const KEY: &'static str = "x-amz-acl";
 
-    /// That the owner may do everything, and nobody else anything.
+    /// Full control for the owner, and no other grants.
     pub fn private() -> Acl {
         Acl::new([(Grantee::Owner, AclPermission::FullControl)])
     }
@@ -136,7 +136,7 @@ impl Acl {
         }
     }
 
-    /// Whether it gives something to everybody, or to everybody with a key.
+    /// Whether it grants something to all users, or to all authenticated users.
     pub fn is_public(&self) -> bool {
         self.grants.iter().any(AclGrant::is_public)
     }
@@ -146,18 +146,18 @@ impl Acl {
         self.grants.iter().any(|grant| grant.grantee != Grantee::Owner)
     }
 
-    /// What it says to everybody, or to some, as statements.
+    /// Its public grants, or its other grants, as statements.
     fn policy(&self, level: Level, public: bool) -> Policy {
         let grants = self.grants.iter().filter(|grant| grant.is_public() == public);
         Policy { statements: grants.filter_map(|grant| grant.statement(level)).collect() }
     }
 
-    /// What it says to everybody.
+    /// Its public grants.
     pub(super) fn public(&self, level: Level) -> Policy {
         self.policy(level, true)
     }
 
-    /// What it says to those that it names.
+    /// Its grants to named grantees.
     pub(super) fn named(&self, level: Level) -> Policy {
         self.policy(level, false)
     }

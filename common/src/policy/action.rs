@@ -135,14 +135,14 @@ actions! {
 }
 
 impl Action {
-    /// Whether it reads labels or rules of a bucket, which name what lies anywhere in it.
+    /// Whether it reads tags or rules of a bucket, which can name anything in the bucket.
     pub fn shows_names(self) -> bool {
         use Action as A;
         let rules = matches!(self, A::GetLifecycleConfiguration | A::GetBucketCORS | A::GetBucketNotification);
         rules || matches!(self, A::GetBucketTagging | A::GetBucketWebsite)
     }
 
-    /// Whether it is done to an object as it is there, and not to what takes its place: a right of the object's owner.
+    /// Whether it acts on the existing object, and not on its replacement: a right of the object's owner.
     pub fn is_of_content(self) -> bool {
         use Action as A;
         let changes = matches!(self, A::PutObjectAcl | A::PutObjectVersionAcl | A::PutObjectTagging)

@@ -1,17 +1,17 @@
-//! The judge: what the grants of who asks and what a bucket says of itself come to.
+//! Authorization: combines the principal's grants with the bucket's own rules.
 //!
-//! | who | may |
+//! | principal | may |
 //! |---|---|
-//! | anybody | nothing that the policy denies |
+//! | any | nothing that the policy denies |
 //! | keys of the bucket's tenant | what their grants allow, and what the policy allows |
 //! | keys of other tenants | what the policy allows, if their own grants would allow it in a bucket of their own; both sides must agree |
-//! | nobody | what the policy allows |
-//! | the service that stores access logs | what the policy allows, also one that is for nobody but the owner |
+//! | anonymous | what the policy allows |
+//! | the service that stores access logs | what the policy allows, even one that is restricted to the owner |
 //!
 //! Where a bucket lets objects have access control lists, these allow what nothing else does. An object that belongs to another tenant than its
 //! bucket is for that tenant's keys, and for those that its list names: the policy of the bucket can only deny.
 //!
-//! So that no policy locks everybody out, a `Deny` takes the policy itself out of nobody's hands who may administer every bucket
+//! To prevent a lockout, a `Deny` never takes access to the policy itself from a principal with admin rights on every bucket
 //! of the tenant.
 
 use super::{AccessLists, Acl, Action, Context, Level, Policy, Principal};
@@ -24,13 +24,13 @@ use std::sync::Arc;
 /// What is decided. The least of several is what they come to together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Decision {
-    /// It must not be, whoever else allows it.
+    /// Denied, whatever else allows it.
     Deny,
     /// Nothing allows it.
     NoMatch,
     /// Of a listing: it may show the file that is called like its prefix, and those below it.
     AllowBelow,
-    /// It may be, and only because an access control list says so.
+    /// Allowed, but only by an access control list.
     AllowByAcl,
     /// It may be.
     Allow,
@@ -68,7 +68,7 @@ impl<'a> Scope<'a> {
         }
     }
 
-    /// How much of it lies below the prefix of a grant.
+    /// How much of it is under the prefix of a grant.
     pub(super) fn below(self, prefix: &str) -> Decision {
         let is_below = match self {
             Scope::Key(key) => covers(prefix, key),
@@ -89,7 +89,7 @@ pub struct Resource<'a> {
     pub bucket: &'a BucketName,
     /// What of it.
     pub scope: Scope<'a>,
-    /// What the bucket says of itself; `None`: it is not there, or that is not known here.
+    /// The bucket's own rules; `None`: it does not exist, or that is not known here.
     pub rules: Option<&'a Rules>,
     /// The access control list of the object, where it counts; `None`: the object is private.
     pub acl: Option<&'a Acl>,
@@ -110,14 +110,14 @@ impl Resource<'_> {
     }
 }
 
-/// What a bucket says itself of who may do what with it.
+/// A bucket's own access rules.
 #[derive(Clone, Debug)]
 pub struct Rules {
     /// Whose it is.
     pub owner: TenantId,
     /// Its policy.
     pub policy: Option<Arc<Policy>>,
-    /// Whether what is public is for nobody but the owner.
+    /// Whether public access is restricted to the owner.
     pub restricted: bool,
     /// Its access control lists, if they count.
     pub lists: Option<AccessLists>,
@@ -126,7 +126,7 @@ pub struct Rules {
 /// Decides whether `principal` may do this.
 pub fn authorize(principal: &Principal, action: Action, resource: &Resource<'_>, context: &Context) -> Decision {
     let granted = principal.grants.evaluate(principal, action, resource, context);
-    // A bucket that is not there is the principal's as well as anybody's.
+    // A bucket that does not exist counts as the principal's own.
     let Some(rules) = resource.rules else { return granted };
     let owner = resource.owner(action, rules);
     let is_own = principal.tenant == Some(owner);
@@ -156,7 +156,7 @@ pub fn authorize(principal: &Principal, action: Action, resource: &Resource<'_>,
     }
 }
 
-/// What access control lists allow: that of the object for what is done to it as it is, else that of the bucket. Who is named there needs grants
+/// What access control lists allow: that of the object for what is done to it as it is, else that of the bucket. A grantee needs grants
 /// of its own as well, as for a policy.
 fn listed(
     principal: &Principal,

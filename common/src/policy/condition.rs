@@ -1,8 +1,8 @@
-//! Conditions of a statement: what must hold of a request beside who asks for what.
+//! Conditions of a statement: what must hold of a request beside its principal, action and resource.
 //!
 //! A value that is not known (the request has no such header; a program that talks to the masters itself has none) meets no
-//! condition, except those that ask for it to be other than something, as in S3: whoever denies by what a request must be, denies
-//! what does not say what it is. ("IAM JSON policy elements: Condition operators", AWS IAM User Guide.)
+//! condition, except those that ask for it to be other than something, as in S3: a `Deny` that requires a value also denies
+//! a request that lacks it. ("IAM JSON policy elements: Condition operators", AWS IAM User Guide.)
 
 use super::pattern::{self, Steps};
 use crate::limits::POLICY_STEPS_MAX;
@@ -33,23 +33,23 @@ pub enum Fact {
     SignatureVersion,
     /// `s3:x-amz-…`: a header, by its name in small letters.
     Header(String),
-    /// `s3:ExistingObjectTag/…`: a label of the object as it is.
+    /// `s3:ExistingObjectTag/…`: a tag of the existing object.
     ExistingTag(String),
-    /// `s3:RequestObjectTag/…`: a label that the request gives.
+    /// `s3:RequestObjectTag/…`: a tag in the request.
     RequestTag(String),
-    /// `aws:SourceArn`: of a service, the bucket that it asks for.
+    /// `aws:SourceArn`: of a service, the bucket that it acts for.
     SourceArn,
     /// `aws:SourceAccount`: of a service, whose that bucket is, in 12 digits.
     SourceAccount,
 }
 
 impl Fact {
-    /// Whether it is one of the object that is asked for: a request for several has it several times.
+    /// Whether it is one of the requested object: a request for several has it several times.
     pub(super) fn is_of_object(&self) -> bool {
         matches!(self, Fact::VersionId | Fact::ExistingTag(_) | Fact::RequestTag(_))
     }
 
-    /// Whether it is the same whatever is asked for.
+    /// Whether it is the same whatever is requested.
     pub(super) fn is_of_asker(&self) -> bool {
         use Fact::{
             AuthType, Referer, SecureTransport, SignatureVersion, SourceAccount, SourceArn, SourceIp, UserAgent,
@@ -59,22 +59,22 @@ impl Fact {
     }
 }
 
-/// What is known about a request, and how much judging it may still cost.
+/// What is known about a request, and how much evaluating it may still cost.
 #[derive(Debug)]
 pub struct Context {
     facts: BTreeMap<Fact, String>,
-    /// Whether the objects that are asked for are not all known yet, so that it is judged again.
+    /// Whether the requested objects are not all known yet, so that it is evaluated again.
     pub is_early: bool,
     pub(super) steps: Steps,
 }
 
 impl Context {
-    /// These facts are known, and nothing was judged yet.
+    /// These facts are known, and nothing was evaluated yet.
     pub fn new(facts: impl IntoIterator<Item = (Fact, String)>) -> Context {
         Context { facts: facts.into_iter().collect(), is_early: false, steps: Steps::new(POLICY_STEPS_MAX) }
     }
 
-    /// Goes on to another object of the same request, of which nothing is known yet.
+    /// Moves on to another object of the same request, of which nothing is known yet.
     pub fn next_object(&mut self) {
         self.facts.retain(|fact, _| !fact.is_of_object());
     }
@@ -84,7 +84,7 @@ impl Context {
         self.facts.extend(facts);
     }
 
-    /// Whether there was more to judge than a request may cost.
+    /// Whether evaluation exceeded the request's budget.
     pub(super) fn is_spent(&self) -> bool {
         self.steps.are_spent()
     }
@@ -109,7 +109,7 @@ pub const HEADERS: &[&str] = &[
 ];
 
 impl Fact {
-    /// The fact of a condition key; `None`: none that is known. Keys are read in any case, labels as they are.
+    /// The fact of a condition key; `None`: none that is known. Keys are case-insensitive, tag names are not.
     pub(super) fn parse(key: &str) -> Option<Fact> {
         let label = |start: &str| {
             let head = key.get(..start.len())?;
@@ -167,7 +167,7 @@ impl AddressBlock {
         self.bits == 0 || differs >> (128 - self.bits) == 0
     }
 
-    /// So many addresses that it hardly says who: S3 takes such a block for everybody.
+    /// So many addresses that it hardly restricts: S3 treats such a block as public.
     pub(super) fn is_broad(self) -> bool {
         let of_4 = self.bits >= 96 && self.address >> 32 == 0xffff;
         self.bits < if of_4 { 96 + 8 } else { 32 }
@@ -247,7 +247,7 @@ impl Test {
     }
 }
 
-/// Whether each part of an ARN is as wanted: no `*` stands for what is in two of them.
+/// Whether each part of an ARN is as wanted: no `*` matches across two parts.
 fn is_arn(wanted: &str, value: &str, steps: &Steps) -> bool {
     let parts = |arn: &str| arn.splitn(6, ':').count();
     let pairs = || wanted.splitn(6, ':').zip(value.splitn(6, ':'));

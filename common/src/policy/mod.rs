@@ -1,12 +1,12 @@
-//! Who may do what: one language, and one judge of it.
+//! Access control: one policy language, and one evaluator.
 //!
-//! [`authorize`] decides. It knows a [`Principal`] with its grants, and what a bucket says of itself ([`Rules`]): its policy and access control
-//! lists. All are statements of the language of bucket policies, and so are public prefixes. Masters ask it for every request, in the commit;
-//! gateways ask it first with what they know, to save work.
+//! [`authorize`] decides. It knows a [`Principal`] with its grants, and a bucket's own rules ([`Rules`]): its policy and access control
+//! lists. All are statements of the language of bucket policies, and so are public prefixes. Masters call it for every request, in the commit;
+//! gateways call it first with what they know, to save work.
 //!
 //! Pure: a text becomes a [`Policy`] or is refused ([`Policy::parse`]). What is not understood (an unknown element, action, condition or
-//! principal, an element that is there twice) is refused when the policy is given and never ignored, because an ignored word of a
-//! `Deny` opens what it should close. Judging takes a bounded number of steps, whatever a request says: see [`Context`].
+//! principal, a duplicate element) is refused when the policy is given and never ignored, because an ignored word of a
+//! `Deny` opens what it should close. Evaluation takes a bounded number of steps, whatever a request says: see [`Context`].
 //!
 //! The language is that of S3 ("Policies and permissions in Amazon S3", Amazon S3 User Guide), without `NotPrincipal`, policy variables,
 //! and conditions on what does not exist here. docs/rights.md describes it to its users.
@@ -59,7 +59,7 @@ pub enum PolicyError {
     /// No statement, or one without an action, resource or value.
     #[error("a policy has statements, each with an effect, principals, actions and resources")]
     Empty,
-    /// Who it is about is not understood.
+    /// The principal is not understood.
     #[error(
         "invalid principal in policy: *, the accounts and keys of this cluster, and the service {} can be named",
         crate::logging::SERVICE
@@ -77,7 +77,7 @@ pub enum PolicyError {
     /// An operator, key or value that is not understood.
     #[error("policy has an invalid condition, or one that is not known here")]
     Condition,
-    /// It shows the bucket to everybody, which the bucket's block refuses.
+    /// It makes the bucket public, which its public access block forbids.
     #[error("the bucket's public access block lets nothing be made public")]
     Public,
 }
@@ -94,12 +94,12 @@ struct Statement {
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Principals {
     Everybody,
-    /// Whoever has a key.
+    /// Any holder of an access key.
     Authenticated,
     These(BTreeSet<Named>),
 }
 
-/// Somebody that a statement names.
+/// A principal that a statement names.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Named {
     Tenant(TenantId),
@@ -120,7 +120,7 @@ enum Resources {
     /// Patterns, without `arn:aws:s3:::`.
     These(Vec<String>),
     AllBut(Vec<String>),
-    /// All that lies below a prefix by component, and a bucket itself if all of it does; `None`: in every bucket.
+    /// All that is under a prefix by component, and a bucket itself if all of it is; `None`: in every bucket.
     Below(Option<BucketName>, String),
 }
 
@@ -130,20 +130,20 @@ impl Policy {
         Ok(Policy { statements: parse::statements(text, bucket)? })
     }
 
-    /// One that denies everything: what a policy says that cannot be read any more.
+    /// One that denies everything: stands in for a policy that can no longer be parsed.
     pub fn closed() -> Policy {
         let everything = Statement::allow(Actions::Granted(Rights::ALL), Resources::Below(None, String::new()));
         Policy { statements: vec![Statement { denies: true, ..everything }] }
     }
 
-    /// What a bucket says that shows the files below these prefixes to everybody.
+    /// The policy that makes the files under these prefixes public.
     pub fn public(prefixes: Vec<String>) -> Policy {
         let actions = || Actions::These(BTreeSet::from([Action::GetObject]));
         let below = |prefix| Statement::allow(actions(), Resources::Below(None, prefix));
         Policy { statements: prefixes.into_iter().map(below).collect() }
     }
 
-    /// What the grants of a key say.
+    /// The policy that a key's grants amount to.
     pub fn granted(grants: Vec<Grant>) -> Policy {
         let of = |Grant { bucket, prefix, rights }| {
             Statement::allow(Actions::Granted(rights), Resources::Below(bucket, prefix))
@@ -151,7 +151,7 @@ impl Policy {
         Policy { statements: grants.into_iter().map(of).collect() }
     }
 
-    /// What it says of an action on a resource. What costs too much to judge is denied.
+    /// Its decision for an action on a resource. A request that costs too much to evaluate is denied.
     fn evaluate(&self, principal: &Principal, action: Action, resource: &Resource<'_>, context: &Context) -> Decision {
         let name = LazyCell::new(|| resource.name(action));
         let mut decision = Decision::NoMatch;
@@ -184,7 +184,7 @@ impl Policy {
         self.statements.iter().any(denies) || context.is_spent()
     }
 
-    /// Whether it lets everybody do something: `*` may, and it does not say from which addresses. ("The meaning of public",
+    /// Whether it is public: it allows `*` something without restricting the source addresses. ("The meaning of public",
     /// Amazon S3 User Guide.)
     pub fn is_public(&self) -> bool {
         self.statements.iter().any(|statement| {
@@ -202,7 +202,7 @@ impl Policy {
         })
     }
 
-    /// Whether it asks about the labels of objects.
+    /// Whether it has conditions on object tags.
     pub fn asks_for_tags(&self) -> bool {
         let all = self.statements.iter().flat_map(|statement| &statement.conditions);
         all.into_iter().any(|condition| matches!(condition.fact, Fact::ExistingTag(_)))
@@ -240,7 +240,7 @@ impl Actions {
     fn hold(&self, action: Action, scope: Scope<'_>) -> bool {
         match self {
             Actions::These(these) => these.contains(&action),
-            // Who may do anything with a bucket, or in it, may see it.
+            // A principal that may do anything with a bucket, or in it, may see it.
             Actions::Granted(rights)
                 if action.right() == Right::List && matches!(scope, Scope::Bucket | Scope::Any) =>
             {
@@ -253,7 +253,7 @@ impl Actions {
 
 impl Resources {
     /// How much of a resource is among them; `None`: that is not known before the object is. `below`: an object that is named stands for all that begin
-    /// so. That is how Ceph has the prefix of an access log, whose keys nobody can know.
+    /// so. That is how Ceph has the prefix of an access log, whose keys cannot be known.
     fn reach(
         &self,
         action: Action,

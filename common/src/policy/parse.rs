@@ -79,7 +79,7 @@ impl<T> Many<T> {
     }
 }
 
-/// A value, which people also write without quotes.
+/// A value, which users also write without quotes.
 #[derive(Deserialize)]
 #[serde(untagged)]
 enum Scalar {
@@ -98,7 +98,7 @@ impl Scalar {
     }
 }
 
-/// An object whose names are free, each of which is there once.
+/// An object with arbitrary names, each of which occurs once.
 struct Pairs<T>(Vec<(String, T)>);
 
 impl<'de, T: Deserialize<'de>> Deserialize<'de> for Pairs<T> {

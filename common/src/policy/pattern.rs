@@ -6,7 +6,7 @@
 use memchr::memmem;
 use std::cell::Cell;
 
-/// How much work is left for judging a request. Who has used it up is denied: see [`Steps::are_spent`].
+/// The remaining budget for evaluating a request. If it runs out, the request is denied: see [`Steps::are_spent`].
 #[derive(Debug)]
 pub(crate) struct Steps(Cell<u32>);
 
@@ -28,7 +28,7 @@ impl Steps {
     }
 }
 
-/// Whether a pattern stands for `text`.
+/// Whether a pattern matches `text`.
 pub(crate) fn matches(pattern: &str, text: &str, steps: &Steps) -> bool {
     let Some((start, rest)) = pattern.split_once('*') else { return behind(pattern, text, steps) == Some("") };
     let Some(mut text) = behind(start, text, steps) else { return false };
@@ -42,7 +42,7 @@ pub(crate) fn matches(pattern: &str, text: &str, steps: &Steps) -> bool {
     start.is_some_and(|start| behind(end, &text[start..], steps) == Some(""))
 }
 
-/// What is behind a piece that `text` begins with. A piece has no stars.
+/// What follows a piece that `text` begins with. A piece has no stars.
 fn behind<'a>(piece: &str, text: &'a str, steps: &Steps) -> Option<&'a str> {
     if !piece.contains('?') {
         return text.strip_prefix(piece).filter(|_| steps.take(1 + piece.len() / 16));
@@ -52,7 +52,7 @@ fn behind<'a>(piece: &str, text: &'a str, steps: &Steps) -> Option<&'a str> {
     piece.chars().all(fits).then_some(left.as_str())
 }
 
-/// What is behind the first place in `text` that a piece stands for.
+/// What follows the first match of a piece in `text`.
 fn behind_first<'a>(piece: &str, text: &'a str, steps: &Steps) -> Option<&'a str> {
     if !piece.contains('?') {
         let end = memmem::find(text.as_bytes(), piece.as_bytes()).map(|start| start + piece.len());
@@ -63,7 +63,7 @@ fn behind_first<'a>(piece: &str, text: &'a str, steps: &Steps) -> Option<&'a str
     text.char_indices().take_while(|_| steps.take(1)).find_map(|(start, _)| behind(piece, &text[start..], steps))
 }
 
-/// Whether a pattern stands for any text that begins with `start`.
+/// Whether a pattern matches any text that begins with `start`.
 pub(crate) fn reaches(pattern: &str, start: &str) -> bool {
     let mut start = start.chars();
     for wanted in pattern.chars() {

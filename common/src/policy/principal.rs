@@ -1,4 +1,4 @@
-//! Who asks.
+//! The principal of a request.
 
 use super::Policy;
 use crate::backup::pieces;
@@ -8,14 +8,14 @@ use crate::name::BucketName;
 use crate::wire::command::{Grant, Rights};
 use crate::wire::master::{Caller, KeyInfo};
 
-/// Who asks, with all that its rights follow from.
+/// The caller, with everything that determines its rights.
 #[derive(Clone, Debug)]
 pub struct Principal {
-    /// Whose buckets are its own; `None`: nobody's.
+    /// The tenant whose buckets are its own, if any.
     pub tenant: Option<TenantId>,
-    /// Who it is, as a connection or a signature has proved it.
+    /// Its identity, as authenticated by a connection or a signature.
     pub user: Caller,
-    /// Whether it may administer the cluster.
+    /// Whether it has admin rights on the cluster.
     pub cluster_admin: bool,
     /// Whether it may see how the cluster is.
     pub monitors: bool,
@@ -28,7 +28,7 @@ pub struct Principal {
 }
 
 impl Principal {
-    /// Somebody who was granted nothing.
+    /// A principal without grants.
     pub fn new(user: Caller) -> Principal {
         let (roles, grants) = Default::default();
         Principal { tenant: None, user, cluster_admin: false, monitors: false, roles, delivers_logs: false, grants }
@@ -56,7 +56,7 @@ impl Principal {
         if let Caller::Key(access) = &self.user { Some(access) } else { None }
     }
 
-    /// Whether it was granted this right on everything of its tenant, also on buckets that are not made yet. Who may administer
+    /// Whether it has this right on everything of its tenant, including future buckets. A principal with admin rights on
     /// everything is what S3 calls the root user of an account.
     pub fn has_everywhere(&self, right: fn(&Rights) -> bool) -> bool {
         self.access().is_some() && self.grants.grants_everywhere(right)

@@ -52,7 +52,7 @@ fn grants_and_what_a_bucket_says_come_together() {
     };
     let (own, foreign) = (granted(7, "AK", Rights::ALL), granted(8, "AK", Rights::ALL));
     for (policy, restricted, may) in [
-        // Own key with grants, own without, foreign with, foreign without, nobody.
+        // Own key with grants, own without, foreign with, foreign without, anonymous.
         (None, false, [true, false, false, false, false]),
         (Some(say("Allow")), false, [true, true, true, false, true]),
         (Some(say("Allow")), true, [true, true, false, false, false]),
@@ -66,12 +66,12 @@ fn grants_and_what_a_bucket_says_come_together() {
         };
         let who = [&own, &key(7, "AK"), &foreign, &key(8, "AK"), &nobody()];
         assert_eq!(who.map(|who| decide(who, Action::GetObject, Scope::Key("k"))), may, "{rules:?}");
-        // Nobody who administers everything is locked out.
+        // An administrator of all buckets is never locked out.
         assert!(decide(&own, Action::PutBucketPolicy, Scope::Bucket), "{rules:?}");
     }
 }
 
-/// What lists allow to an own key with grants, an own one without, a foreign one with, a foreign one without, and nobody.
+/// What ACLs allow an own key with grants, an own one without, a foreign one with, a foreign one without, and anonymous.
 #[test]
 fn access_control_lists_allow_what_nothing_else_does() {
     use AclPermission::{FullControl, Read, ReadAcp, Write};
@@ -92,7 +92,7 @@ fn access_control_lists_allow_what_nothing_else_does() {
     let (private, public) = (Acl::private(), Acl::new([owner, (Grantee::Everybody, Read)]));
     assert_eq!(read(&private), [true, false, false, false, false]);
     assert_eq!(read(&public), [true; 5]);
-    // It is told who needed the list for that.
+    // The decision reports whether the ACL was needed.
     let (granted, listed) = (Decision::Allow, Decision::AllowByAcl);
     let reads = |policy| judge(&public, policy, false, Action::GetObject, Scope::Key("k"));
     assert_eq!(reads(None), [granted, listed, listed, listed, listed]);
@@ -150,7 +150,7 @@ fn grants_reach_as_far_as_their_prefix() {
     {
         assert_eq!(decide(&tenant1, Action::ListBucket, Scope::Prefix(prefix)), decision, "{prefix}");
     }
-    // It sees that the bucket is there, and nothing that names what else is in it.
+    // It sees that the bucket exists, and nothing that names what else is in it.
     let sees = |action| decide(&tenant1, action, Scope::of(action, None)).is_allowed();
     assert!(sees(Action::GetBucketLocation) && !sees(Action::GetBucketTagging) && !sees(Action::PutBucketTagging));
 }
@@ -219,7 +219,7 @@ fn a_policy_lets_the_service_of_one_bucket_store_logs() {
     assert_eq!(statement(service, r#""ArnLike": {"aws:Referer": "a"}"#), Err(PolicyError::Condition));
 }
 
-/// What is shown to nobody but the owner may still be written by the cluster's own service.
+/// A bucket restricted to its owner may still be written by the cluster's own service.
 #[test]
 fn a_restricted_bucket_takes_logs_and_what_denies_everybody_does_not() {
     let say = |effect: &str| {

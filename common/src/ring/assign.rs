@@ -1,13 +1,13 @@
-//! Who gets the first places of every slot's list.
+//! Assigns the first places of every slot's list.
 //!
-//! From the most copies down to one: first which members hold three copies of a slot, then which two of them hold two, then which
-//! of these holds one. At each number of copies every member has a goal, a whole number of slots, and places change hands, one
+//! From the most replicas to one: first which members hold three replicas of a slot, then which two of them hold two, then which
+//! of these holds one. At each replica count every member has a goal, a whole number of slots, and places change hands, one
 //! at a time, from a member above its goal to one below, until all have met theirs. What changes hands is chosen so that
-//! little moves: first what has to find another owner anyway, then what its owner has too much of at smaller numbers of copies
+//! little moves: first what has to find another owner anyway, then what its owner has too much of at lower replica counts
 //! as well, and among equals what the receiver draws first. So a change moves what goals grow by, and seldom more.
 //!
 //! Top down, because zones constrain the largest set most, and smaller ones are chosen from it with room to spare. Bottom up the
-//! first copy moves as little as can be, and leaves the third where its zone or its owner has too many already.
+//! first replica moves as little as can be, and leaves the third where its zone or its owner has too many already.
 //!
 //! Bounded in time: each member below its goal looks at every slot a few times, and chains of exchanges are few.
 
@@ -30,20 +30,20 @@ pub(super) fn lists(field: &Candidates<'_>, old: &[List]) -> Vec<List> {
     places.lists
 }
 
-/// All slots at one number of copies.
+/// All slots at one replica count.
 pub(super) struct SlotAssignment<'a> {
     pub(super) field: &'a Candidates<'a>,
     old: &'a [List],
     /// How many owners there are to be now, and how many there were at first.
     pub(super) copies: usize,
     most: usize,
-    /// What is wanted at each number of copies.
+    /// The goals at each replica count.
     goals: Vec<Goals>,
-    /// The first `copies` of each are its owners. Below the most, the one behind them is the only other that may become one.
+    /// The first `copies` of each are its owners. Below the most, the one after them is the only other that may become one.
     lists: Vec<List>,
     /// How many slots each member has above its goal.
     pub(super) over: Vec<i32>,
-    /// How many slots each may lose before it is below its goal at one copy more than the index.
+    /// How many slots each may lose before it is below its goal at one replica more than the index.
     spare: Vec<[i32; PLACES]>,
     /// Slots by each member's draw; made when first asked for.
     orders: Vec<Vec<u16>>,
@@ -179,20 +179,20 @@ impl<'a> SlotAssignment<'a> {
         among && self.spread().allows(self.field.zones, after(), self.copies)
     }
 
-    /// By how many copies more that moves: one fewer at least, one more at most.
+    /// How many more replicas that moves: at least -1, at most 1.
     pub(super) fn cost(&self, slot: usize, place: usize, index: usize) -> i32 {
         let new = |index: u16| i32::from(!self.old_owners(slot).contains(&index));
         new(index as u16) - new(self.lists[slot][place])
     }
 
-    /// Whether who goes has slots to spare wherever it goes: at each number of copies at which it was an owner, up to this one.
+    /// Whether the outgoing owner has slots to spare at each replica count at which it was an owner, up to this one.
     fn eases(&self, slot: usize, place: usize) -> bool {
         let out = self.lists[slot][place];
         let at = self.old_owners(slot).iter().position(|owner| *owner == out);
         at.is_none_or(|at| self.spare[usize::from(out)][at..self.copies].iter().all(|spare| *spare > 0))
     }
 
-    /// Notes that a member is an owner no more, or again, up to this number of copies.
+    /// Records that a member is no longer an owner, or is one again, up to this replica count.
     fn note(&mut self, slot: usize, index: u16, by: i32) {
         if let Some(at) = self.old_owners(slot).iter().position(|owner| *owner == index) {
             self.spare[usize::from(index)][at..self.copies].iter_mut().for_each(|spare| *spare += by);
@@ -210,7 +210,7 @@ impl<'a> SlotAssignment<'a> {
         self.over[index] += 1;
     }
 
-    /// One copy less: of each slot's owners the one goes behind that has been there last, or never was.
+    /// One replica less: of each slot's owners the one goes behind that has been there last, or never was.
     fn descend(&mut self) {
         self.copies -= 1;
         self.over = self.goals[self.copies].slots.iter().map(|slots| -slots).collect();

@@ -1,11 +1,11 @@
-//! Chains of exchanges: where nobody above its goal may give to one below, because of zones, others take from the one and give
+//! Chains of exchanges: if no member above its goal may give to one below, because of zones, others take from the one and give
 //! to the other. A search for the shortest chain, breadth first, as for augmenting paths in a flow (Edmonds and Karp 1972).
 
 use super::SLOTS;
 use super::assign::SlotAssignment;
 use std::collections::VecDeque;
 
-/// Chains that are looked for at each number of copies. What is still off then is off by little.
+/// Chains that are looked for at each replica count. What is still off then is off by little.
 const CHAINS_MAX: usize = 128;
 /// Chains move more than they mend: none is looked for while all members are within one part in so many of their goals.
 const SLACK: i32 = 40;
@@ -39,7 +39,7 @@ impl SlotAssignment<'_> {
     fn follow(&mut self, chain: &[PathStep], below: usize) {
         let above = chain.first().map_or(0, |step| self.over[step.from]);
         let slots = above.min(-self.over[below]) as usize;
-        // Beginning below: what falls short farther up leaves somebody above its goal, which the next chain mends.
+        // Beginning below: what falls short farther up leaves a member above its goal, which the next chain mends.
         for step in chain.iter().rev() {
             let mut left = slots;
             for (slot, place) in &step.open {

@@ -3,16 +3,16 @@
 use super::{Ring, SLOTS};
 use crate::ids::Slot;
 
-/// Copies that change hands between two rings, as parts of all copies (0.0 ..= 1.0).
+/// Replicas that change owner between two rings, as fractions of all replicas (0.0 ..= 1.0).
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Movement {
-    /// Copies whose new owner was none before.
+    /// Replicas whose new owner was not an owner before.
     pub moved: f64,
     /// The least any placement with the new shares could move: the sum of what shares grew by.
     pub minimum: f64,
 }
 
-/// Compares two rings at `replicas` copies.
+/// Compares two rings at the replica count `replicas`.
 pub fn movement(old: &Ring, new: &Ring, replicas: usize) -> Movement {
     let mut moved = 0usize;
     let mut total = 0usize;

@@ -60,7 +60,7 @@ impl Candidates<'_> {
         order
     }
 
-    /// Who gets the next place: in a zone with the fewest places so far that still has members, the one with the smallest
+    /// Picks the next member: in a zone with the fewest places so far that still has members, the one with the smallest
     /// draw by weight. A member without weight comes after all that have some.
     fn next(&self, order: &[u16], draws: &[u64], inverses: &[u64]) -> Option<u16> {
         let key = |index: &u16| {

@@ -3,9 +3,9 @@
 use super::draw::Candidates;
 use super::{Member, SLOTS};
 
-/// What is wanted at one number of copies.
+/// The goals at one replica count.
 pub(super) struct Goals {
-    /// Slots of each member: whole numbers next to its share that add up to all copies.
+    /// Slots of each member: whole numbers next to its share that add up to all replicas.
     pub(super) slots: Vec<i32>,
     /// What the owners of each slot keep to.
     pub(super) spread: Spread,
@@ -80,7 +80,7 @@ pub(super) fn targets(members: &[Member], zones: &[u16], copies: usize) -> Vec<f
         zone_weight[usize::from(*zone)] += f64::from(member.weight);
         zone_size[usize::from(*zone)] += 1;
     }
-    // Full rounds over the zones are certain; the places of the last, partial round go by weight.
+    // Full rounds over the zones are certain; the places of the last, partial round are shared by weight.
     let mut certain = vec![0usize; zone_count];
     let mut left = copies.min(zone_size.iter().sum());
     loop {

@@ -3,9 +3,9 @@
 //! Consistent hashing in its rendezvous form (Thaler and Ravishankar 1998; weighted by Schindelhauer and Schomaker 2005): every
 //! node draws a number for every slot from a hash of both, divides it by its weight, and the smallest come first. Zones come
 //! before nodes: the next place on a list always goes to a zone that has the fewest places so far. Plain draws miss the wanted
-//! shares (by chance; and because a heavy node cannot hold two copies of one slot), and a change of members must move little
-//! more than it has to. So the first places of every list are settled once per epoch (`assign`), beginning with those of
-//! the ring before, and travel with the ring. All places behind them are draws.
+//! shares (by chance; and because a heavy node cannot hold two replicas of one slot), and a change of members must move little
+//! more than it has to. So the first places of every list are assigned once per epoch (`assign`), beginning with those of
+//! the ring before, and travel with the ring. All places after them are draws.
 //!
 //! Only integers and the four basic IEEE operations are used, so every process computes the same ring from the same members.
 //! See docs/decisions/0003-placement.md for the measurements.
@@ -214,7 +214,7 @@ impl Ring {
         self.owners(slot, self.spec.members.len()).collect()
     }
 
-    /// Share of all copies that each node owns at `replicas` copies, counted over the slots, in 0.0 ..= 1.0.
+    /// Share of all replicas that each node owns at this replica count, counted over the slots, in 0.0 ..= 1.0.
     pub fn shares(&self, replicas: usize) -> BTreeMap<NodeId, f64> {
         let mut counts: BTreeMap<NodeId, usize> = self.spec.members.iter().map(|member| (member.node, 0)).collect();
         let mut total = 0usize;
@@ -227,7 +227,7 @@ impl Ring {
         counts.into_iter().map(|(node, count)| (node, count as f64 / total.max(1) as f64)).collect()
     }
 
-    /// Share of all copies that each node should own at `replicas` copies: its weight, as far as zones and distinct nodes allow.
+    /// Each node's target share of all replicas at this replica count: its weight, as far as zones and distinct nodes allow.
     pub fn wanted_shares(&self, replicas: usize) -> BTreeMap<NodeId, f64> {
         let copies = replicas.min(self.spec.members.len());
         let wanted = goals::targets(&self.spec.members, &self.zones, copies);

@@ -94,7 +94,7 @@ fn a_change_moves_little_more_than_it_must() {
     assert!(worst >= 1.0 - 0.05, "{worst}");
 }
 
-/// Chunks of 256 KiB to 4 MiB, one in the mean, 4 GiB a node: what lies on each is within a tenth of what its weight says.
+/// Chunks of 256 KiB to 4 MiB, one in the mean, 4 GiB a node: what each stores is within a tenth of what its weight says.
 #[test]
 fn stored_bytes_are_within_ten_percent_of_the_weights() {
     let cases: &[(&[u32], usize, usize)] =
@@ -150,7 +150,7 @@ fn bytes(text: &str) -> Vec<u8> {
 fn a_ring_is_stored_with_its_first_places() {
     let spec = RingSpec::new(Epoch(5), members(&[4], 1));
     let stored = encode(&spec);
-    // The format, the algorithm, the epoch, one member; 16,384 lists of one and two that are nobody.
+    // The format, the algorithm, the epoch, one member; 16,384 lists of one and two empty places.
     let list = "00ffff03ffff03".repeat(SLOTS);
     assert_eq!(stored, bytes(&format!("010205010102 7a31 04808001{list}")));
     assert_eq!(decode::<RingSpec>(&stored).unwrap(), spec);

@@ -1,5 +1,5 @@
-//! Where the real world enters: time, chance, disk, network, threads. Everything else gets these through constructors, so
-//! that a simulation can put its own in. The only folder that may call the real ones (clippy.toml says which calls).
+//! Where the real world enters: time, randomness, disk, network, threads. Other code gets these through constructors, so
+//! that a simulation can put its own in. The only directory that may call the real ones (clippy.toml says which calls).
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)]
 

@@ -26,7 +26,7 @@ impl Pool {
         Pool { permits: Arc::new(Semaphore::new(threads)), threads: PoolMode::Dedicated }
     }
 
-    /// A pool for simulations: closures run on the thread that asks, one after the other.
+    /// A pool for simulations: closures run on the calling thread, one after the other.
     #[cfg(feature = "sim")]
     pub fn of_callers() -> Pool {
         Pool { permits: Arc::new(Semaphore::new(1)), threads: PoolMode::Inline }
@@ -59,7 +59,7 @@ impl Pool {
         });
         match task.await {
             Ok(result) => result,
-            // The runtime is ending and begins nothing new; whoever waits for this is dropped with it.
+            // The runtime is ending and begins nothing new; the task that waits for this is dropped with it.
             Err(error) if error.is_cancelled() => std::future::pending().await,
             Err(error) => std::panic::resume_unwind(error.into_panic()),
         }

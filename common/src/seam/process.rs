@@ -1,11 +1,11 @@
-//! What the system says of this process.
+//! Resource usage of this process, as the system reports it.
 
 use std::fs;
 
-/// Parts of a second in which the system tells processor time (`USER_HZ`): the same on every machine that Cairn runs on.
+/// Ticks per second in which the system reports CPU time (`USER_HZ`): the same on every machine that Cairn runs on.
 const TICKS: f64 = 100.0;
 
-/// What this process takes of its machine. What the system does not say is zero.
+/// The resource usage of this process. Values that the system does not report are zero.
 #[derive(Clone, Copy, Debug, PartialEq, Default)]
 pub struct ProcessUsage {
     /// Files and connections that are open.
@@ -19,14 +19,14 @@ pub struct ProcessUsage {
 /// What this process takes now. Reads a few files of the system's own, which wait for no disk.
 pub fn process_usage() -> ProcessUsage {
     let text = |name| fs::read_to_string(name).unwrap_or_default();
-    // Behind the name, which may have any letter: the state, then numbers.
+    // After the name, which may have any character: the state, then numbers.
     let stat = text("/proc/self/stat");
     let fields = stat.rsplit_once(')').map_or("", |(_, fields)| fields).split_whitespace();
     let ticks: f64 = fields.skip(11).take(2).filter_map(|field| field.parse::<f64>().ok()).sum();
     let status = text("/proc/self/status");
     let resident = status.lines().find_map(|line| line.strip_prefix("VmRSS:")?.split_whitespace().next());
     ProcessUsage {
-        // One of them is the folder that is read.
+        // One of them is the directory being read.
         open_files: fs::read_dir("/proc/self/fd").map_or(0, |open| open.count().saturating_sub(1)),
         resident_bytes: resident.and_then(|kib| kib.parse::<u64>().ok()).unwrap_or(0) << 10,
         cpu_seconds: ticks / TICKS,

@@ -1,4 +1,4 @@
-//! Chance.
+//! Randomness.
 
 /// A source of random bytes.
 pub trait Random: Send + Sync {

@@ -22,7 +22,7 @@ extern "C" fn look() {
 #[unsafe(link_section = ".init_array")]
 static BEFORE_MAIN: extern "C" fn() = look;
 
-/// Whether there was no standard input when the process started: what is read from there now is nothing that anybody gave.
+/// Whether there was no standard input when the process started: what is read from there now is not the user's input.
 pub fn was_started_without_stdin() -> bool {
     WAS_CLOSED.load(Ordering::Relaxed)
 }

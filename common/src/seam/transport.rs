@@ -27,15 +27,15 @@ pub enum CallError {
     Unreachable {
         /// Base URL that was tried.
         address: String,
-        /// Why, for people.
+        /// Human-readable reason.
         reason: String,
     },
-    /// The other side is not who we talk to: another cluster, or a wrong key.
+    /// The peer is not the expected one: another cluster, or a wrong key.
     #[error("{address} refused the connection: {reason}")]
     Refused {
         /// Base URL that was tried.
         address: String,
-        /// Why, for people.
+        /// Human-readable reason.
         reason: String,
     },
     /// Something was sent and no answer came: the other side may or may not have acted.
@@ -43,7 +43,7 @@ pub enum CallError {
     Lost {
         /// Base URL that was called.
         address: String,
-        /// Why, for people.
+        /// Human-readable reason.
         reason: String,
     },
 }
@@ -124,7 +124,7 @@ impl HttpTransport {
     }
 }
 
-/// Classifies what reqwest says. Only the innermost cause is shown: the outer texts repeat the URL, which may carry more than
+/// Classifies an error of reqwest. Only the innermost cause is shown: the outer texts repeat the URL, which may carry more than
 /// should be logged.
 fn call_error(address: &str, error: &reqwest::Error) -> CallError {
     let mut cause: &dyn std::error::Error = error;
@@ -139,7 +139,7 @@ fn call_error(address: &str, error: &reqwest::Error) -> CallError {
     }
 }
 
-/// [`call_error`], told.
+/// [`call_error`], logged.
 fn failed(address: &str, path: &str, error: &reqwest::Error) -> CallError {
     let error = call_error(address, error);
     tracing::trace!(target: HTTP_LOG, "{address}{path}: {error}");

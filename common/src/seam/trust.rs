@@ -1,4 +1,4 @@
-//! Whose certificates are trusted, and what becomes of the two kinds that people make first: one that is its own authority, and none at all.
+//! Which certificates are trusted, and how the two most common first setups are handled: a self-signed authority, and no certificate at all.
 
 use crate::text::read_text;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
@@ -57,7 +57,7 @@ pub(super) fn tls_config(trust: &TlsTrust) -> Result<ClientConfig, String> {
 }
 
 /// Trusts what some certificates have signed, and these certificates themselves: `openssl req -x509` makes one that is an authority and a
-/// server's at once, which webpki refuses to take for a server's. Who holds its key could sign any other.
+/// server's at once, which webpki refuses to take for a server's. Its key's holder could sign any other.
 #[derive(Debug)]
 struct Named {
     signed: Arc<WebPkiServerVerifier>,
@@ -125,7 +125,7 @@ impl ServerCertVerifier for Named {
     }
 }
 
-/// Trusts nobody, and says why: the system has no certificates.
+/// Trusts no certificate, and says why: the system has no certificates.
 #[derive(Debug)]
 struct Nobody {
     reason: String,

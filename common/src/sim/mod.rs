@@ -1,4 +1,4 @@
-//! Simulated twins of the seams: the same behaviour as the real ones, from a seed, with faults on demand.
+//! Simulated versions of the seams: the same behaviour as the real ones, from a seed, with faults on demand.
 //!
 //! Feature `sim`, for tests of every crate; never in a binary that keeps data.
 

@@ -1,4 +1,4 @@
-//! Chance that repeats itself.
+//! Deterministic randomness.
 
 use crate::seam::Random;
 use std::sync::{Mutex, PoisonError};

@@ -1,4 +1,4 @@
-//! Metrics as the text format of Prometheus has them.
+//! Metrics in the Prometheus text format.
 
 use super::Metric;
 use std::collections::BTreeMap;
@@ -25,7 +25,7 @@ impl Exposition {
         self.metrics.entry(name).or_default().insert(written, value);
     }
 
-    /// The text, each metric behind what is said of it.
+    /// The text, each metric after its description.
     pub fn render(&self) -> String {
         let mut text = String::new();
         for (name, samples) in &self.metrics {

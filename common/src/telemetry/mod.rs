@@ -1,6 +1,6 @@
-//! Every metric, a row each. `/metrics` takes its help texts from here, and docs/monitoring.md is held against this table by a test.
+//! Every metric, a row each. `/metrics` takes its help texts from here, and docs/monitoring.md is checked against this table by a test.
 //!
-//! A metric is of a process, or of the cluster. Those of the cluster come from the leading master, and every process passes them on: whoever
+//! A metric is of a process, or of the cluster. Those of the cluster come from the leader, and every process passes them on: a client that
 //! scrapes several processes gets them several times, and takes `max by (…)` of them.
 
 mod exposition;
@@ -15,7 +15,7 @@ pub enum MetricKind {
     Counter,
     /// It goes up and down.
     Gauge,
-    /// Quantiles of this process, which nobody can add up.
+    /// Quantiles of this process, which cannot be aggregated.
     Summary,
     /// Numbers of samples below given bounds, which can be added up.
     Histogram,
@@ -52,7 +52,7 @@ pub struct Metric {
     pub scope: MetricScope,
     /// Names of its labels, each of which has a bounded set of values.
     pub labels: &'static [&'static str],
-    /// What it tells, for people.
+    /// Its help text.
     pub help: &'static str,
 }
 

@@ -15,8 +15,8 @@ use serde::{Deserialize, Serialize};
 /// A chunkserver, in this process or elsewhere.
 #[async_trait]
 pub trait ChunkService: Send + Sync {
-    /// Stores a chunk. `Ok`: it is on disk on one volume, fsynced, and the receipt says so (P1). A chunk that is there
-    /// already is read back and hashed first, and replaced if it is bad. Dropping the future leaves it open whether the
+    /// Stores a chunk. `Ok`: it is on disk on one volume, fsynced, and the receipt says so (P1). A chunk that exists
+    /// already is re-read and hashed first, and replaced if it is bad. Dropping the future leaves it open whether the
     /// chunk was stored; that is harmless, an unreferenced chunk is collected.
     async fn put(&self, request: PutChunk, chunk: VerifiedChunk) -> Result<Receipt, ChunkError>;
 
@@ -24,17 +24,17 @@ pub trait ChunkService: Send + Sync {
     /// this side does not.
     async fn get(&self, request: GetChunk) -> Result<ChunkSlice, ChunkError>;
 
-    /// Gives a new receipt for a chunk that is there, after reading it back from disk and hashing it.
+    /// Issues a new receipt for an existing chunk, after reading it from disk and hashing it.
     async fn touch(&self, request: PutChunk) -> Result<Receipt, ChunkError>;
 
-    /// Whether the chunk is there, without reading its body.
+    /// Whether the chunk exists, without reading its body.
     async fn stat(&self, request: StatChunk) -> Result<ChunkStat, ChunkError>;
 
-    /// Tells that a reader got bad bytes for the chunk. Only makes the node look itself.
+    /// Reports that a reader got bad bytes for the chunk. This only makes the node verify it.
     async fn report_bad(&self, request: StatChunk) -> Result<(), ChunkError>;
 
-    /// Reads the node's copy from disk and hashes it, and answers its length if it is good, lies on a volume in service, and the
-    /// node is at ring `epoch`: who holds a chunk that this node owns asks this before it drops its own copy.
+    /// Reads the node's replica from disk and hashes it, and returns its length if it is good, is on a volume in service, and the
+    /// node is at ring `epoch`: a node that holds a chunk which this node owns calls this before it drops its own replica.
     async fn confirm(&self, request: ConfirmChunk) -> Result<u32, ChunkError>;
 
     /// Digests of what the node holds, by slot. For nodes of the cluster only: the caller has checked that.
@@ -125,7 +125,7 @@ pub struct ChunkStat {
     pub volume: VolumeId,
     /// When its bytes were last read from disk and hashed, in milliseconds since 1970; 0: not since it was written.
     pub verified_ms: u64,
-    /// When the scrub last had read back all that lay in the chunk's slot on that volume, in milliseconds since 1970; 0: never.
+    /// When the scrub last finished verifying the chunk's slot on that volume, in milliseconds since 1970; 0: never.
     pub slot_scrubbed_ms: u64,
 }
 
@@ -187,10 +187,10 @@ pub enum ChunkError {
     /// The bytes sent do not hash to the address.
     #[error("the bytes sent are not that chunk")]
     HashMismatch,
-    /// The range does not lie in the chunk.
+    /// The range is not within the chunk.
     #[error("the range does not lie in the chunk")]
     BadRange,
-    /// No volume has room.
+    /// No volume has free space.
     #[error("no volume of this node has room")]
     Full,
     /// The byte limit of the window is used up on this node.

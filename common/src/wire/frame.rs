@@ -1,4 +1,4 @@
-//! Frames: how small calls travel over a kept connection, many in flight at once.
+//! Frames: how small calls travel over a persistent connection, many in flight concurrently.
 //!
 //! A frame is a header of 20 bytes and a body (specified in docs/formats.md):
 //!
@@ -25,9 +25,9 @@ const FORMAT: u8 = 1;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Kind {
-    /// First frame of a server: who it is, and a challenge.
+    /// First frame of a server: its identity, and a challenge.
     Hello = 1,
-    /// First frame of a client: who it is, and the proof.
+    /// First frame of a client: its identity, and the proof.
     Auth = 2,
     /// The server accepts, and proves itself.
     Welcome = 3,
@@ -39,7 +39,7 @@ pub enum Kind {
     OneWay = 6,
 }
 
-/// Who a frame is for.
+/// The service that a frame is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Service {
@@ -58,7 +58,7 @@ pub enum Service {
 pub struct Frame {
     /// What it is.
     pub kind: Kind,
-    /// Who it is for.
+    /// The service that it is for.
     pub service: Service,
     /// Number of the call.
     pub call: u64,
@@ -66,7 +66,7 @@ pub struct Frame {
     pub body: Bytes,
 }
 
-/// Bytes that are no frame. The connection cannot be used any more.
+/// Bytes that are not a frame. The connection can no longer be used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FrameError {
     /// Longer than allowed.
@@ -84,7 +84,7 @@ impl Frame {
     /// Appends the encoded frame to `out`.
     ///
     /// # Panics
-    /// If the body is too long: whoever builds it must bound it.
+    /// If the body is too long: the caller must bound it.
     pub fn encode(&self, out: &mut BytesMut) {
         assert!(self.body.len() <= FRAME_MAX_BYTES, "a frame body of {} bytes", self.body.len());
         out.reserve(HEADER_BYTES + self.body.len());

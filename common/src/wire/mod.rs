@@ -33,12 +33,12 @@ pub fn encode<T: Serialize>(value: &T) -> Vec<u8> {
     encode_into(value, Vec::with_capacity(128))
 }
 
-/// The same, behind what `bytes` holds already.
+/// The same, appended to what `bytes` holds already.
 pub fn encode_into<T: Serialize>(value: &T, bytes: Vec<u8>) -> Vec<u8> {
     encode_format(FORMAT, value, bytes)
 }
 
-/// Encodes a record whose form has changed: another format byte, then postcard, behind what `bytes` holds already.
+/// Encodes a record whose form has changed: another format byte, then postcard, appended to what `bytes` holds already.
 pub fn encode_format<T: Serialize>(format: u8, value: &T, mut bytes: Vec<u8>) -> Vec<u8> {
     bytes.push(format);
     postcard::to_extend(value, bytes).expect("messages have no unsized or failing parts")

@@ -1,8 +1,8 @@
-//! What chunkservers and masters tell each other so that every chunk lies where it belongs, and nothing else lies anywhere.
+//! Messages between chunkservers and masters that get every chunk to the nodes where it belongs, and remove everything else.
 //!
 //! A chunkserver *compares* what it holds with what the masters refer to, group of slots by group, and is told only about
 //! groups that differ; *lists* the references of slots that do; and asks for the *placement* of the chunks in question, one by
-//! one, before it fetches, drops or removes any. Nothing is decided on a list: only on a placement, which is of one moment.
+//! one, before it fetches, drops or removes any. Nothing is decided on a list: only on a placement, a point-in-time view.
 
 use crate::auth::ReadToken;
 use crate::chunk::ChunkAddress;
@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 /// A group of slots, and what the node holds in it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CompareSlots {
-    /// The ring that the node goes by.
+    /// The ring that the node uses.
     pub epoch: Epoch,
     /// The first slot.
     pub first: Slot,
@@ -42,7 +42,7 @@ pub struct ReferencedChunk {
     pub address: ChunkAddress,
     /// Its length, in bytes.
     pub length: u32,
-    /// Copies that are wanted of it.
+    /// Its target replica count.
     pub copies: u8,
 }
 
@@ -51,7 +51,7 @@ pub struct ReferencedChunk {
 pub struct ReferencePage {
     /// At most [`INVENTORY_PAGE_MAX`](crate::limits::INVENTORY_PAGE_MAX).
     pub references: Vec<ReferencedChunk>,
-    /// Whether there are more behind them.
+    /// Whether there are more after them.
     pub more: bool,
 }
 
@@ -63,7 +63,7 @@ pub struct Placement {
     /// The moment: the stamp of the newest command in the state.
     pub stamp: Stamp,
     /// Start of the oldest window that was open then, or the moment itself. What was touched at or after it may yet be
-    /// referred to; what was not, and is not referred to, never will be on the word of a copy that is there now (P4).
+    /// referred to; what was not, and is not referred to, never will be on the word of a replica that exists now (P4).
     pub horizon: Stamp,
     /// For each chunk asked about, in order; `None`: nothing refers to it.
     pub chunks: Vec<Option<ChunkPlacement>>,
@@ -72,12 +72,12 @@ pub struct Placement {
 /// Where a chunk belongs and can be found.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChunkPlacement {
-    /// Copies that are wanted of it.
+    /// Its target replica count.
     pub copies: u8,
     /// Whether the node that asks is an owner.
     pub owner: bool,
     /// To an owner: every other node, in the order in which to ask them, with the right to read the chunk there. To any other
-    /// node: the owners, with the right to have them [confirm](crate::wire::chunk::ChunkService::confirm) their copies.
+    /// node: the owners, with the right to have them [confirm](crate::wire::chunk::ChunkService::confirm) their replicas.
     pub nodes: Vec<(NodeId, ReadToken)>,
 }
 
@@ -138,7 +138,7 @@ pub struct Scrub {
     pub ended_ms: u64,
     /// The slot that the current pass is at.
     pub slot: Slot,
-    /// Read back and found good, since the node started.
+    /// Scrubbed and found good, since the node started.
     pub good: ChunkTotals,
     /// Found bad, since the node started.
     pub bad: u64,
@@ -147,11 +147,11 @@ pub struct Scrub {
 /// What the leader wants chunkservers to know, with every answer to a heartbeat.
 #[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct LeaderDirectives {
-    /// Chunkservers that were not heard from for a while: chunks that these own are the most endangered.
+    /// Chunkservers without a recent heartbeat: the chunks that they own are most at risk.
     pub down: Vec<NodeId>,
     /// Nothing is removed for want of a reference while this is so.
     pub collect_paused: bool,
-    /// When an administrator last said that collection shall go on, whatever it frees. Good for what stopped before.
+    /// When an administrator last approved collection, whatever it frees. Applies to passes that stopped before then.
     pub collect_approved: Stamp,
     /// How chunks move.
     pub rebalance: Rebalance,

@@ -1,4 +1,4 @@
-//! What every disk does, real or simulated. Each case gets an empty folder.
+//! What every disk does, real or simulated. Each case gets an empty directory.
 
 use super::{Disk, OpenMode, RealDisk};
 use crate::sim::SimDisk;

@@ -1,4 +1,4 @@
-//! Reading and writing past the page cache (`O_DIRECT`; docs/decisions/0027-reading-from-the-disk.md).
+//! Reading and writing without the page cache (`O_DIRECT`; docs/decisions/0027-reading-from-the-disk.md).
 //!
 //! A direct read cannot be answered by a page that stayed in the cache. A direct write needs no new pages. Both need offsets, lengths and memory
 //! that are aligned to the device's blocks.
@@ -18,7 +18,7 @@ const WRITE_BYTES: usize = 2 << 20;
 
 /// The same file once more with the same rights, for direct access; an error where the file system has none.
 pub(super) fn open_again(file: &File) -> io::Result<File> {
-    // By its descriptor: the name may be another file's by now, or nobody's.
+    // By its descriptor: the name may be another file's by now, or be gone.
     let path = format!("/proc/self/fd/{}", file.as_raw_fd());
     let writes = rustix::fs::fcntl_getfl(file)?.contains(OFlags::RDWR);
     OpenOptions::new().read(true).write(writes).custom_flags(OFlags::DIRECT.bits() as i32).open(path)

@@ -1,6 +1,6 @@
 //! File systems that are known not to keep what an fsync promises, or to keep it only as well as something behind them does.
 //!
-//! Nobody is kept from using one: a test may, and a person may know better. They are told. Types are those of statfs(2) and
+//! Using one is allowed, with a warning: a test may, and an operator may know better. Types are those of statfs(2) and
 //! `linux/magic.h`.
 
 /// What is doubtful about a file system.

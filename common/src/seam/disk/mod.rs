@@ -1,7 +1,7 @@
 //! Files, as storage needs them: positioned reads and writes, and every kind of sync by name.
 //!
 //! Durability: bytes are on disk only after [`DiskFile::sync_data`]; a new, renamed or removed name only after
-//! [`Disk::sync_dir`] of its folder. An error of either is final: the kernel may have dropped the dirty pages, so a second
+//! [`Disk::sync_dir`] of its directory. An error of either is final: the kernel may have dropped the dirty pages, so a second
 //! call that succeeds proves nothing (P6).
 
 mod direct;
@@ -48,9 +48,9 @@ pub struct DiskSpace {
 pub trait Disk: Send + Sync {
     /// Opens a file. Never follows a symbolic link in the last part of the path.
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Box<dyn DiskFile>>;
-    /// Makes a folder and those above it; fine if it is there.
+    /// Creates a directory and its parents; succeeds if it exists.
     fn create_dir_all(&self, path: &Path) -> io::Result<()>;
-    /// Names in a folder, sorted.
+    /// Names in a directory, sorted.
     fn list(&self, path: &Path) -> io::Result<Vec<String>>;
     /// Whether something is at `path`.
     fn exists(&self, path: &Path) -> io::Result<bool>;
@@ -58,7 +58,7 @@ pub trait Disk: Send + Sync {
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
     /// Removes a file.
     fn remove(&self, path: &Path) -> io::Result<()>;
-    /// Makes the names in a folder durable.
+    /// Makes the names in a directory durable.
     fn sync_dir(&self, path: &Path) -> io::Result<()>;
     /// Space of the file system that holds `path`.
     fn space(&self, path: &Path) -> io::Result<DiskSpace>;
@@ -76,7 +76,7 @@ pub trait Disk: Send + Sync {
     }
 
     /// Replaces a small file so that a crash leaves the old or the new one, and returns when the new one is durable: written
-    /// beside it, synced, renamed over it, folder synced.
+    /// beside it, synced, renamed over it, directory synced.
     fn replace(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {
         let (Some(folder), Some(name)) = (path.parent(), path.file_name()) else {
             return Err(io::ErrorKind::InvalidInput.into());
@@ -144,9 +144,9 @@ fn read_after_dropping(file: &(impl DiskFile + ?Sized), length: usize, offset: u
 /// What an error of a disk means for the volume on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DiskErrorKind {
-    /// No room, no inodes, or a quota is used up. Nothing is broken.
+    /// No free space, no inodes, or a quota is used up. Nothing is broken.
     Full,
-    /// The file system takes no writes any more: switched so by the kernel after an error, or by an operator.
+    /// The file system no longer accepts writes: switched so by the kernel after an error, or by an operator.
     ReadOnly,
     /// The device or its file system has failed.
     Broken,
@@ -217,7 +217,7 @@ impl Disk for RealDisk {
     }
 
     fn create_dir_all(&self, path: &Path) -> io::Result<()> {
-        // Each new folder's name must last, or what is fsynced inside it is lost with it.
+        // Each new directory's name must be durable, or what is fsynced inside it is lost with it.
         let mut missing: Vec<PathBuf> = Vec::new();
         let mut above = path;
         while !above.as_os_str().is_empty() && !self.exists(above)? {
@@ -352,7 +352,7 @@ impl DiskFile for RealFile {
     }
 
     fn drop_cache(&self, offset: u64, bytes: u64) -> io::Result<()> {
-        // Linux keeps a folio that only partly lies in the range, and ext4's and XFS's may have any size up to 2 MiB: of a
+        // Linux keeps a folio that is only partly in the range, and ext4's and XFS's may have any size up to 2 MiB: of a
         // 1 MiB range in the middle of a file nothing at all is dropped (seen on 6.18). Folios are aligned to their size.
         let start = offset - offset % FOLIO_MAX_BYTES;
         let end = offset.saturating_add(bytes).checked_next_multiple_of(FOLIO_MAX_BYTES);

@@ -1,7 +1,7 @@
-//! What a process runs out of for a moment: files that it may have open, and memory.
+//! Transient resource shortages of a process: file descriptors and memory.
 //!
-//! An error that says so says nothing about a disk or about what is on it: no copy is condemned and no disk taken out for it. Everybody who
-//! has to tell such errors from others asks here.
+//! Such an error says nothing about a disk or about what is on it: no replica is marked bad and no disk retired for it. All code that
+//! must distinguish such errors from others uses this module.
 
 use rustix::io::Errno;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 const PATIENCE: Duration = Duration::from_secs(1);
 /// Between two tries.
 const PAUSE: Duration = Duration::from_millis(20);
-/// The log says it once in this time.
+/// It is logged once per this interval.
 const QUIET: Duration = Duration::from_secs(60);
 
 /// What is lacking.
@@ -31,7 +31,7 @@ pub enum Shortage {
 }
 
 impl Shortage {
-    /// What an error says is lacking; `None`: it is about something else.
+    /// The resource that an error reports as exhausted; `None`: another kind of error.
     pub fn of(error: &io::Error) -> Option<Shortage> {
         match error.raw_os_error().map(Errno::from_raw_os_error) {
             Some(Errno::MFILE) => Some(Shortage::Files),
@@ -43,7 +43,7 @@ impl Shortage {
         }
     }
 
-    /// The same for errors of libraries that say in words only what the system told them.
+    /// The same for errors of libraries that report the system's error only as text.
     pub fn named_in(text: &str) -> Option<Shortage> {
         let words = [
             ("too many open files in system", Shortage::FilesOfMachine),
@@ -56,7 +56,7 @@ impl Shortage {
         words.into_iter().find(|(words, _)| text.contains(words)).map(|(_, shortage)| shortage)
     }
 
-    /// Counts it, and says it in the log, where it stands once a minute however often it happens.
+    /// Counts it, and logs it at most once a minute however often it happens.
     pub fn notice(self) {
         static SAID: Mutex<Option<Instant>> = Mutex::new(None);
         self.count(1);
@@ -80,13 +80,13 @@ impl Shortage {
     }
 }
 
-/// Has the metrics say that nothing was lacking yet: who looks for a change needs something that it is a change of.
+/// Initializes the shortage counters to zero: detecting a change needs a baseline.
 #[cfg(feature = "server")]
 pub(crate) fn begin_counting() {
     [Shortage::Files, Shortage::FilesOfMachine, Shortage::Memory].into_iter().for_each(|shortage| shortage.count(0));
 }
 
-/// Carries out a call that needs a descriptor or memory of the system. While there is none it is repeated for a moment, on this thread.
+/// Makes a call that needs a descriptor or memory of the system. While there is none it is retried briefly, on this thread.
 pub fn patiently<T>(mut call: impl FnMut() -> io::Result<T>) -> io::Result<T> {
     let begun = Instant::now();
     loop {

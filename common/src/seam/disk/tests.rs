@@ -27,7 +27,7 @@ fn is_cached(file: &File, offset: u64) -> bool {
 
 #[test]
 fn a_range_in_the_middle_of_a_large_file_is_really_dropped() {
-    // Below the target folder: /tmp may be a tmpfs, which has nothing but its cache.
+    // Below the target directory: /tmp may be a tmpfs, which has nothing but its cache.
     let target = std::env::current_exe().unwrap().parent().unwrap().to_owned();
     let folder = tempfile::tempdir_in(target).unwrap();
     let path = folder.path().join("pack");
@@ -46,7 +46,7 @@ fn a_range_in_the_middle_of_a_large_file_is_really_dropped() {
     assert_eq!(file.read_cached(4096, 12 << 20).unwrap(), [7; 4096][..]);
     assert!(file.read_cached(4096, start).is_none(), "that would wait for the disk");
     assert!(file.read_cached(4096, (16 << 20) - 1).is_none(), "the file ends there");
-    // Elsewhere: whoever asks whether a page is there has the kernel fetch it.
+    // Elsewhere: checking whether a page is cached makes the kernel fetch it.
     let other = 9 << 20;
     file.drop_cache(other, length).unwrap();
     assert_eq!(file.read_from_disk(length as usize, other).unwrap(), vec![7; length as usize]);

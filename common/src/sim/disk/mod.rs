@@ -1,4 +1,4 @@
-//! A disk in memory that keeps *written* and *durable* apart, and fails when told to.
+//! A disk in memory that keeps *written* and *durable* apart, and fails on demand.
 //!
 //! What a file's readers see, what a crash would leave of it, and which of its names would be there are three different
 //! things, as they are on a real machine. [`SimDisk::crash`] throws away what was not synced: all of it, a subset from a seed,
@@ -114,7 +114,7 @@ impl SimDisk {
         self.lock().plan.steps
     }
 
-    /// The power goes at the persistent step number `step` (from 0); everything then fails until [`SimDisk::crash`].
+    /// The power fails at the persistent step number `step` (from 0); everything then fails until [`SimDisk::crash`].
     pub fn cut_power_at(&self, step: u64, cut: PowerCut) {
         self.lock().plan.power_cut = Some((step, cut));
     }
@@ -152,7 +152,7 @@ impl SimDisk {
         state.power = true;
     }
 
-    /// From now on a sync says that all is well and does nothing.
+    /// From now on a sync reports success and does nothing.
     pub fn lie(&self, lying: bool) {
         self.lock().plan.lying = lying;
     }

@@ -1,4 +1,4 @@
-//! Folders of the simulated disk: which names there are, and which would be there after a power cut.
+//! Directories of the simulated disk: which names exist, and which would survive a power cut.
 
 use super::super::SeededRandom;
 use std::collections::BTreeMap;
@@ -18,8 +18,8 @@ enum NameChange {
     Rename { from: PathBuf, to: PathBuf, node: Node },
 }
 
-/// All names, as processes see them and as the disk has them. A change is durable when every folder it touches was synced
-/// since; changes of different folders do not carry each other, which is less than most file systems do.
+/// All names, as processes see them and as on disk. A change is durable when every directory it touches was synced
+/// since; changes of different directories do not carry each other, which is less than most file systems do.
 #[derive(Clone, Debug)]
 pub(super) struct Names {
     visible: BTreeMap<PathBuf, Node>,
@@ -37,7 +37,7 @@ impl Names {
         self.visible.get(path).copied()
     }
 
-    /// Names directly in a folder, sorted.
+    /// Names directly in a directory, sorted.
     pub(super) fn list(&self, folder: &Path) -> Vec<String> {
         let inside = self.visible.keys().filter(|path| path.parent() == Some(folder));
         inside.filter_map(|path| Some(path.file_name()?.to_str()?.to_owned())).collect()
@@ -60,7 +60,7 @@ impl Names {
         self.pending.push((change, folders([from, to])));
     }
 
-    /// Makes the changes of a folder durable.
+    /// Makes the changes of a directory durable.
     pub(super) fn sync(&mut self, folder: &Path) {
         for (_, waiting_for) in &mut self.pending {
             waiting_for.retain(|waiting| waiting != folder);
@@ -87,7 +87,7 @@ impl Names {
         self.durable = self.visible.clone();
     }
 
-    /// What was not durable is gone; so is what lies in folders that are gone.
+    /// What was not durable is gone; so is the content of directories that are gone.
     pub(super) fn crash(&mut self) {
         self.pending.clear();
         let folders: Vec<PathBuf> =
@@ -123,7 +123,7 @@ impl Names {
     }
 }
 
-/// The folders that hold these names, each once.
+/// The directories that hold these names, each once.
 fn folders<const N: usize>(paths: [&Path; N]) -> Vec<PathBuf> {
     let mut folders: Vec<PathBuf> = paths.iter().filter_map(|path| path.parent()).map(Path::to_owned).collect();
     folders.dedup();

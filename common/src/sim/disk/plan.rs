@@ -26,11 +26,11 @@ pub enum DiskOp {
     Rename,
     /// Removing a file.
     Remove,
-    /// Making a folder.
+    /// Creating a directory.
     CreateDir,
-    /// Syncing the names of a folder.
+    /// Syncing the names of a directory.
     SyncDir,
-    /// Listing a folder, asking for existence or space.
+    /// Listing a directory, querying existence or space.
     List,
 }
 
@@ -46,7 +46,7 @@ impl DiskOp {
 pub enum DiskErrno {
     /// EIO: the device failed.
     Io,
-    /// ENOSPC: no room.
+    /// ENOSPC: no free space.
     NoSpace,
     /// EROFS: the file system was switched to read-only.
     ReadOnly,
@@ -104,7 +104,7 @@ impl DiskFault {
     }
 }
 
-/// Where within a persistent step the power goes.
+/// Where within a persistent step the power fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PowerCut {
     /// The step did nothing.

@@ -5,7 +5,7 @@ use crate::policy::{Acl, AclGrant, ObjectOwnership};
 use crate::version::VersionId;
 use serde::{Deserialize, Serialize};
 
-/// A change of who may do what by access control lists.
+/// A change to access control lists.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AclChange {
     /// Whose objects are from here on, and so whether lists count at all. Those that were given stay, and count again later.

@@ -1,4 +1,4 @@
-//! By what it was judged whether a command may be.
+//! The state on which a command's authorization was based.
 
 use crate::bucket::Tags;
 use crate::ids::Stamp;
@@ -6,13 +6,13 @@ use crate::name::FilePath;
 use crate::version::VersionSelector;
 use serde::{Deserialize, Serialize};
 
-/// What a master went by when it judged that whoever asks for a command may have it. If any of it has changed when the command is
-/// applied, the command is refused with [`Refusal::RulesChanged`](super::Refusal::RulesChanged), and judged again.
+/// The state that a master used to authorize a command. If any of it has changed when the command is
+/// applied, the command is refused with [`Refusal::RulesChanged`](super::Refusal::RulesChanged), and authorized again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuthorizationSnapshot {
     /// The last command whose changes were known: of policies, keys and nodes that were changed by a later one nothing was.
     pub at: Stamp,
-    /// Labels of files that a policy asks about.
+    /// Tags of files that a policy has conditions on.
     pub tags: Vec<TagsDigest>,
 }
 
@@ -23,12 +23,12 @@ pub struct TagsDigest {
     pub path: FilePath,
     /// Which version of it.
     pub version: VersionSelector,
-    /// BLAKE3 of its labels; of none, if it was not there.
+    /// BLAKE3 of its tags; of no tags, if it did not exist.
     hash: [u8; 32],
 }
 
 impl TagsDigest {
-    /// That a version of a file has these labels.
+    /// That a version of a file has these tags.
     pub fn new(path: FilePath, version: VersionSelector, tags: &Tags) -> TagsDigest {
         TagsDigest { path, version, hash: hash(tags) }
     }

@@ -23,7 +23,7 @@ pub enum BatchItem {
     },
     /// As [`Command::CopyFile`]; what is stored with the source goes along.
     Copy {
-        /// Whose bytes; it may lie in another bucket.
+        /// The source; it may be in another bucket.
         from: FilePath,
         /// On the source.
         from_condition: Condition,
@@ -43,13 +43,13 @@ pub enum BatchItem {
     SetTags {
         /// Which file.
         key: Key,
-        /// All of its labels from here on.
+        /// All of its new tags.
         tags: Tags,
     },
 }
 
 impl BatchItem {
-    /// The command that does the same by itself. What it is to be allowed and what it does is said there alone.
+    /// The equivalent standalone command. It alone defines the required rights and the effect.
     pub fn to_command(&self, bucket: &BucketName) -> Command {
         let path = |key: &Key| FilePath { bucket: bucket.clone(), key: key.clone() };
         match self {

@@ -60,8 +60,8 @@ pub struct NewChunks {
 pub struct ChunkReceipts {
     /// Which chunk.
     pub address: ChunkAddress,
-    /// One from each node that holds it. None at all: the chunk is referred to already, and that is to be enough, which only those may say who
-    /// read everything of the tenant.
+    /// One from each node that holds it. None at all: the chunk's existing references are to suffice, which is only for callers that may
+    /// read all of the tenant's data.
     pub receipts: Vec<Receipt>,
 }
 
@@ -140,7 +140,7 @@ pub struct Grant {
 const MONITORING: &str = "cairn:monitoring";
 
 impl Grant {
-    /// Lets a key see how the cluster is, and read metrics. It is a grant of no right, on files that are called as nobody calls one: to programs
+    /// Lets a key see the cluster's status, and read metrics. It is a grant of no right, on a name that no one gives a file: to programs
     /// that know no other grants than those on files it says nothing, and they can read it.
     pub fn monitoring() -> Grant {
         Grant { bucket: None, prefix: MONITORING.to_owned(), rights: Rights::default() }
@@ -177,14 +177,14 @@ impl Rights {
 pub struct KeyRecord {
     /// Its public id.
     pub access: String,
-    /// Its name, for people.
+    /// Its display name.
     pub name: String,
     /// Its secret, sealed under the cluster key.
     #[serde(with = "serde_bytes")]
     pub sealed_secret: Vec<u8>,
     /// Whose buckets it sees.
     pub tenant: TenantId,
-    /// Whether it may administer the cluster.
+    /// Whether it has admin rights on the cluster.
     pub cluster_admin: bool,
     /// What it may do.
     pub grants: Vec<Grant>,

@@ -72,7 +72,7 @@ impl Origin {
 }
 
 impl FileImport {
-    /// The command that does the same by itself.
+    /// The equivalent standalone command.
     pub fn to_command(&self) -> Command {
         match &self.change {
             ImportedChange::Commit(commit) => Command::CommitFile(commit.clone()),

@@ -45,7 +45,7 @@ pub struct Envelope {
     pub session: Option<SessionSequence>,
     /// What to do.
     pub command: Command,
-    /// By what it was judged that it may be; `None` for commands that come from the leader itself. Set by the master that judged, never
+    /// What its authorization was based on; `None` for commands from the leader itself. Set by the authorizing master, never
     /// taken from outside.
     pub judged: Option<AuthorizationSnapshot>,
 }
@@ -82,7 +82,7 @@ pub enum Command {
         /// Which.
         session: SessionId,
     },
-    /// Leader: ends those of these sessions whose time is over. Answer: [`CommandOutput::Nothing`].
+    /// Leader: ends those of these sessions that have expired. Answer: [`CommandOutput::Nothing`].
     ExpireSessions {
         /// Candidates.
         sessions: Vec<SessionId>,
@@ -100,7 +100,7 @@ pub enum Command {
         name: BucketName,
         /// Its owner.
         tenant: TenantId,
-        /// Copies; `None`: the cluster's number, whatever it becomes.
+        /// Replica count; `None`: the cluster's default, whatever it becomes.
         replicas: Option<u8>,
         /// Whether it keeps versions that can be locked, from the start.
         lock: bool,
@@ -112,7 +112,7 @@ pub enum Command {
     },
     /// Makes a new version of a file. Answer: [`CommandOutput::Committed`].
     CommitFile(Box<CommitFile>),
-    /// Removes files, each by itself; where the bucket keeps versions, a mark is put over the current one instead. Answer:
+    /// Deletes files, each independently; in a versioned bucket, it creates a delete marker instead. Answer:
     /// [`CommandOutput::Deleted`].
     DeleteFiles {
         /// Where.
@@ -141,7 +141,7 @@ pub enum Command {
         chunking: Chunking,
     },
     /// Appends a full segment to a staged upload; its chunks become references. Answer: [`CommandOutput::Appended`]. Appending a
-    /// segment that is there already changes nothing if it is the same.
+    /// segment that already exists changes nothing if it is the same.
     AppendSegment {
         /// Which upload.
         staging: UploadId,
@@ -166,11 +166,11 @@ pub enum Command {
         /// Name of the checksum algorithm asked for, as S3 spells it, and whether it is of the full object.
         checksum: Option<(String, bool)>,
         /// Of an upload that is appended to: the length of the whole, in bytes. Its parts, of any size, come one after the
-        /// other and stay as they are, so that whoever sends the next knows where it begins; it becomes a file only at this
-        /// length, and ends by itself after [`APPENDED_UPLOAD_MS`](crate::limits::APPENDED_UPLOAD_MS).
+        /// other and stay as they are, so that the client knows where the next begins; it becomes a file only at this
+        /// length, and expires after [`APPENDED_UPLOAD_MS`](crate::limits::APPENDED_UPLOAD_MS).
         length: Option<u64>,
-        /// On the version that the upload replaces when it ends, beside what is asked then. Kept with it, so that whoever ends it
-        /// ends it as it was begun.
+        /// A condition on the version that the upload replaces, in addition to any given at completion. Stored with the upload, so that
+        /// it applies whichever client completes it.
         condition: Box<Condition>,
     },
     /// Makes or replaces a part. Answer: [`CommandOutput::Part`].
@@ -197,8 +197,8 @@ pub enum Command {
         /// Which.
         upload: MultipartRef,
     },
-    /// Leader: lets go what has been in the release queue for long enough, up to a bounded number of rows. Also ends staged
-    /// uploads whose time is over. Answer: [`CommandOutput::Released`].
+    /// Leader: releases what has been in the release queue for long enough, up to a bounded number of rows. Also ends staged
+    /// uploads that have expired. Answer: [`CommandOutput::Released`].
     RunReleaseQueue,
     /// Admits a node. Answer: [`CommandOutput::Node`].
     AddNode {
@@ -239,13 +239,13 @@ pub enum Command {
         /// The disks that serve. Others may be away, or have failed to start; they may come back in a later run.
         volumes: Vec<VolumeId>,
     },
-    /// Takes a volume out for ever. Answer: [`CommandOutput::Nothing`].
+    /// Retires a volume permanently. Answer: [`CommandOutput::Nothing`].
     RetireVolume {
         /// Whose.
         node: NodeId,
         /// Which.
         volume: VolumeId,
-        /// Why, for people.
+        /// Human-readable reason.
         reason: String,
     },
     /// Changes a node's weight or zone. Answer: [`CommandOutput::Epoch`].
@@ -262,7 +262,7 @@ pub enum Command {
         /// The oldest ring that is kept.
         before: Epoch,
     },
-    /// Sets the copies of buckets that ask for none. `rise`: whether it may still rise by itself. Answer: [`CommandOutput::Nothing`].
+    /// Sets the default replica count. `rise`: whether it may still rise automatically. Answer: [`CommandOutput::Nothing`].
     SetReplicas {
         /// How many.
         replicas: u8,
@@ -289,12 +289,12 @@ pub enum Command {
     Init {
         /// Its id.
         cluster: crate::ids::ClusterId,
-        /// Copies of buckets that ask for none.
+        /// The default replica count.
         replicas: u8,
-        /// Whether that rises by itself.
+        /// Whether that rises automatically.
         rise: bool,
     },
-    /// Puts a node into the masters' group, or takes it out; the group follows by itself. Answer: [`CommandOutput::Nothing`].
+    /// Adds a node to the Raft group, or removes it; the group follows automatically. Answer: [`CommandOutput::Nothing`].
     SetMaster {
         /// Which.
         node: NodeId,
@@ -313,28 +313,28 @@ pub enum Command {
         /// What is new.
         change: BucketChange,
     },
-    /// Gives a version of a file other labels; it stays the same version. Answer: [`CommandOutput::Nothing`].
+    /// Replaces the tags of a file version; it stays the same version. Answer: [`CommandOutput::Nothing`].
     SetTags {
         /// Which file.
         path: FilePath,
         /// Which version; `None`: the current one.
         version: Option<VersionId>,
-        /// All of its labels from here on.
+        /// All of its new tags.
         tags: Tags,
     },
-    /// Takes a node out of the ring, or back in; the node goes on serving what it has. Answer: [`CommandOutput::Epoch`].
+    /// Takes a node out of the ring, or back in; the node keeps serving what it has. Answer: [`CommandOutput::Epoch`].
     DrainNode {
         /// Which.
         node: NodeId,
         /// Back in.
         undo: bool,
     },
-    /// Forgets a node for ever. It must not be in the ring. Answer: [`CommandOutput::Nothing`].
+    /// Forgets a node permanently. It must not be in the ring. Answer: [`CommandOutput::Nothing`].
     RemoveNode {
         /// Which.
         node: NodeId,
     },
-    /// Leader: these chunks were found with all of their owners at `epoch`: the rows that say they lie elsewhere go. Answer:
+    /// Leader: these chunks were found on all of their owners at `epoch`: their misplaced rows are deleted. Answer:
     /// [`CommandOutput::Nothing`].
     ForgetMisplaced {
         /// The ring whose owners have them; at any other, nothing is done.
@@ -346,7 +346,7 @@ pub enum Command {
     SetCollection {
         /// Nothing is removed for want of a reference while this is so. `None`: as it was.
         paused: Option<bool>,
-        /// Go on now, whatever it frees.
+        /// Continue now, whatever it frees.
         approve: bool,
         /// How long references of what left its place are kept, in milliseconds. `None`: as it was.
         read_grace_ms: Option<u64>,
@@ -358,7 +358,7 @@ pub enum Command {
         /// Bytes a second that each node fetches; zero: as it is configured. `None`: as it was.
         bytes_per_second: Option<u64>,
     },
-    /// Removes versions for good, each by itself. What was the version before becomes the current one. Answer:
+    /// Permanently deletes versions, each independently. The previous version becomes current. Answer:
     /// [`CommandOutput::Deleted`].
     DeleteVersions {
         /// Where.
@@ -402,13 +402,13 @@ pub enum Command {
         /// Which level.
         level: u16,
     },
-    /// Keeps what was there at a stamp from being let go, for a backup of that moment. Answer: [`CommandOutput::Nothing`].
+    /// Keeps the data as of a stamp from being released, for a backup of that time. Answer: [`CommandOutput::Nothing`].
     SetHold {
         /// Which stamp.
         stamp: Stamp,
         /// For how long from now on, in milliseconds; zero: no more.
         ttl_ms: u64,
-        /// What for, for people.
+        /// Human-readable purpose.
         purpose: String,
     },
     /// Leader: these chunks are good on no node, and no others that are known of. Answer: [`CommandOutput::Nothing`].
@@ -425,7 +425,7 @@ pub enum Command {
         /// Back into use.
         undo: bool,
     },
-    /// Keeps what is in a bucket now for as long as the snapshot is there. Answer: [`CommandOutput::Nothing`].
+    /// Keeps what is in a bucket now for as long as the snapshot exists. Answer: [`CommandOutput::Nothing`].
     MakeSnapshot {
         /// Of which bucket.
         bucket: BucketName,
@@ -443,7 +443,7 @@ pub enum Command {
     ForkBucket {
         /// Which one.
         from: BucketName,
-        /// What was in it then; `None`: what is there now.
+        /// Its content as of this snapshot; `None`: its current content.
         snapshot: Option<SnapshotName>,
         /// Name of the new one.
         name: BucketName,
@@ -495,7 +495,7 @@ pub enum Command {
         /// Where the lines go, a bucket of the same tenant; `None`: there are none.
         logging: Option<BucketLogging>,
     },
-    /// Removes files with all that the history keeps of them, so that their room comes back at once. In a bucket that keeps versions only what the
+    /// Removes files with all that the history keeps of them, so that their space is freed immediately. In a versioned bucket only what the
     /// history keeps: remove the versions first. What snapshots show stays. Answer: [`CommandOutput::Purged`].
     Purge {
         /// Where.
@@ -503,14 +503,14 @@ pub enum Command {
         /// Which, at most 1,000.
         keys: Vec<Key>,
     },
-    /// Leader: gives up the history of a bucket up to a stamp, for its room. Answer: [`CommandOutput::Nothing`].
+    /// Leader: drops the history of a bucket up to a stamp, to free space. Answer: [`CommandOutput::Nothing`].
     ShortenHistory {
         /// Which, by its number: it may have been removed.
         bucket: BucketId,
         /// The last change that is forgotten.
         to: Stamp,
     },
-    /// Leader: it need not be known any more that these chunks were let go. Answer: [`CommandOutput::Nothing`].
+    /// Leader: forgets that these chunks were released. Answer: [`CommandOutput::Nothing`].
     ForgetReleased {
         /// Which, at most [`RELEASED_FORGOTTEN_MAX`](crate::limits::RELEASED_FORGOTTEN_MAX).
         chunks: Vec<ChunkAddress>,
@@ -520,7 +520,7 @@ pub enum Command {
         /// Which.
         node: NodeId,
     },
-    /// Has a bucket go on with what another S3 store has. Either gateways begin a pass over it, or from here on it is remembered which
+    /// Has a bucket continue from another S3 store. Either gateways begin a pass over it, or from now on the masters record which
     /// names applications change. Answer:
     /// [`CommandOutput::Nothing`].
     SetOldStore {

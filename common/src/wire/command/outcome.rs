@@ -57,7 +57,7 @@ pub enum CommandOutput {
         /// When.
         stamp: Stamp,
     },
-    /// Rows were let go.
+    /// Rows were released.
     Released {
         /// How many.
         rows: u64,
@@ -87,14 +87,14 @@ pub enum CommandOutput {
     Together {
         /// When.
         stamp: Stamp,
-        /// What each would have been answered by itself, in their order.
+        /// The result that each would have had on its own, in order.
         each: Vec<CommandOutput>,
     },
     /// Files were removed with their history, or not.
     Purged {
         /// What became of each file, in the order asked for.
         files: Vec<DeleteOutcome>,
-        /// The history still keeps some of them, as it was too much for one command, or a webhook was not told yet: ask again.
+        /// The history still keeps some of them, as it was too much for one command, or a webhook was not notified yet: call again.
         more: bool,
     },
 }
@@ -110,7 +110,7 @@ pub struct Committed {
     pub length: u64,
     /// What identifies its bytes.
     pub tags: ETags,
-    /// Durable copies of its least copied chunk when it was committed (inline: voters that hold the log entry).
+    /// Durable replicas of its least replicated chunk when it was committed (inline: voters that hold the log entry).
     pub replicas_durable: u8,
     /// Whether it replaced another version.
     pub replaced: bool,
@@ -125,9 +125,9 @@ pub enum DeleteOutcome {
     Absent,
     /// Its condition did not hold.
     ConditionFailed,
-    /// It is not shown any more: a mark with this id lies over its versions.
+    /// It is no longer visible: a delete marker with this id hides its versions.
     Marked(VersionId),
-    /// It was such a mark, and is gone.
+    /// It was a delete marker, and is deleted.
     MarkRemoved,
     /// It is locked.
     Locked,
@@ -153,7 +153,7 @@ pub enum Refusal {
         /// By the tenant that asked.
         same_tenant: bool,
     },
-    /// Files, earlier versions or open multipart uploads are in it.
+    /// Files, noncurrent versions or open multipart uploads are in it.
     #[error("bucket {0} is not empty")]
     BucketNotEmpty(BucketName),
     /// The tenant has as many buckets as it may.
@@ -195,7 +195,7 @@ pub enum Refusal {
         /// How many.
         length: u64,
     },
-    /// No such staged or multipart upload (any more).
+    /// No such staged or multipart upload, or no longer.
     #[error("there is no upload {0}")]
     NoSuchUpload(UploadId),
     /// A segment does not follow the last one.
@@ -209,7 +209,7 @@ pub enum Refusal {
     /// A part that was named was not uploaded, or has another tag.
     #[error("part {0} was not uploaded or has another tag")]
     InvalidPart(u32),
-    /// Part numbers must grow, and lie in 1 to 10,000.
+    /// Part numbers must ascend, and be from 1 to 10,000.
     #[error("part {0} is out of order or out of range")]
     InvalidPartOrder(u32),
     /// A part before the last is too small.
@@ -220,7 +220,7 @@ pub enum Refusal {
         /// Its length, in bytes.
         length: u64,
     },
-    /// The range of a copied part does not lie in its source.
+    /// The range of a copied part is not within its source.
     #[error("the range does not lie in the source of {length} bytes")]
     InvalidRange {
         /// Length of the source, in bytes.
@@ -266,12 +266,12 @@ pub enum Refusal {
     /// Earlier epochs are unfinished; the change must wait.
     #[error("{} earlier rings are unfinished; wait until data has moved", crate::limits::EPOCHS_KEPT_MAX)]
     TooManyEpochs,
-    /// Without this node there would be fewer nodes, or fewer zones, than copies need.
+    /// Without this node there would be fewer nodes, or fewer zones, than the replica count needs.
     #[error("without that node {left} nodes would be left in the ring, and {needed} copies are wanted")]
     TooFewNodes {
         /// Nodes that would be left.
         left: usize,
-        /// Copies that are wanted.
+        /// The required replica count.
         needed: u8,
     },
     /// The node is still in the ring.
@@ -325,12 +325,12 @@ pub enum Refusal {
         /// Which.
         version: VersionId,
     },
-    /// No such file any more: the newest of its versions marks its removal.
+    /// The file is deleted: its newest version is a delete marker.
     #[error("there is no file {path}")]
     FileRemoved {
         /// Which file.
         path: FilePath,
-        /// The mark.
+        /// The delete marker.
         mark: VersionId,
     },
     /// The version says only that the file was removed.
@@ -350,7 +350,7 @@ pub enum Refusal {
     /// The bucket has no Object Lock.
     #[error("the versions of bucket {0} cannot be locked: it has no Object Lock")]
     NoObjectLock(BucketName),
-    /// A lock that is over already.
+    /// A lock that has already expired.
     #[error("a lock ends in the future")]
     LockInThePast,
     /// A bucket with Object Lock keeps its versions; and only a bucket that keeps versions can have it.
@@ -400,12 +400,12 @@ pub enum Refusal {
         "bucket {0} has no history, which events are read from; switch it on with `cairn bucket set {0} --history 7d`"
     )]
     NoHistory(BucketName),
-    /// A reader of events is so far behind that some are not kept any more.
+    /// A reader of events is so far behind that some are no longer kept.
     #[error(
         "not all that happened in bucket {0} since then is kept any more: look at what there is now, and go on from there"
     )]
     EventsForgotten(BucketName),
-    /// Nobody is told of events without a history to read them from.
+    /// Notifications need a history to read events from.
     #[error("bucket {0} has notifications, which are read from its history: take them off before you switch it off")]
     HistoryNeeded(BucketName),
     /// No such webhook.
@@ -427,7 +427,7 @@ pub enum Refusal {
         /// Why.
         reason: Box<Refusal>,
     },
-    /// What the command was judged by has changed. It is the answer to no number of a session: the same command is judged again under its own.
+    /// The authorization is stale. This is never a session's stored answer: the command is authorized again under the same number.
     #[error("who may do this was changed at that moment; try again")]
     RulesChanged,
     /// The owner of the bucket owns all that is in it.

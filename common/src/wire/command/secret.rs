@@ -1,5 +1,5 @@
 //! Changes of what nodes prove themselves with, of the names that they may have certificates for, and of what their keys are good for. Masters make
-//! them: nobody can send one.
+//! them: no caller can send one.
 
 use crate::ids::{BucketId, NodeId, Stamp};
 use crate::membership::Roles;
@@ -25,7 +25,7 @@ pub enum SecretChange {
     RequestCertificateNames {
         /// Which node.
         node: NodeId,
-        /// The names in lower case, and whether the node gets each without anybody's approval.
+        /// The names in lower case, and whether the node gets each without approval.
         names: Vec<CertificateName>,
     },
     /// An administrator lets a node have a certificate for names that it wants one for.

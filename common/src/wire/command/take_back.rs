@@ -1,4 +1,4 @@
-//! Steps of taking changes back: each is what a command of its own would do, and is told apart from it in the history.
+//! Steps of a rollback: each does what a standalone command would do, but is distinguishable from it in the history.
 
 use super::{Command, CopyFile};
 use crate::file::Condition;
@@ -23,7 +23,7 @@ pub enum TakeBackStep {
     Restore {
         /// Which file.
         path: FilePath,
-        /// On what is there now.
+        /// A condition on the current version.
         condition: Condition,
     },
     /// As [`Command::DeleteFiles`], of files that were not there.
@@ -50,7 +50,7 @@ impl Command {
 }
 
 impl TakeBack {
-    /// The command that does the same by itself. What it is to be allowed and what it does is said there alone.
+    /// The equivalent standalone command. It alone defines the required rights and the effect.
     pub fn to_command(&self) -> Command {
         match &self.step {
             TakeBackStep::Restore { path, condition } => Command::CopyFile(Box::new(CopyFile {

@@ -25,11 +25,11 @@ impl std::fmt::Debug for Credential {
 pub struct KeyInfo {
     /// Its id.
     pub access: String,
-    /// Its name, for people.
+    /// Its display name.
     pub name: String,
     /// Whose buckets it sees.
     pub tenant: TenantId,
-    /// Whether it may administer the cluster.
+    /// Whether it has admin rights on the cluster.
     pub cluster_admin: bool,
     /// What it may do.
     pub grants: Vec<Grant>,

@@ -1,4 +1,4 @@
-//! That only an access control list allowed something, as gateways write it into access logs of buckets.
+//! The note that only an access control list allowed a request, which gateways write into bucket access logs.
 //!
 //! A gateway that wants to know says so among the facts of its request, where masters of earlier releases pass it over. The answer travels
 //! encoded in one that says it. As a value, one could be nested in another, without end.
@@ -23,7 +23,7 @@ impl RequestContext {
 }
 
 impl MasterReply {
-    /// This answer with the note. Only for who asked for it.
+    /// This answer with the note. Only for callers that requested it.
     pub fn with_acl_note(&self) -> MasterReply {
         MasterReply::ByAcl(encode(self).into())
     }

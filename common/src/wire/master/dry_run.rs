@@ -1,6 +1,6 @@
-//! Dry runs: the question what a request would be answered, with nothing changed.
+//! Dry runs: what the answer to a request would be, with nothing changed.
 //!
-//! The request travels encoded. As a value, one could be nested in another, without end, and whoever decodes that runs out of stack.
+//! The request travels encoded. As a value, one could be nested in another, without limit, and decoding would overflow the stack.
 
 use super::{MasterError, MasterRequest, UpgradeOrder};
 use crate::wire::{DecodeError, decode, encode};
@@ -12,7 +12,7 @@ impl MasterRequest {
         MasterRequest::DryRun(encode(self).into())
     }
 
-    /// The request that a dry run is about. Only one that changes something on behalf of people has a dry run.
+    /// The request that a dry run is about. Only one that changes something on behalf of users has a dry run.
     pub fn of_dry_run(encoded: &Bytes) -> Result<MasterRequest, MasterError> {
         let request: MasterRequest =
             decode(encoded).map_err(|error: DecodeError| MasterError::BadRequest(error.to_string()))?;
@@ -22,7 +22,7 @@ impl MasterRequest {
         }
     }
 
-    /// Whether it changes something on behalf of people, so that there is a dry run of it.
+    /// Whether it changes something on behalf of users, so that there is a dry run of it.
     pub fn has_dry_run(&self) -> bool {
         match self {
             MasterRequest::Write { .. }

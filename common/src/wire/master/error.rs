@@ -4,10 +4,10 @@ use super::super::command::Refusal;
 use crate::error::ErrorKind;
 use serde::{Deserialize, Serialize};
 
-/// Why a master did not do what it was asked.
+/// Why a master did not carry out a request.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 pub enum MasterError {
-    /// The state says no.
+    /// The state machine refused it.
     #[error(transparent)]
     Refused(#[from] Refusal),
     /// The actor may not do this.
@@ -16,7 +16,7 @@ pub enum MasterError {
     /// The request contradicts itself.
     #[error("bad request: {0}")]
     BadRequest(String),
-    /// The ticket or token that came with the request is not good (any more).
+    /// The ticket or token that came with the request is invalid or no longer valid.
     #[error("the ticket is not valid or has expired")]
     BadTicket,
     /// Another master leads; nothing was done.
@@ -37,7 +37,7 @@ pub enum MasterError {
     /// A broken invariant of ours.
     #[error("internal error: {0}")]
     Bug(String),
-    /// The only master's disk is full; nothing was done. Reads and removals go on.
+    /// The only master's disk is full; nothing was done. Reads and removals still work.
     #[error("the master's disk is nearly full: nothing new is stored until there is room on it")]
     NoRoom,
 }

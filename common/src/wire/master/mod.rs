@@ -47,18 +47,18 @@ pub use upgrade::{RunningNode, UpgradeOrder, UpgradeStatus};
 /// A master, in this process or elsewhere. The one interface that clients, gateways and chunkservers call.
 #[async_trait]
 pub trait Master: Send + Sync {
-    /// Asks for something in the name of `caller`, whom the connection (or the process itself) vouches for.
+    /// Sends a request on behalf of `caller`, whom the connection (or the process itself) vouches for.
     ///
     /// An error of kind `Unknown` means that a command may or may not have been executed: send it again with the same
     /// session and sequence. Dropping the future has the same meaning.
     async fn call(&self, caller: &Caller, call: MasterCall) -> Result<MasterReply, MasterError>;
 }
 
-/// Who is on the other end of a connection: what it says in the handshake, and then proves. Variants are only ever appended: they travel by
+/// The identity of a connection's peer: what it claims in the handshake, and then proves. Variants are only ever appended: they travel by
 /// number, and are stored with sessions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Caller {
-    /// Nobody proved anything.
+    /// Not authenticated.
     Anonymous,
     /// The holder of an access key.
     Key(String),
@@ -70,14 +70,14 @@ pub enum Caller {
     Joiner(String),
 }
 
-/// In whose name a gateway asks. Other callers ask in their own.
+/// On whose behalf a gateway calls. Other callers act for themselves.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Actor {
     /// A request without credentials.
     Anonymous,
     /// The holder of an access key, whose signature the gateway checked.
     Key(String),
-    /// Somebody, with what policies of buckets can ask about.
+    /// A caller, with the request context that bucket policies can test.
     Asking(Box<RequestContext>),
     /// The service that stores access logs, which every gateway is a part of.
     LogDelivery(Box<RequestContext>),
@@ -102,10 +102,10 @@ impl Actor {
     }
 }
 
-/// Who asks a gateway, and how.
+/// A gateway's client, and the context of its request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RequestContext {
-    /// The access key whose signature the gateway checked; `None`: nobody.
+    /// The access key whose signature the gateway checked; `None`: anonymous.
     pub access: Option<String>,
     /// What the request is in the words of policies. What it does not say of a call of its own follows from the call.
     pub action: Option<Action>,
@@ -124,7 +124,7 @@ pub struct MasterCall {
     pub request: MasterRequest,
 }
 
-/// What a master can be asked. Variants are only ever appended.
+/// A request to a master. Variants are only ever appended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MasterRequest {
     /// Changes the state. Answer: [`MasterReply::Done`].
@@ -153,7 +153,7 @@ pub enum MasterRequest {
     },
     /// Buckets of the actor's tenant, by name, a page of them. Answer: [`MasterReply::Buckets`].
     Buckets {
-        /// Those behind this name; `None`: from the first on.
+        /// Those after this name; `None`: from the first on.
         after: Option<BucketName>,
     },
     /// A file without its bytes. Answer: [`MasterReply::File`].
@@ -225,17 +225,17 @@ pub enum MasterRequest {
     },
     /// Makes an access key. Answer: [`MasterReply::NewKey`].
     CreateKey {
-        /// Its name, for people.
+        /// Its display name.
         name: String,
         /// A given id and secret (import); `None`: made at random.
         given: Option<(String, String)>,
-        /// Whether it may administer the cluster.
+        /// Whether it has admin rights on the cluster.
         cluster_admin: bool,
         /// What it may do.
         grants: Vec<Grant>,
-        /// Whose buckets it sees; `None`: those of whoever makes it.
+        /// Whose buckets it sees; `None`: those of its creator.
         tenant: Option<TenantId>,
-        /// When it ends, in milliseconds since 1970; `None`: never.
+        /// When it expires, in milliseconds since 1970; `None`: never.
         expires_ms: Option<u64>,
     },
     /// Removes an access key. Answer: [`MasterReply::Done`].
@@ -260,9 +260,9 @@ pub enum MasterRequest {
         /// What it will do.
         roles: Roles,
     },
-    /// A node tells how it is. Answer: [`MasterReply::HeartbeatAck`].
+    /// A node reports its state. Answer: [`MasterReply::HeartbeatAck`].
     Heartbeat(Heartbeat),
-    /// Copies of each chunk of a file and where they are said to be. Answer: [`MasterReply::ChunkLocations`].
+    /// Replicas of each chunk of a file and their reported locations. Answer: [`MasterReply::ChunkLocations`].
     LocateChunks {
         /// Which file.
         path: FilePath,
@@ -271,7 +271,7 @@ pub enum MasterRequest {
         /// First byte that is wanted; a page has at most 1,000 entries.
         offset: u64,
     },
-    /// The cluster in figures. Answer: [`MasterReply::Status`].
+    /// The cluster's status. Answer: [`MasterReply::Status`].
     Status,
     /// A node's TLS certificate by the cluster's own authority. Answer: [`MasterReply::Certificate`].
     Certificate {
@@ -286,7 +286,7 @@ pub enum MasterRequest {
     /// Asks the leader to hand over to another master. Answer: [`MasterReply::Masters`], with the group before; whether it comes
     /// to that is seen by asking again.
     TransferLeader {
-        /// Who is to lead.
+        /// The new leader.
         to: NodeId,
     },
     /// A chunkserver compares what it holds in a group of slots with what it should hold. Answer: [`MasterReply::Compared`].
@@ -295,7 +295,7 @@ pub enum MasterRequest {
     References {
         /// Of which slot.
         slot: Slot,
-        /// Behind this chunk.
+        /// After this chunk.
         after: Option<ChunkAddress>,
     },
     /// Where chunks belong, for the chunkserver that asks. Answer: [`MasterReply::Placement`].
@@ -312,20 +312,20 @@ pub enum MasterRequest {
         /// Do nothing, and say whether it would be refused.
         what_if: bool,
     },
-    /// Forgets a node that holds nothing any more. Answer: [`MasterReply::Done`].
+    /// Forgets a node that no longer holds anything. Answer: [`MasterReply::Done`].
     RemoveNode {
         /// Which.
         node: NodeId,
-        /// Even if it may still hold what nobody else has.
+        /// Even if it may still hold data that no other node has.
         force: bool,
     },
-    /// Checks a stretch of the state against what nodes hold. Answer: [`MasterReply::Audited`].
+    /// Checks a range of the state against what nodes hold. Answer: [`MasterReply::Audited`].
     Audit {
         /// Where to begin; at the beginning the counters of the state are recomputed as well.
         from: AuditCursor,
-        /// Have every copy read back and hashed.
+        /// Read and hash every replica.
         deep: bool,
-        /// Name the copies that nothing refers to.
+        /// List the unreferenced replicas.
         unreferenced: bool,
     },
     /// Begins a backup of the whole state as it is now. Answer: [`MasterReply::BackupBegun`].
@@ -376,7 +376,7 @@ pub enum MasterRequest {
         /// The bucket that something is to be stored in.
         bucket: Option<BucketName>,
     },
-    /// Gateways only: by which rules files of a bucket end; none, if it is not there. Answer: [`MasterReply::Lifecycle`].
+    /// Gateways only: a bucket's lifecycle rules; none, if it does not exist. Answer: [`MasterReply::Lifecycle`].
     Lifecycle {
         /// Which bucket.
         bucket: BucketName,
@@ -414,7 +414,7 @@ pub enum MasterRequest {
         name: WebhookName,
         /// Where it is.
         url: String,
-        /// What it is told to know who calls.
+        /// The token that authenticates calls to it.
         token: Option<String>,
     },
     /// Removes a webhook. Answer: [`MasterReply::Done`].
@@ -440,11 +440,11 @@ pub enum MasterRequest {
         /// Which of the names that it wants one for.
         names: Vec<String>,
     },
-    /// How the replacement of the cluster's key goes. Answer: [`MasterReply::ClusterKey`].
+    /// Progress of the cluster key rotation. Answer: [`MasterReply::ClusterKey`].
     ClusterKey,
     /// Begins to replace the cluster's key. Answer: [`MasterReply::Done`].
     RotateClusterKey,
-    /// Ends it: from here on the old key is worth nothing. Answer: [`MasterReply::Done`].
+    /// Ends it: from now on the old key is invalid. Answer: [`MasterReply::Done`].
     RetireClusterKey {
         /// Also before all that was made with the old key has run out.
         now: bool,
@@ -479,7 +479,7 @@ pub enum MasterRequest {
         /// Which bucket.
         bucket: BucketName,
     },
-    /// Gateways only: where lines about requests for a bucket go; nowhere, if it is not there. Answer: [`MasterReply::Logging`].
+    /// Gateways only: a bucket's access log target; none, if it does not exist. Answer: [`MasterReply::Logging`].
     Logging {
         /// Which bucket.
         bucket: BucketName,
@@ -500,24 +500,24 @@ pub enum MasterRequest {
     },
     /// Gateways only: the first few imports that are theirs to make. Answer: [`MasterReply::ImportJobs`].
     RunningImportJobs,
-    /// A node tells which release it runs. Answer: [`MasterReply::Done`].
+    /// A node reports which release it runs. Answer: [`MasterReply::Done`].
     Running {
         /// Its version.
         version: String,
     },
-    /// How an upgrade goes, and what is to become of it. Answer: [`MasterReply::Upgrade`].
+    /// Reports or controls the progress of an upgrade. Answer: [`MasterReply::Upgrade`].
     Upgrade(UpgradeOrder),
-    /// Makes a join token for a node that takes the place of one that is silent. Answer: [`MasterReply::JoinToken`].
+    /// Makes a join token for a node that replaces an unresponsive one. Answer: [`MasterReply::JoinToken`].
     ReplaceNode {
         /// Which.
         node: NodeId,
     },
-    /// With which old store a bucket goes on; none, if it is not there. Answer: [`MasterReply::OldStore`], with the secret for gateways alone.
+    /// A bucket's old store; none, if the bucket does not exist. Answer: [`MasterReply::OldStore`], with the secret for gateways alone.
     OldStore {
         /// Which bucket.
         bucket: BucketName,
     },
-    /// Gateways only: which names applications have changed in a bucket since it goes on with an old store. Answer:
+    /// Gateways only: which names applications have changed in a bucket since its old store was set. Answer:
     /// [`MasterReply::ChangedNames`].
     ChangedNames {
         /// Which bucket.
@@ -525,7 +525,7 @@ pub enum MasterRequest {
         /// At most [`CHANGED_NAMES_MAX`](crate::limits::CHANGED_NAMES_MAX): keys, or with `true` prefixes of which any key counts.
         names: Vec<(String, bool)>,
     },
-    /// Has a bucket go on with an old store, or no more. Answer: [`MasterReply::Done`].
+    /// Sets or clears the old store that a bucket continues from. Answer: [`MasterReply::Done`].
     SetOldStore {
         /// Which bucket.
         bucket: BucketName,
@@ -605,7 +605,7 @@ pub struct ListRequest {
     pub prefix: String,
     /// Fold keys at the first occurrence of this after the prefix.
     pub delimiter: Option<String>,
-    /// Where to go on.
+    /// Where to resume.
     pub after: ListAfter,
     /// At most this many files and prefixes together, up to 1,000.
     pub limit: u32,
@@ -613,14 +613,14 @@ pub struct ListRequest {
     pub at: Option<Stamp>,
 }
 
-/// Where a listing goes on.
+/// Where a listing resumes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ListAfter {
     /// At the start.
     Start,
-    /// Behind this name, as S3's `start-after` and v1 `marker` have it: a folded prefix that it lies in is shown again.
+    /// After this name, as S3's `start-after` and v1 `marker` have it: a common prefix that contains it is shown again.
     Name(String),
-    /// Behind this name and, if it is a folded prefix, behind all that is in it: as a page's `next` has it.
+    /// After this name and, if it is a common prefix, after all that is in it: as a page's `next` has it.
     Token(String),
 }
 
@@ -633,7 +633,7 @@ pub struct ListVersions {
     pub prefix: String,
     /// Fold keys at the first occurrence of this after the prefix.
     pub delimiter: Option<String>,
-    /// Behind this key or folded prefix; with a version, behind that version of it.
+    /// After this key or common prefix; with a version, after that version of it.
     pub after: Option<(String, Option<VersionId>)>,
     /// At most this many versions and prefixes together, up to 1,000.
     pub limit: u32,

@@ -83,7 +83,7 @@ pub enum MasterReply {
     },
     /// Where the chunks of a file are.
     ChunkLocations(ChunkLocationsPage),
-    /// The cluster in figures.
+    /// The cluster's status.
     Status(Box<Status>),
     /// A certificate, in PEM.
     Certificate {
@@ -100,7 +100,7 @@ pub enum MasterReply {
     References(ReferencePage),
     /// Where chunks belong.
     Placement(Placement),
-    /// A stretch of an audit.
+    /// One page of an audit.
     Audited(AuditPage),
     /// A backup is begun.
     BackupBegun {
@@ -119,13 +119,13 @@ pub enum MasterReply {
     FileParts(Box<FilePartsPage>),
     /// The policy of a bucket, if it has one, as it was given.
     Policy(Option<String>),
-    /// It may, and this is whose bucket it is, if it is there.
+    /// Access is allowed; the bucket's tenant, if the bucket exists.
     Allowed(Option<TenantId>),
     /// What gateways encrypt with.
     Encryption(Box<GatewayEncryption>),
-    /// An answer that holds secrets, on its way to who asked: see [`EncryptedReply`].
+    /// An answer that holds secrets, on its way to the caller: see [`EncryptedReply`].
     Sealed(EncryptedReply),
-    /// Rules by which files end.
+    /// Lifecycle rules.
     Lifecycle(Vec<LifecycleRule>),
     /// Snapshots, the oldest first.
     Snapshots(Vec<Snapshot>),
@@ -139,9 +139,9 @@ pub enum MasterReply {
     Website(Option<Website>),
     /// The names that nodes want certificates for.
     CertificateNames(Vec<(NodeId, Vec<CertificateName>)>),
-    /// How the replacement of the cluster's key goes.
+    /// Progress of the cluster key rotation.
     ClusterKey(ClusterKeyStatus),
-    /// The keys of the node that asks.
+    /// The keys of the calling node.
     NodeKeys(Box<NodeKeys>),
     /// The metrics of the cluster in the text format of Prometheus, as old as a few seconds.
     Metrics(String),
@@ -149,7 +149,7 @@ pub enum MasterReply {
     UndoHistory(UndoHistoryPage),
     /// Whose a bucket and its objects are; nothing, if it is not there.
     BucketAccess(Option<Box<BucketAccess>>),
-    /// Where lines about requests for a bucket go.
+    /// A bucket's access log target.
     Logging {
         /// Nowhere, if it is `None`.
         logged: Option<Box<LoggedBucket>>,
@@ -162,18 +162,18 @@ pub enum MasterReply {
     KeptHistory(KeptHistory),
     /// A page of a listing with its owners and storage classes. Only for a caller that requested them.
     Detailed(Box<(super::ListingPage, super::ListingDetails)>),
-    /// How an upgrade goes.
+    /// Progress of an upgrade.
     Upgrade(Box<UpgradeStatus>),
-    /// Another answer, encoded, to something that only an access control list allowed. Only for who asks for that note.
+    /// Another answer, encoded, to something that only an access control list allowed. Only for callers that request that note.
     ByAcl(Bytes),
-    /// With which old store a bucket goes on.
+    /// The old store that a bucket continues from.
     OldStore {
         /// With none, if it is `None`.
         store: Option<Box<OldStore>>,
         /// Whether any bucket of the cluster does.
         any: bool,
     },
-    /// Of each name, in the order asked for, whether an application has changed it here; `None`: the bucket goes on with no old store.
+    /// Of each name, in the order asked for, whether an application has changed it here; `None`: the bucket has no old store.
     ChangedNames(Option<Vec<bool>>),
     /// Imports that run in the cluster, or have.
     ImportJobs(Vec<ImportJob>),
@@ -186,7 +186,7 @@ pub struct KeptHistory {
     pub since: Option<Stamp>,
     /// When the oldest of it ends; `None`: nothing will.
     pub next_end: Option<Stamp>,
-    /// Up to when it was given up because the disks were nearly full, if it goes back less far for that.
+    /// Up to when it was dropped because the disks were nearly full, if that shortened it.
     pub given_up: Option<Stamp>,
 }
 
@@ -199,7 +199,7 @@ pub struct BucketAccess {
     pub ownership: Option<ObjectOwnership>,
     /// Its own access control list.
     pub acl: Acl,
-    /// What keeps it from being shown to everybody.
+    /// Its public access block.
     pub block: Option<PublicAccessBlock>,
 }
 
@@ -210,12 +210,12 @@ impl BucketAccess {
     }
 }
 
-/// A moment of a bucket that is kept.
+/// A retained point in time of a bucket.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Snapshot {
     /// Its name.
     pub name: SnapshotName,
-    /// Which moment: what there was can be asked for as of this stamp.
+    /// Its point in time: the bucket can be read as of this stamp.
     pub stamp: Stamp,
     /// How many files there were.
     pub files: u64,
@@ -228,7 +228,7 @@ pub struct Snapshot {
 pub struct ChangesPage {
     /// In order.
     pub changes: Vec<FileEvent>,
-    /// Before which change to go on; `None`: no more is known.
+    /// The change before which to resume; `None`: no more is known.
     pub next: Option<(Stamp, String)>,
 }
 
@@ -237,7 +237,7 @@ pub struct ChangesPage {
 pub struct UndoHistoryPage {
     /// In order. With a stamp: the change made the file what it was then, and so took back what happened to it in between.
     pub changes: Vec<(FileEvent, Option<Stamp>)>,
-    /// Before which change to go on; `None`: no more is known.
+    /// The change before which to resume; `None`: no more is known.
     pub next: Option<(Stamp, String)>,
 }
 
@@ -246,9 +246,9 @@ pub struct UndoHistoryPage {
 pub struct EventsPage {
     /// In order.
     pub changes: Vec<FileEvent>,
-    /// How far that is: where to go on.
+    /// The position reached: where to resume.
     pub next: EventPosition,
-    /// Whether there may be more at once.
+    /// Whether more may be available immediately.
     pub more: bool,
 }
 
@@ -274,7 +274,7 @@ pub struct FileEvent {
     pub key: Key,
     /// Why.
     pub cause: EventKind,
-    /// The version that is seen afterwards, or the mark of its removal, in a bucket that keeps versions.
+    /// The version that is current afterwards, or the delete marker, in a versioned bucket.
     pub version: Option<VersionId>,
     /// Length and tags of what was there before; `None`: nothing.
     pub before: Option<(u64, ETags)>,
@@ -323,7 +323,7 @@ pub struct BucketInfo {
     pub tenant: TenantId,
     /// When it was made.
     pub created: Stamp,
-    /// Copies of its chunks, now.
+    /// The current replica count of its chunks.
     pub replicas: u8,
     /// Whether that is the cluster's number and follows it.
     pub replicas_follow: bool,
@@ -344,11 +344,11 @@ pub struct Usage {
     pub uploads: u64,
     /// Bytes of parts and segments that are no file yet.
     pub pending_bytes: u64,
-    /// Earlier versions, and marks of removal.
+    /// Noncurrent versions and delete markers.
     pub versions: u64,
-    /// The bytes of earlier versions.
+    /// The bytes of noncurrent versions.
     pub version_bytes: u64,
-    /// What is kept because it was a current file once, and is not any more: by the bucket's history and by snapshots. No quota
+    /// What is kept because it was a current file once, and no longer is: by the bucket's history and by snapshots. No quota
     /// counts it.
     pub past_files: u64,
     /// Its bytes.
@@ -383,7 +383,7 @@ impl Usage {
 pub struct Opened {
     /// The version.
     pub info: FileInfo,
-    /// First byte of the range asked for, and one past its last. Equal for an empty file.
+    /// First byte of the requested range, and one past its last. Equal for an empty file.
     pub range: (u64, u64),
     /// What its reader needs to know of the parts that it was made of.
     pub parts: PartsInRange,
@@ -394,7 +394,7 @@ pub struct Opened {
 /// Parts of an opened version, as far as a reader of a range needs to know them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PartsInRange {
-    /// Of an encrypted version: where the streams that lie in the range begin in the file, in order, and their salts. Nothing: it is one
+    /// Of an encrypted version: where the streams within the range begin in the file, in order, and their salts. Nothing: it is one
     /// stream, whose salt is with its attributes.
     pub streams: Vec<(u64, StreamSalt)>,
     /// The checksum of the part that was asked for by its number, if it was kept.
@@ -420,20 +420,20 @@ pub enum FileContent {
         /// The first entries of the range.
         page: ManifestPage,
     },
-    /// The range asked for does not lie in the file: 416.
+    /// The requested range is not within the file: 416.
     Unsatisfiable,
 }
 
 /// Entries of a manifest, with what is needed to read them. Ranges of other manifests are resolved.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ManifestPage {
-    /// In order, without gaps, the first one containing the offset asked for.
+    /// In order, without gaps, the first one containing the requested offset.
     pub entries: Vec<PlacedEntry>,
     /// Last millisecond since 1970 at which the tokens are good.
     pub expires_ms: u64,
 }
 
-/// A stretch of a file: a chunk or a hole, and where the chunk can be read.
+/// A range of a file: a chunk or a hole, and where the chunk can be read.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlacedEntry {
     /// Where in the file it starts, in bytes.
@@ -475,7 +475,7 @@ pub struct VersionsPage {
     pub versions: Vec<Version>,
     /// Folded prefixes, in order.
     pub prefixes: Vec<String>,
-    /// Where the next page goes on; `None`: this is the last.
+    /// Where the next page starts; `None`: this is the last.
     pub next: Option<(String, Option<VersionId>)>,
 }
 
@@ -490,7 +490,7 @@ pub struct Version {
     pub stamp: Stamp,
     /// Whether it is the newest of its key.
     pub latest: bool,
-    /// Its length, in bytes, and what identifies its bytes; `None`: it marks the removal of the file.
+    /// Its length, in bytes, and what identifies its bytes; `None`: it is a delete marker.
     pub file: Option<(u64, ETags)>,
 }
 
@@ -499,7 +499,7 @@ pub struct Version {
 pub struct BucketsPage {
     /// By name, without their rules for lifecycle and cross-origin access, and their websites; those that the key may see.
     pub buckets: Vec<BucketInfo>,
-    /// Behind which name to go on; `None`: there are no more.
+    /// The name to resume after; `None`: there are no more.
     pub next: Option<BucketName>,
 }
 
@@ -566,7 +566,7 @@ pub struct UploadsPage {
     pub uploads: Vec<UploadInfo>,
     /// Folded prefixes.
     pub prefixes: Vec<String>,
-    /// Key and upload to go on after; `None`: this is the last page.
+    /// Key and upload to resume after; `None`: this is the last page.
     pub next: Option<(String, Option<UploadId>)>,
 }
 
@@ -586,9 +586,9 @@ pub struct UploadInfo {
 pub struct ChunkLocationsPage {
     /// The version.
     pub info: FileInfo,
-    /// Copies its bucket asks for.
+    /// Its bucket's replica count.
     pub replicas: u8,
-    /// Entries from the offset asked for; empty for an inline file.
+    /// Entries from the requested offset; empty for an inline file.
     pub entries: Vec<ChunkLocation>,
     /// Whether there are more.
     pub more: bool,

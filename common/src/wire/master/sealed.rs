@@ -1,8 +1,8 @@
 //! Answers that hold secrets, as they go over a connection.
 //!
-//! Without TLS everybody on the way can read what passes, and some answers hold keys: of users for gateways, of encrypted
+//! Without TLS anyone on the path can read the traffic, and some answers hold keys: of users for gateways, of encrypted
 //! files, of the whole cluster in a backup. Both ends of a connection have proved in its handshake that they know a secret,
-//! which was not sent. Such an answer is sealed under a key that follows from it. Nothing else is hidden by that, and no answer
+//! which was not sent. Such an answer is sealed under a key derived from it. Nothing else is hidden by that, and no answer
 //! is kept from being replaced by an older one: that takes TLS.
 
 use super::{MasterError, MasterReply};

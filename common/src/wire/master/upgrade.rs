@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 pub enum UpgradeOrder {
     /// Nothing: only how it goes.
     Show,
-    /// It is not finished before somebody says so: all masters can go back to the release before.
+    /// It is not finished until an operator says so: all masters can roll back to the previous release.
     Hold,
-    /// It is finished by itself again.
+    /// It is finished automatically again.
     Resume,
     /// It is finished now. There is no way back.
     Finish,
@@ -23,9 +23,9 @@ pub struct UpgradeStatus {
     pub level: u16,
     /// The one that the leading master's release brings. An upgrade is finished when both are the same.
     pub newest: u16,
-    /// Whether it waits for somebody to finish it.
+    /// Whether it waits for an operator to finish it.
     pub held: bool,
-    /// When it is finished by itself; `None`: it is, or waits for something.
+    /// When it is finished automatically; `None`: it is, or waits for something.
     pub finishes: Option<Stamp>,
     /// What runs where, by node. Nodes that were removed are not here.
     pub nodes: Vec<RunningNode>,
