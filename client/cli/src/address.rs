@@ -1,7 +1,7 @@
 //! What an argument points at: `cairn://[profile@]bucket/key`, a local path, or `-`.
 //!
-//! In `put`, `get`, `cp` and `mv` a bare path is always local, so that no bucket can be taken for a folder or the other way
-//! round. Verbs that only know remote things also take a plain `bucket/key`. Keys are literal: nothing is decoded or folded.
+//! In `put`, `get`, `cp` and `mv` a bare path is always local, so buckets and directories cannot be confused. Verbs with
+//! only remote addresses also take a plain `bucket/key`. Keys are literal: nothing is decoded or folded.
 
 use crate::failure::{Exit, Failure};
 use cairn_common::name::{BucketName, FilePath, Key};

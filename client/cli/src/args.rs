@@ -25,7 +25,7 @@ verify take patterns: 'cairn://BUCKET/2024/*.jpg', quoted.
 Exit codes: 0 done, 1 other, 2 usage, 3 network (try again), 4 access denied, 5 not found, 6 conflict, 7 unsupported,
 8 some items failed, 9 integrity check failed, 10 no space, 130 interrupted";
 
-/// Most items at once.
+/// Maximum number of concurrent items.
 const JOBS_MAX: u16 = 256;
 
 fn parse_rate(text: &str) -> Result<u64, String> {

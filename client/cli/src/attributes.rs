@@ -1,4 +1,4 @@
-//! What a file on this machine has besides its bytes: when it was changed, and who may do what with it.
+//! Attributes of a local file: modification time and permissions.
 
 use crate::units::{MODE, MTIME, mtime_of, permissions_of};
 use cairn_common::file::Attributes;
@@ -13,7 +13,7 @@ use std::time::SystemTime;
 pub(crate) struct LocalAttributes {
     /// When it was changed.
     pub(crate) modified: Option<SystemTime>,
-    /// Who may do what with it, as far as new files here may be open; a file that is replaced says that itself.
+    /// Permissions, limited by the umask; a replaced file keeps its own.
     pub(crate) permissions: Option<u32>,
     /// Whether it is for its owner alone, whatever it replaces.
     pub(crate) is_secret: bool,
@@ -30,8 +30,8 @@ impl LocalAttributes {
         }
     }
 
-    /// Gives them to a new file that nobody else could read until now, before it takes its name from `target`. A file that is replaced says who may
-    /// do what with the new one, and whose it is; else what was stored does, as far as new files may be open here.
+    /// Applies them to a new, so far private file before it is renamed to `target`. A replaced file passes on its mode and owner; otherwise the
+    /// stored mode applies, limited by the umask.
     pub(crate) fn give(self, file: &File, target: &Path) -> io::Result<()> {
         if let Some(modified) = self.modified {
             file.set_times(FileTimes::new().set_modified(modified))?;
@@ -54,7 +54,7 @@ impl LocalAttributes {
     }
 }
 
-/// What new files of this process are not open for. Asking the system's function for it would change it for a moment.
+/// The umask of this process. The system call for it would change it briefly.
 pub(crate) fn umask() -> u32 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let mask = status.lines().find_map(|line| line.strip_prefix("Umask:"));

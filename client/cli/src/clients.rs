@@ -59,7 +59,7 @@ impl Clients {
         read.map(Some).map_err(|error| Failure::local(&path, "read the certificates to trust", &error))
     }
 
-    /// Lets copies beyond the write quorum finish, and ends the sessions.
+    /// Lets replica writes beyond the quorum finish, and ends the sessions.
     pub(crate) async fn close(&self) {
         for client in self.connected.lock().await.values() {
             client.close().await;

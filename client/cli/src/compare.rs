@@ -1,10 +1,9 @@
 //! Whether a local file is what a bucket holds, without moving its bytes.
 //!
-//! Three questions, the cheapest first. Lengths differ: no. The root of the local file, cut as the CLI cuts or as gateways do, is
-//! the stored one: yes. Of an encrypted file that says nothing, and sums of its plain bytes answer ([`crate::plaintext_checksum`]). Else the stored
-//! manifest is asked for, and each of its chunks is compared with the same stretch of the
-//! local file: that answers for files cut in any other way, such as multipart uploads. What is left are parts of chunks, whose
-//! hash says nothing about the part: those count as different, and are moved.
+//! Three questions, the cheapest first. Lengths differ: no. The root of the local file, cut as the CLI cuts or as gateways do, is the stored one:
+//! yes. Of an encrypted file that says nothing, and sums of its plain bytes answer ([`crate::plaintext_checksum`]). Else the stored manifest is
+//! fetched, and each of its chunks is compared with the same range of the local file: that answers for files cut in any other way, such as
+//! multipart uploads. What is left are parts of chunks, whose hash says nothing about the part: those count as different, and are moved.
 
 use crate::failure::Failure;
 use crate::plaintext_checksum::PlaintextCheck;
@@ -58,7 +57,7 @@ impl LocalRoots {
         Ok(LocalRoots { length, content: content.finish(), fixed: fixed.finish() })
     }
 
-    /// Whether the file has these bytes, as far as roots alone can tell.
+    /// Whether the file has these bytes, as far as roots alone can show.
     pub(crate) fn are(&self, length: u64, root: Root) -> bool {
         self.length == length && (self.content == root || self.fixed == root)
     }
@@ -133,7 +132,7 @@ pub(crate) async fn is_same(
 }
 
 /// How many bytes at the start of the local file are those of the stored one, chunk by chunk. `None`: the masters keep the
-/// stored one whole, or it is not of this root any more.
+/// stored one whole, or it no longer has this root.
 pub(crate) async fn same_until(
     client: &Client,
     pool: &Pool,

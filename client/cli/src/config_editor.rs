@@ -1,4 +1,4 @@
-//! Changing the configuration file. What people wrote into it (comments, order, other profiles) stays as it is; the new file appears whole
+//! Changing the configuration file. What users wrote in it (comments, order, other profiles) stays as it is; the new file appears whole
 //! under its name or not at all, and only its owner may read it.
 
 use crate::failure::{AtPath as _, Exit, Failure};
@@ -20,11 +20,11 @@ pub(crate) struct ConfigEditor {
 }
 
 impl ConfigEditor {
-    /// Opens the file at `path`; one that is not there is empty. Makes its folder, and waits while another process changes the file; with
+    /// Opens the file at `path`; a missing one is empty. Creates its directory, and waits while another process changes the file; with
     /// `dry_run` neither, and nothing is ever written.
     pub(crate) fn open(path: &Path, dry_run: bool) -> Result<ConfigEditor, Failure> {
         let local = |error: &io::Error| Failure::local(path, "change the configuration", error);
-        // Where people link it to, not the link, is replaced.
+        // Replace the target of a symbolic link, not the link.
         let path = match path.canonicalize() {
             Err(error) if error.kind() == io::ErrorKind::NotFound => path.to_owned(),
             found => found.map_err(|error| local(&error))?,
@@ -110,7 +110,7 @@ impl ConfigEditor {
     }
 }
 
-/// Makes the folder, and locks it until the file that is returned is closed.
+/// Creates the directory, and locks it until the returned file is closed.
 fn lock(folder: &Path) -> io::Result<File> {
     DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
     let opened = File::open(folder)?;

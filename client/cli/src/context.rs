@@ -16,17 +16,17 @@ use tokio::sync::Mutex;
 pub(crate) struct CommandContext {
     /// The name of its verb, as the summary shows it.
     pub(crate) verb: &'static str,
-    /// Whether nothing is to be changed. In clusters nothing is: what a command asks for is judged there as if it were meant.
+    /// Whether to change nothing. Clusters evaluate the command's requests as if they were real, but apply none.
     pub(crate) dry_run: bool,
     /// Where everything is printed.
     pub(crate) out: Output,
     /// The clusters it talks to.
     pub(crate) clients: Clients,
-    /// The ways of bytes that were found so far, by profile: `None` is straight.
+    /// The data routes found so far, by profile: `None` is direct.
     pub(crate) routes: Mutex<BTreeMap<Option<String>, Option<Arc<GatewayClient>>>>,
     /// How fast bytes of files may flow.
     pub(crate) pace: RateLimiter,
-    /// Items at once.
+    /// Concurrent items.
     pub(crate) jobs: usize,
     /// Whether no address is a pattern.
     pub(crate) literal: bool,
@@ -66,7 +66,7 @@ impl CommandContext {
         }
     }
 
-    /// Tells a failure, on standard error.
+    /// Prints a failure on standard error.
     pub(crate) fn error(&self, failure: &Failure) {
         self.out.error(&self.explained(failure.clone()));
     }

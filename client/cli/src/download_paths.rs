@@ -1,8 +1,8 @@
 //! Which name a copied file gets, and which keys may become local paths.
 //!
 //! One rule for `put`, `get`, `cp` and `mv`. A destination that ends with a slash (or is a bucket, for single files) means
-//! "into": the source keeps its own name there. Any other destination *is* the new name. With `-r`, a source that ends
-//! with a slash stands for what is in it. What exists already plays no part, so a command that is repeated does the same again.
+//! "into": the source keeps its own name there. Any other destination *is* the new name. With `-r`, a source that ends with a
+//! slash means its contents. What exists already plays no part, so a command that is repeated does the same again.
 
 use crate::address::Remote;
 use crate::failure::{Exit, Failure};
@@ -17,12 +17,12 @@ pub(crate) fn key_for_file(destination: &Remote, name: &str) -> String {
     }
 }
 
-/// What the keys of a folder called `name` start with at `destination`. `contents`: the source ended with a slash.
+/// What the keys of a directory called `name` start with at `destination`. `contents`: the source ended with a slash.
 pub(crate) fn prefix_for_folder(destination: &Remote, name: &str, contents: bool) -> String {
     if destination.slash && !contents { format!("{}{name}/", destination.key) } else { destination.prefix() }
 }
 
-/// Where the files of one remote source go on this machine.
+/// Local paths for the files of one remote source.
 #[derive(Clone, Debug)]
 pub(crate) struct DownloadPaths {
     /// Of the source itself, as a file.
@@ -38,12 +38,12 @@ pub(crate) struct DownloadPath {
     pub(crate) root: PathBuf,
     /// Where below it.
     pub(crate) relative: PathBuf,
-    /// Whether it is a folder: some tools mark one by a key without bytes that ends with a slash.
+    /// Whether it is a directory: some tools mark one by an empty file whose key ends with a slash.
     pub(crate) is_folder: bool,
 }
 
 impl DownloadPaths {
-    /// Places for `source` at `target`. `into`: the target ended with a slash, or is a folder and the source a single file.
+    /// Paths for `source` at `target`. `into`: the target ends with a slash, or is a directory and the source one file.
     pub(crate) fn new(source: &Remote, target: &Path, into: bool, target_is_folder: bool) -> DownloadPaths {
         let own_name = relative_path(source.base_name());
         let own = match (into || target_is_folder, target.file_name()) {
@@ -71,10 +71,10 @@ impl DownloadPaths {
     }
 }
 
-/// A key that cannot be a path below a folder.
+/// A key that cannot be a path below a directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum InvalidPath {
-    /// It would lead out of the folder.
+    /// It would lead out of the directory.
     #[error("a component of it is . or .., which would lead out of the target")]
     Dots,
     /// Two slashes, or one at an end.
@@ -99,7 +99,7 @@ impl InvalidPath {
 /// Longest component of a path on the file systems of Linux.
 const COMPONENT_MAX_BYTES: usize = 255;
 
-/// The path for a key below a target folder: each component one name, none of which leads elsewhere.
+/// The path for a key below a target directory: each component one name, none of which leads elsewhere.
 pub(crate) fn relative_path(key: &str) -> Result<PathBuf, InvalidPath> {
     let mut path = PathBuf::new();
     for component in key.split('/') {

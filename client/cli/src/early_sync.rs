@@ -35,8 +35,8 @@ impl EarlySync {
         Ok(())
     }
 
-    /// Waits for the last one; from then on the file is not open here any more. An error of any of them is final: the system tells it once, and
-    /// a later sync may succeed over lost bytes.
+    /// Waits for the last one; afterwards the file is no longer open here. An error of any of them is final: the system reports it once, and a
+    /// later sync may succeed over lost bytes.
     pub(crate) fn finish(&mut self) -> io::Result<()> {
         let Some((wake, thread)) = self.thread.take() else { return Ok(()) };
         drop(wake);

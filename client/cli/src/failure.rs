@@ -1,4 +1,4 @@
-//! What went wrong, for people and for scripts: what happened, to which path, what to do next, and the exit code.
+//! Errors for users and scripts: what happened, to which path, what to do next, and the exit code.
 
 use crate::address::Remote;
 use cairn_client::settings::SettingsError;
@@ -22,7 +22,7 @@ pub(crate) enum Exit {
     Usage = 2,
     /// The network, a time-out, too few nodes: trying again makes sense.
     Network = 3,
-    /// Who you are is not known, or you may not do this.
+    /// Authentication failed, or access is denied.
     Denied = 4,
     /// It does not exist.
     NotFound = 5,
@@ -34,7 +34,7 @@ pub(crate) enum Exit {
     SomeFailed = 8,
     /// Bytes do not match their hash.
     Corrupt = 9,
-    /// No room, or a quota is used up.
+    /// No space, or a quota is used up.
     NoSpace = 10,
     /// Interrupted by the user.
     Interrupted = 130,
@@ -85,7 +85,7 @@ pub(crate) struct Failure {
     /// What to do next.
     pub(crate) advice: Option<String>,
     /// Whether the access key was refused, or may not do this. Then the advice names where the key came from, which is added when the failure is
-    /// told: [`CommandContext::explained`](crate::context::CommandContext::explained).
+    /// printed: [`CommandContext::explained`](crate::context::CommandContext::explained).
     pub(crate) is_about_key: bool,
 }
 

@@ -1,16 +1,16 @@
-//! Keys that cannot lie beside each other on a disk: in a bucket `foo` and `foo/child` are two files, here `foo` is a file or a folder.
+//! Keys that conflict on a disk: a bucket can hold `foo` and `foo/child`; locally `foo` is a file or a directory.
 //!
-//! The file comes, and what would lie below it is refused: always the same, whatever came first. Keys come in their order, so the files that
-//! can still be met as a folder are those whose names the current one begins with: no more than it has bytes.
+//! The file wins, and keys below it are refused, whatever came first. Keys arrive in order, so only files whose names are prefixes of the
+//! current key can still conflict: at most one per byte of it.
 
 use crate::failure::{Exit, Failure};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
-/// Files that were met, as far as something can still lie below them.
+/// Files seen so far that later keys can still be below.
 #[derive(Debug, Default)]
 pub(crate) struct FilesAbove {
-    /// The file of exactly the address that was given: where it goes need not come before the others.
+    /// The file of exactly the given address: its path need not sort before the others.
     itself: Option<PathBuf>,
     met: Vec<PathBuf>,
 }
@@ -20,19 +20,19 @@ pub(crate) struct FilesAbove {
 pub(crate) enum Place {
     /// It can be there.
     Free,
-    /// It only marks a folder, and a file has that name.
+    /// It is a directory marker, and a file has that name.
     Marked,
-    /// It would lie below this file.
+    /// It would be below this file.
     Below(PathBuf),
 }
 
 impl FilesAbove {
-    /// Notes where the file of exactly the address goes.
+    /// Records the path of the file of exactly the address.
     pub(crate) fn add_itself(&mut self, path: &Path) {
         self.itself = Some(path.to_owned());
     }
 
-    /// Whether something can be at `path`, and notes it if it is a file. `is_mark`: it only marks a folder.
+    /// Checks whether `path` is usable, and records it if it is a file. `is_mark`: it is a directory marker.
     pub(crate) fn place(&mut self, path: &Path, is_mark: bool) -> Place {
         self.met.retain(|file| path.as_os_str().as_bytes().starts_with(file.as_os_str().as_bytes()));
         match self.itself.iter().chain(&self.met).find(|file| path.starts_with(file)) {
@@ -47,7 +47,7 @@ impl FilesAbove {
     }
 }
 
-/// The failure of what would lie below a file.
+/// The failure for a key below a file.
 pub(crate) fn below(file: &Path) -> Failure {
     let message = format!("it would lie below {}, which is a file", file.display());
     Failure::new(Exit::Conflict, message).advise("fetch it alone and give it a name: cairn get ADDRESS NAME")

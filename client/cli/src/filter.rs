@@ -1,8 +1,8 @@
-//! `--include` and `--exclude`: which files of a folder or a prefix take part.
+//! `--include` and `--exclude`: which files of a directory or a prefix are selected.
 //!
-//! A file takes part if no exclude matches it or a folder that it lies in and, where there are includes, one of them matches it; their
-//! order means nothing. A pattern without a slash is compared with the last component, one with a slash with the whole name below the source.
-//! `*` and `?` stay within a component, `**` crosses them. One that ends with a slash means folders alone, and so all that is in them.
+//! A file is selected if no exclude matches it or a directory above it and, where there are includes, one of them matches it; their order is
+//! irrelevant. A pattern without a slash is compared with the last component, one with a slash with the whole name below the source. `*` and
+//! `?` stay within a component, `**` crosses them. One that ends with a slash matches only directories, with their contents.
 
 use crate::failure::{Exit, Failure};
 use clap::Args;
@@ -35,7 +35,7 @@ impl FilterArgs {
     pub(crate) fn build(&self) -> Result<Filter, Failure> {
         let rules = |texts: &[String]| texts.iter().map(|text| Rule::new(text)).collect::<Result<Vec<Rule>, Failure>>();
         let (include, mut exclude) = (rules(&self.include)?, rules(&self.exclude)?);
-        // Where everything in a folder is left out, the folder need not be looked at.
+        // A directory whose contents are all excluded need not be read.
         let folders = self.exclude.iter().filter_map(|text| text.strip_suffix("/**"));
         for text in folders.filter(|text| !text.is_empty()) {
             exclude.push(Rule { is_folder: true, is_whole: true, ..Rule::new(text)? });
@@ -49,7 +49,7 @@ struct Rule {
     pattern: Pattern,
     /// Compared with the whole name.
     is_whole: bool,
-    /// Means folders alone.
+    /// Matches only directories.
     is_folder: bool,
 }
 
@@ -66,7 +66,7 @@ impl Rule {
         self.pattern.matches_with(compared, OPTIONS)
     }
 
-    /// Whether it matches a folder that the name lies in.
+    /// Whether it matches a directory above the name.
     fn matches_above(&self, name: &str) -> bool {
         name.match_indices('/').any(|(slash, _)| self.matches(&name[..slash]))
     }
@@ -78,18 +78,18 @@ impl Filter {
         self.include.is_empty() && self.exclude.is_empty()
     }
 
-    /// Whether the file called `name` below its source takes part. The mark of a folder ends with a slash.
+    /// Whether the file called `name` below its source is selected. A directory marker ends with a slash.
     pub(crate) fn takes(&self, name: &str) -> bool {
         let is_included = |rule: &Rule| if rule.is_folder { rule.matches_above(name) } else { rule.matches(name) };
         !self.leaves_out(name) && (self.include.is_empty() || self.include.iter().any(is_included))
     }
 
-    /// Whether `name` is left out, be it a file or a folder.
+    /// Whether `name` is excluded, be it a file or a directory.
     pub(crate) fn leaves_out(&self, name: &str) -> bool {
         self.exclude.iter().any(|rule| rule.matches_above(name) || !rule.is_folder && rule.matches(name))
     }
 
-    /// Whether everything in the folder called `name` is left out.
+    /// Whether everything in the directory called `name` is excluded.
     pub(crate) fn leaves_out_folder(&self, name: &str) -> bool {
         self.exclude.iter().any(|rule| rule.matches_above(name) || rule.matches(name))
     }

@@ -27,7 +27,7 @@ pub(crate) fn files(
     files_up_to(client, bucket, prefix, None)
 }
 
-/// Of those, the ones that have no `delimiter` behind the prefix. What is behind one is not even listed.
+/// Of those, the ones that have no `delimiter` after the prefix. Keys below one are not even listed.
 pub(crate) fn files_up_to(
     client: Client,
     bucket: BucketName,

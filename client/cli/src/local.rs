@@ -1,7 +1,7 @@
-//! Writing downloads: whole files under their final names, or nothing; and never outside the folder that was named.
+//! Writing downloads: whole files under their final names, or nothing; and never outside the directory that was named.
 //!
-//! Until it is whole a download lies beside its target, under a name that follows from the target's. The next download to the same place
-//! finds it there, however the one before ended, and goes on behind the bytes that it can prove to be right.
+//! An incomplete download is kept beside its target, under a name derived from the target's. The next download to the same path finds
+//! it, however the previous one ended, and resumes after the bytes that it can verify.
 
 use crate::attributes::LocalAttributes;
 use crate::early_sync::EarlySync;
@@ -34,7 +34,7 @@ const PIECES_WAITING: usize = 4;
 /// Fewer bytes are fetched again rather than left beside the target.
 const KEEP_MIN_BYTES: u64 = 1 << 20;
 
-/// Whether a disk of this machine got full. Then no download leaves anything behind for the next.
+/// Whether a local disk became full. Then no download keeps a partial file.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct DiskFull(Arc<AtomicBool>);
 
@@ -64,8 +64,8 @@ pub(crate) struct Partial {
 }
 
 impl Partial {
-    /// The unfinished download to `target`, with what an earlier one left of it; a new file where that is somebody else's. Blocks on
-    /// the disk.
+    /// The unfinished download to `target`, with what an earlier one left of it; a new file where that is another's. Blocks on the
+    /// disk.
     pub(crate) fn open(target: &Path, disk: &DiskFull) -> io::Result<Partial> {
         // The name is made from the target's hash: that itself may be as long as a name can be.
         let name = target.file_name().unwrap_or_default().as_bytes();
@@ -100,7 +100,7 @@ impl Partial {
         self.file.metadata().map_or(0, |metadata| metadata.len())
     }
 
-    /// Forgets all but the first `length` bytes, and goes on behind them.
+    /// Keeps only the first `length` bytes, and continues after them.
     fn keep(&mut self, length: u64) -> io::Result<()> {
         self.file.set_len(length)?;
         self.file.seek(io::SeekFrom::Start(length)).map(drop)
@@ -122,7 +122,7 @@ impl Partial {
         self.is_found &= synced.is_ok();
         synced?;
         if let Err(error) = std::fs::rename(&self.temporary, &self.target) {
-            // A folder with nothing in it makes way.
+            // An empty directory is replaced.
             if error.kind() != io::ErrorKind::IsADirectory || remove_empty(&self.target).is_err() {
                 return Err(error);
             }
@@ -140,7 +140,7 @@ fn private() -> OpenOptions {
     options
 }
 
-/// Removes a folder in which there are only folders.
+/// Removes a directory that contains only directories.
 fn remove_empty(folder: &Path) -> io::Result<()> {
     for entry in std::fs::read_dir(folder)? {
         let entry = entry?;
@@ -152,14 +152,14 @@ fn remove_empty(folder: &Path) -> io::Result<()> {
     std::fs::remove_dir(folder)
 }
 
-/// Whether there is no room left for this.
+/// Whether the error means no space.
 fn is_full(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }
 
 impl Drop for Partial {
     fn drop(&mut self) {
-        // After a sync that failed the bytes look right until the system forgets them: the next download would go on behind what is lost.
+        // After a failed sync the bytes look right while they are cached: the next download would resume after lost data.
         let is_kept = self.early.finish().is_ok() && self.is_found && self.length() >= KEEP_MIN_BYTES;
         let is_kept = is_kept && !self.disk.is_set();
         if !self.finished && !is_kept {
@@ -190,7 +190,7 @@ enum Message {
     End,
 }
 
-/// Writes `body` behind the first `kept` bytes of `partial` and gives it its name. `Ok`: durable under that name, bytes of the whole
+/// Writes `body` after the first `kept` bytes of `partial` and gives it its name. `Ok`: durable under that name, bytes of the whole
 /// file. `Err`, and dropping the future: the name is as it was before. Holds a few pieces at most.
 pub(crate) async fn write_file(
     pool: &Pool,
@@ -216,7 +216,7 @@ pub(crate) async fn write_file(
             let piece = piece?;
             bytes += piece.len() as u64;
             if sender.send(Message::Piece(piece)).await.is_err() {
-                // The disk said no; its error is the one to tell.
+                // The write failed; report the disk's error.
                 return Ok(bytes);
             }
         }
@@ -228,13 +228,13 @@ pub(crate) async fn write_file(
     fed
 }
 
-/// Makes the folders of `relative` below `root`, following no symbolic link below it, and returns the path of the file.
+/// Creates the directories of `relative` below `root`, following no symbolic link there; returns the file's path.
 pub(crate) fn prepare(root: &Path, relative: &Path) -> Result<PathBuf, Failure> {
     make_folders(root, relative.parent().unwrap_or(Path::new("")))?;
     Ok(root.join(relative))
 }
 
-/// Makes `root` and the folders of `relative` below it, following no symbolic link below it.
+/// Creates `root` and the directories of `relative` below it, following no symbolic link below it.
 pub(crate) fn make_folders(root: &Path, relative: &Path) -> Result<(), Failure> {
     if !root.as_os_str().is_empty() {
         make_folder(root, true)?;

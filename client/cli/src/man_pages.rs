@@ -1,6 +1,6 @@
 //! `cairn man-pages DIR`: a manual page for each verb and each role, from the definitions that `--help` shows.
 //!
-//! Whoever makes a package calls it once, so `cairn --help` does not name it.
+//! Packagers call it once, so `cairn --help` does not name it.
 
 use crate::args::Cli;
 use crate::roles;
@@ -13,7 +13,7 @@ use std::process::ExitCode;
 /// The first argument that asks for the pages.
 pub(crate) const NAME: &str = "man-pages";
 
-/// Writes the pages into the folder that the arguments name.
+/// Writes the pages into the directory that the arguments name.
 pub(crate) fn main(arguments: &[OsString]) -> ExitCode {
     let [folder] = arguments else {
         eprintln!("usage: cairn {NAME} DIR");

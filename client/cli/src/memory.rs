@@ -1,9 +1,9 @@
-//! The allocator: jemalloc, for Rust and for RocksDB, told to keep little.
+//! The allocator: jemalloc, for Rust and for RocksDB, configured to retain little.
 //!
 //! The C library's own keeps up to eight arenas a core, and a thread frees into the arena that a buffer came from. Chunk buffers
 //! pass from thread to thread, so every arena grows to the peak of all. jemalloc finds freed buffers again, gives pages back
-//! while nothing happens, and costs less for small calls: docs/decisions/0016-allocator.md has the figures. It takes the
-//! place of `malloc` itself, so RocksDB's blocks come from it too.
+//! while nothing happens, and costs less for small calls: docs/decisions/0016-allocator.md has the numbers. It takes the place
+//! of `malloc` itself, so RocksDB's blocks come from it too.
 
 #![allow(unsafe_code)]
 
@@ -16,7 +16,7 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 #[repr(transparent)]
 struct AllocatorSettings(*const c_char);
 
-// SAFETY: what it points to is constant and lives for ever.
+// SAFETY: what it points to is constant and static.
 unsafe impl Sync for AllocatorSettings {}
 
 /// jemalloc reads this name when the process starts. One arena for two cores, for the reason above; pages that are not used go back to the

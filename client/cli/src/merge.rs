@@ -1,4 +1,4 @@
-//! Two trees side by side, for `sync` and `diff`: the files of both, paired by their names.
+//! Merges two trees for `sync` and `diff`: the files of both, paired by name.
 //!
 //! Both sides come in the order of keys, so one pass with one file of each in hand is enough, whatever their number.
 
@@ -46,19 +46,19 @@ pub(crate) enum TreeEntry {
     File(TreeFile),
     /// Something that takes no part, and why.
     Skipped(PathBuf, &'static str),
-    /// Something that could not be looked at. Files of this name, or with names that go on with a slash behind it, may be there.
+    /// An unreadable entry. Files of this name, or below it, may exist.
     Unread(String, Failure),
 }
 
 impl TreeFile {
-    /// Whether it only marks a folder: by a name that ends with a slash, and no bytes.
+    /// Whether it is a directory marker: a name that ends with a slash, and no bytes.
     pub(crate) fn is_mark(&self) -> bool {
         self.length == 0 && self.name.ends_with('/')
     }
 }
 
 impl TreeEntry {
-    /// Where it stands among names. What has no place there comes before all.
+    /// Its sort key. Entries without one sort first.
     fn name(&self) -> &str {
         match self {
             TreeEntry::File(side) => &side.name,
@@ -82,11 +82,11 @@ pub(crate) enum Pair {
     Both(TreeFile, TreeFile),
     /// Something that takes no part, and why.
     Skipped(PathBuf, &'static str),
-    /// Something of one side that could not be looked at, before any file that it may stand for.
+    /// An unreadable entry of one side, before any file that it may hide.
     Unread(String, Failure),
 }
 
-/// The files below a folder. A folder that does not exist has none. Downloads that were broken off take no part.
+/// The files below a directory; none if it does not exist. Partial downloads are skipped.
 pub(crate) fn local(root: PathBuf, links: Links, filter: Filter, pool: Pool) -> TreeStream {
     if matches!(std::fs::metadata(&root), Err(error) if error.kind() == std::io::ErrorKind::NotFound) {
         return stream::empty().boxed();
@@ -95,7 +95,7 @@ pub(crate) fn local(root: PathBuf, links: Links, filter: Filter, pool: Pool) -> 
         future::ready(match found {
             WalkEntry::Unread(name, failure) => Some(Ok(TreeEntry::Unread(name, failure))),
             WalkEntry::Skipped(path, why) => Some(Ok(TreeEntry::Skipped(path, why))),
-            // The folder itself is there on both sides.
+            // The directory itself exists on both sides.
             WalkEntry::File(file) if file.name.is_empty() || is_partial(&file.path) => None,
             WalkEntry::File(file) => Some(Ok(TreeEntry::File(TreeFile {
                 name: file.name,
@@ -120,7 +120,7 @@ pub(crate) fn remote(client: Client, root: Remote, filter: Filter) -> TreeStream
         });
         future::ready(match seen {
             Err(failure) => Some(Err(failure)),
-            // The mark of the folder itself, as some tools make it: the folder is there on both sides. One that has bytes is a file like
+            // The directory's own marker, which some tools create: the directory exists on both sides. One that has bytes is a file like
             // any other.
             Ok(side) if side.name.is_empty() && side.length == 0 || !filter.takes(&side.name) => None,
             Ok(side) => Some(Ok(TreeEntry::File(side))),
@@ -129,13 +129,13 @@ pub(crate) fn remote(client: Client, root: Remote, filter: Filter) -> TreeStream
     files.boxed()
 }
 
-/// Those of them that can lie beside each other on a disk. What would lie below a file is told as something that could not be looked at.
+/// Those of them that can coexist on a disk. A key below a file is reported as unreadable.
 pub(crate) fn on_disk(files: TreeStream) -> TreeStream {
     let mut above = FilesAbove::default();
     let mut entry = move |entry: TreeEntry| {
         let file = match entry {
             TreeEntry::File(file) if !file.name.is_empty() => file,
-            // The mark of the folder itself, if it has bytes, can be no path: that is told when it is fetched.
+            // The directory's own marker, if it has bytes, has no path: the download reports that.
             entry => return Some(entry),
         };
         match above.place(Path::new(&file.name), file.is_mark()) {
@@ -151,7 +151,7 @@ pub(crate) fn on_disk(files: TreeStream) -> TreeStream {
     files.filter_map(move |found| future::ready(found.map(&mut entry).transpose())).boxed()
 }
 
-/// Pairs the files of two sides. A failure on one side is handed on, and both go on behind it.
+/// Pairs the files of two sides. A failure on one side is passed on, and both continue after it.
 pub(crate) fn pairs(left: TreeStream, right: TreeStream) -> BoxStream<'static, Result<Pair, Failure>> {
     let sides = (left.peekable(), right.peekable());
     let paired = stream::unfold(sides, |(mut left, mut right)| async move {
@@ -159,7 +159,7 @@ pub(crate) fn pairs(left: TreeStream, right: TreeStream) -> BoxStream<'static, R
             (None, None) => return None,
             (Some(Ok(TreeEntry::File(one))), Some(Ok(TreeEntry::File(other)))) => one.name.cmp(&other.name),
             (Some(Ok(one)), Some(Ok(other))) => match one.name().cmp(other.name()) {
-                // Whatever is no file goes first.
+                // Non-files come first.
                 Ordering::Equal if matches!(one, TreeEntry::File(_)) => Ordering::Greater,
                 Ordering::Equal => Ordering::Less,
                 order => order,
@@ -233,7 +233,7 @@ mod tests {
         assert_eq!(paired(&["a", "!", "c"], &["c"]).await, ["<a", "broken", "=c"]);
         assert_eq!(paired(&["c", "d"], &["?", "c", "!", "d"]).await, ["odd", "=c", "broken", "=d"]);
         assert_eq!(paired(&["!"], &["a"]).await, ["broken", ">a"]);
-        // What could not be looked at comes before the files that it may stand for, and after those before it.
+        // An unreadable entry comes before the files that it may hide, and after those before it.
         assert_eq!(
             paired(&["a", "c!", "d!"], &["b", "c", "c/f", "d"]).await,
             ["<a", ">b", "!c", ">c", ">c/f", "!d", ">d"]

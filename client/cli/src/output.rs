@@ -1,4 +1,4 @@
-//! What is printed: tables for people, tab-separated lines for pipes, one JSON object a line for programs.
+//! Output: tables for users, tab-separated lines for pipes, one JSON object a line for programs.
 //!
 //! Results go to standard output, everything else (errors, notes, progress) to standard error. In JSON every line has `type`
 //! and `schema`; fields may be added within a schema, never changed or removed; the last line is the summary.
@@ -91,7 +91,7 @@ enum Mode {
     Tabs,
 }
 
-/// Everything that is printed goes through here.
+/// All output passes through here.
 pub(crate) struct Output {
     mode: Mode,
     flags: OutputArgs,
@@ -159,7 +159,7 @@ impl Output {
         self.progress.start(self.flags.progress, self.flags.quiet || self.mode == Mode::Json);
     }
 
-    /// Whether somebody sees progress, since [`Output::start_progress`].
+    /// Whether progress is shown, since [`Output::start_progress`].
     pub(crate) fn is_progress_shown(&self) -> bool {
         self.flags.progress == Shown::Json || !self.bar().is_hidden()
     }
@@ -219,16 +219,16 @@ impl Output {
         if text.is_empty() { Ok(()) } else { self.lines(text.trim_end_matches('\n')) }
     }
 
-    /// Tells something that is no error, on standard error.
+    /// Prints a note, not an error, on standard error.
     pub(crate) fn note(&self, text: &str) {
         if !self.flags.quiet && self.mode != Mode::Json {
             self.bar().suspend(|| eprintln!("{}", units::printable(text)));
         }
     }
 
-    /// Tells a failure, on standard error.
+    /// Prints a failure on standard error.
     pub(crate) fn error(&self, failure: &Failure) {
-        // Whoever closed standard output knows.
+        // The reader closed standard output: nothing to report.
         if failure.message.is_empty() {
             return;
         }
@@ -269,7 +269,7 @@ impl Output {
         if text.is_empty() { Ok(()) } else { self.lines(text.trim_end_matches('\n')) }
     }
 
-    /// Prints lines, whoever chose the words in them.
+    /// Prints lines, which may hold untrusted text.
     fn lines(&self, text: &str) -> Result<(), Failure> {
         let text = units::visible(text.to_owned());
         let written = self.bar().suspend(|| {

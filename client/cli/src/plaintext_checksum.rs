@@ -1,8 +1,8 @@
 //! Whether plain bytes are those of a file that is stored encrypted, without moving its bytes.
 //!
 //! Its chunks and its root are of encrypted bytes, and the same bytes encrypted once more give others. But masters keep what a gateway
-//! computed of the plain ones: the SHA-256 of the whole, where whoever stored it asked for one, and else the MD5 that S3 shows, of the
-//! whole or of its parts. What was stored without either counts as different, and has one when it was stored again.
+//! computed of the plain ones: the SHA-256 of the whole, if the writer requested one, and else the MD5 that S3 shows, of the whole or
+//! of its parts. What was stored without either counts as different, and has one when it was stored again.
 
 use crate::failure::Failure;
 use cairn_client::Client;
@@ -14,7 +14,7 @@ use md5::{Digest as _, Md5};
 use ring::digest::{Context, SHA256};
 use std::io;
 
-/// What the plain bytes of a stored file can be told by.
+/// What identifies the plaintext of a stored file.
 pub(crate) enum PlaintextCheck {
     /// It is not encrypted: by its chunks.
     Chunks,
@@ -106,7 +106,7 @@ struct Parts {
     lengths: Vec<u64>,
     /// How many are at their end.
     ended: usize,
-    /// Bytes of the one behind them.
+    /// Bytes of the one after them.
     taken: u64,
     part: Md5,
     whole: Md5,

@@ -113,7 +113,7 @@ async fn reason(answer: http::Response<BodyStream>) -> Option<String> {
     Some(String::from_utf8_lossy(&text).trim().to_owned())
 }
 
-/// How far the moment of a `Date` header is ahead of `now_ms`. The header is cut to seconds: half a second is added.
+/// How far the time in a `Date` header is ahead of `now_ms`. The header is cut to seconds: half a second is added.
 fn skew(date: &str, now_ms: u64) -> Option<i64> {
     let theirs = httpdate::parse_http_date(date).ok()?.duration_since(UNIX_EPOCH).ok()?.as_millis();
     i64::try_from(i128::try_from(theirs).ok()? + 500 - i128::from(now_ms)).ok()

@@ -78,13 +78,12 @@ pub(crate) struct NewProfile {
     pub(crate) key: Option<(String, String)>,
 }
 
-/// Takes the file that standard output goes to, if it is one, from the eyes of others: a secret is about to be written to it, and shells make
-/// files that everybody can read.
+/// If standard output is a file, makes it private: a secret is about to be written to it, and shells create world-readable files.
 pub(crate) fn keep_output_private() {
     let output = io::stdout();
     let Ok(found) = rustix::fs::fstat(&output) else { return };
     if rustix::fs::FileType::from_raw_mode(found.st_mode).is_file() {
-        // Where it cannot be done, whoever reads the secret from the file says so.
+        // If this fails, the reader of the secret reports it.
         let _ = rustix::fs::fchmod(&output, rustix::fs::Mode::from_raw_mode(found.st_mode & 0o700));
     }
 }

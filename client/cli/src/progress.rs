@@ -1,4 +1,4 @@
-//! `--progress`: how far a command is, for people and for programs.
+//! `--progress`: the progress of a command, for users and programs.
 
 use crate::output::json;
 use cairn_common::seam::{Clock as _, SystemClock};
@@ -56,7 +56,7 @@ impl TransferProgress {
         TransferProgress { bar, files: Arc::default(), found: Arc::default(), clock: Arc::new(SystemClock::new()) }
     }
 
-    /// Shows it from here on. `is_quiet`: nobody wants a bar that was not asked for.
+    /// Starts showing progress. `is_quiet`: show a bar only if it was requested.
     pub(crate) fn start(&self, shown: Shown, is_quiet: bool) {
         self.bar.set_length(0);
         match shown {
@@ -77,7 +77,7 @@ impl TransferProgress {
 
     /// Shows the end of it, if it was started.
     pub(crate) fn finish(&self, shown: Shown) {
-        // A bar that is finished stands at its length, whatever was moved.
+        // A finished bar shows its full length, whatever was moved.
         if shown == Shown::Json && self.bar.length().is_some() {
             self.tell();
         }
@@ -101,7 +101,7 @@ impl TransferProgress {
 
     fn record(&self, seconds: f64) -> ProgressRecord {
         let bytes = self.bar.position();
-        // Of a single file that is fetched the length is known when it is there.
+        // The length of a single downloaded file is known once it has arrived.
         let total_bytes = self.bar.length().unwrap_or(0).max(bytes);
         let bytes_per_second = if seconds > 0.0 { bytes as f64 / seconds } else { 0.0 };
         ProgressRecord {

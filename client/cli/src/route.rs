@@ -1,4 +1,4 @@
-//! Which way bytes of files go: straight to and from the chunkservers, or through a gateway.
+//! The route of file data: directly to and from the chunkservers, or through a gateway.
 //!
 //! With `--direct=auto` several chunkservers are asked once, before the first bytes go, whether they answer: a way that is closed is
 //! known after two seconds instead of after the time-outs of a whole transfer. A transfer that fails all the same, because too few of them
@@ -16,7 +16,7 @@ use cairn_common::wire::master::MasterError;
 use std::sync::Arc;
 
 impl CommandContext {
-    /// The way of bytes at `remote`; a gateway, if not straight. Found out once, while all others wait.
+    /// The data route for `remote`: a gateway, unless direct. Determined once, while all other callers wait.
     pub(crate) async fn route(&self, remote: &Remote, client: &Client) -> Result<Option<Arc<GatewayClient>>, Failure> {
         let mut known = self.routes.lock().await;
         if let Some(way) = known.get(&remote.profile) {

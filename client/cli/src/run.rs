@@ -59,7 +59,7 @@ async fn run(cli: Cli, name: &'static str, dry_run: bool) -> Exit {
     let result = tokio::select! {
         biased;
         result = execute(&session, verb) => result,
-        // Who watches ends it by this, and nothing is in flight.
+        // Ctrl-C is the normal way to end `watch`, and nothing is in flight.
         _ = tokio::signal::ctrl_c(), if !watches => {
             let failure = Failure::new(Exit::Interrupted, "interrupted");
             Err(failure.advise("what was in flight may or may not have been stored; repeating the command is safe"))
@@ -83,7 +83,7 @@ async fn run(cli: Cli, name: &'static str, dry_run: bool) -> Exit {
     }
 }
 
-/// Runs the verb, and lets the third copies of what it stored finish.
+/// Runs the verb, and lets the third replicas of what it stored finish.
 async fn execute(session: &CommandContext, verb: Verb) -> Result<Tally, Failure> {
     let result = verb.run(session).await;
     session.clients.close().await;
@@ -99,7 +99,7 @@ fn start_log(flags: &OutputArgs) {
     };
     let builder =
         tracing_subscriber::fmt().with_max_level(tracing::Level::TRACE).with_writer(std::io::stderr).with_target(false);
-    // It tells each certificate that is not trusted as an error of its own, at every attempt; ours says it once, and what to do.
+    // It logs each untrusted certificate as an error of its own, at every attempt; ours says it once, and what to do.
     let untrusted = if level < tracing::Level::DEBUG { LevelFilter::OFF } else { LevelFilter::DEBUG };
     let filter = Targets::new().with_default(level).with_target("rustls_platform_verifier", untrusted);
     let calls = if flags.trace_http { LevelFilter::TRACE } else { LevelFilter::OFF };

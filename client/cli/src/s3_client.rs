@@ -4,7 +4,7 @@ use crate::failure::{Exit, Failure};
 pub(crate) use cairn_gateway::s3_client::{InvalidStore, S3Body, S3Call, S3Client, S3Failure};
 use std::fmt;
 
-/// A request that failed, for people.
+/// Describes a failed request for the user.
 pub(crate) trait S3FailureAt {
     /// `at`: what was asked for.
     fn at(&self, at: impl fmt::Display) -> Failure;

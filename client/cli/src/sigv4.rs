@@ -1,4 +1,4 @@
-//! Who signs requests to S3 APIs, and where those are: as flags and profiles say.
+//! Credentials and endpoints for S3 requests, from flags and profiles.
 
 use crate::failure::{Exit, Failure};
 use crate::profile::ConnectionSettings;
@@ -22,7 +22,7 @@ pub(crate) fn endpoint(settings: &ConnectionSettings) -> Result<Endpoint, Failur
     Ok(Endpoint::parse(settings.s3_endpoint.as_deref().ok_or_else(missing)?)?)
 }
 
-/// Whoever signs.
+/// The request signer.
 pub(crate) fn signer(settings: &ConnectionSettings, region: &str) -> Result<Signer, Failure> {
     let Some((access, secret)) = settings.credential.load()? else {
         let failure = Failure::new(Exit::Denied, "there is no access key to sign with");

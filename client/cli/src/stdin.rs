@@ -1,4 +1,4 @@
-//! Standard input, where somebody gave one.
+//! Standard input, if one was provided.
 
 use crate::failure::{Exit, Failure};
 use cairn_common::seam::was_started_without_stdin;

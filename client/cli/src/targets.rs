@@ -1,7 +1,7 @@
 //! Whether files from several places would get one name at the destination, found out before anything is changed.
 //!
-//! The names that a source will take come in the order of keys and begin alike, so only sources whose beginnings meet are listed for this,
-//! side by side: memory is a page of each, whatever their number of files.
+//! The names that a source will take come in the order of keys and begin alike, so only sources whose prefixes overlap are listed for
+//! this, in parallel: memory is a page of each, whatever their number of files.
 
 use crate::failure::{Exit, Failure};
 use futures::stream::{self, BoxStream, StreamExt as _};
@@ -13,7 +13,7 @@ use std::collections::BinaryHeap;
 pub(crate) struct Target {
     /// The name.
     pub(crate) name: String,
-    /// Where the file is now, as people name it.
+    /// The file's current location, for display.
     pub(crate) source: String,
 }
 
@@ -28,12 +28,12 @@ pub(crate) struct Targets {
 }
 
 impl Targets {
-    /// One name. `files`: the file, if it is there.
+    /// One name. `files`: the file, if it exists.
     pub(crate) fn one(name: String, files: BoxStream<'static, Result<Target, Failure>>) -> Targets {
         Targets { start: name, is_one: true, files }
     }
 
-    /// One name, of a file that is there.
+    /// One name, of an existing file.
     pub(crate) fn file(name: String, source: String) -> Targets {
         Targets::one(name.clone(), stream::iter([Ok(Target { name, source })]).boxed())
     }
@@ -65,7 +65,7 @@ pub(crate) async fn refuse_shared_names(mut all: Vec<Targets>) -> Result<(), Fai
     Ok(())
 }
 
-/// Goes through all of them in the order of names, where equal ones are neighbours.
+/// Merges all of them in name order, so that equal names are adjacent.
 async fn compare(mut sources: Vec<BoxStream<'static, Result<Target, Failure>>>) -> Result<(), Failure> {
     let mut heads = BinaryHeap::with_capacity(sources.len());
     for (index, source) in sources.iter_mut().enumerate() {

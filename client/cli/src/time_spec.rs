@@ -52,7 +52,7 @@ pub(crate) struct AtArgs {
 }
 
 impl AtArgs {
-    /// The client for an address, at the moment that is wanted.
+    /// The client for an address, at the requested point in time.
     pub(crate) async fn client(&self, session: &CommandContext, remote: &Remote) -> Result<Client, Failure> {
         let client = session.clients.of(remote).await?;
         let Some(when) = &self.at else { return Ok(client) };

@@ -1,11 +1,11 @@
-//! Doing many items at once: a bounded number at a time, each failure told and counted, the rest going on.
+//! Runs items concurrently, up to a bound. Each failure is reported and counted, and the rest continue.
 
 use crate::context::CommandContext;
 use crate::failure::{Exit, Failure};
 use crate::output::OutputRecord;
 use futures::{Stream, StreamExt as _};
 
-/// Failures in a row by the network or for a lack of room, after which a command gives up: every further item would fail too.
+/// Consecutive network or no-space failures after which a command aborts: every further item would fail too.
 const HOPELESS: u32 = 16;
 
 /// What became of the items of a command.
@@ -13,7 +13,7 @@ const HOPELESS: u32 = 16;
 pub(crate) struct Tally {
     /// Done.
     pub(crate) done: u64,
-    /// Failed; each was told.
+    /// Failed; each was reported.
     pub(crate) failed: u64,
     /// Left out on purpose.
     pub(crate) skipped: u64,
@@ -40,7 +40,7 @@ pub(crate) enum ItemOutcome {
     Later,
 }
 
-/// Whether a failure comes from something that passes: the network, or a lack of room.
+/// Whether a failure is transient: the network, or a lack of space.
 fn passes(exit: Exit) -> bool {
     matches!(exit, Exit::Network | Exit::NoSpace)
 }
@@ -70,7 +70,7 @@ impl Tally {
         self.passing |= passes(exit);
     }
 
-    /// Tells a failure and counts it. Where standard output is gone it is handed back: there is nobody to go on for.
+    /// Reports a failure and counts it. If standard output is closed, returns it instead: no reader is left.
     pub(crate) fn tell(&mut self, session: &CommandContext, failure: Failure) -> Result<(), Failure> {
         if failure.message.is_empty() {
             return Err(failure);

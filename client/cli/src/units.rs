@@ -4,7 +4,7 @@ pub(crate) use cairn_gateway::admin::moment;
 use std::fmt::Write as _;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-/// A size for people: `1.5 MiB`; `exact`: `1572864`.
+/// A size for display: `1.5 MiB`; `exact`: `1572864`.
 pub(crate) fn size(bytes: u64, exact: bool) -> String {
     const UNITS: [&str; 6] = ["KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
     if exact {
@@ -42,7 +42,7 @@ pub(crate) fn parse_size(text: &str) -> Result<u64, String> {
     if bytes.is_finite() && bytes < 9e18 { Ok(bytes as u64) } else { Err("that is too large".to_owned()) }
 }
 
-/// Reads a stretch of time: numbers with units `w d h m s` (`7d`, `1h30m`); a bare number is seconds.
+/// Parses a duration: numbers with units `w d h m s` (`7d`, `1h30m`); a bare number is seconds.
 pub(crate) fn parse_age(text: &str) -> Result<Duration, String> {
     let wrong = || "write a time such as 7d, 12h or 1h30m".to_owned();
     let mut seconds = 0u64;
@@ -73,7 +73,7 @@ pub(crate) fn parse_age(text: &str) -> Result<Duration, String> {
     Ok(Duration::from_secs(seconds))
 }
 
-/// A moment as RFC 3339 in UTC, to the millisecond.
+/// A timestamp as RFC 3339 in UTC, to the millisecond.
 pub(crate) fn exact_moment(wall_ms: u64) -> String {
     moment(wall_ms).replace('Z', &format!(".{:03}Z", wall_ms % 1000))
 }
@@ -149,7 +149,7 @@ pub(crate) fn mtime_of(text: &str) -> Option<SystemTime> {
     if is_before { UNIX_EPOCH.checked_sub(distance) } else { UNIX_EPOCH.checked_add(distance) }
 }
 
-/// Name of the user metadata that holds who may do what with a file: its mode in octal digits, as rclone writes and reads it.
+/// Name of the user metadata that holds a file's permissions: its mode in octal digits, as rclone writes and reads it.
 pub(crate) const MODE: &str = "mode";
 
 /// The permissions in a [`MODE`], without those that lend the owner's rights; `None` if it is none.

@@ -1,5 +1,5 @@
-//! The files below a local folder, in the order in which a bucket lists them as keys, so that both can be compared side by side
-//! with little memory: that of the folders on the way down.
+//! The files below a local directory, in the order in which a bucket lists them as keys, so that both can be compared in one
+//! pass with little memory: that of the directories on the way down.
 
 use crate::failure::{Exit, Failure};
 use crate::filter::Filter;
@@ -29,22 +29,22 @@ pub(crate) enum WalkEntry {
     File(FoundFile),
     /// Something that is not stored, and why.
     Skipped(PathBuf, &'static str),
-    /// Something that could not be looked at. Whatever is called like this below the folder, or begins with it and a slash, may be there.
+    /// An unreadable entry. Files of this name below the directory, or below that name, may exist.
     Unread(String, Failure),
 }
 
-/// A regular file below the folder.
+/// A regular file below the directory.
 #[derive(Debug)]
 pub(crate) struct FoundFile {
     /// Where it is.
     pub(crate) path: PathBuf,
-    /// Its name below the folder, components joined by slashes.
+    /// Its name below the directory, components joined by slashes.
     pub(crate) name: String,
     /// Its length when it was found, in bytes.
     pub(crate) length: u64,
 }
 
-/// A folder on the way; identities of those above it, to notice a loop of links.
+/// A directory being walked, with its ancestors' identities to detect link loops.
 #[derive(Clone)]
 struct Folder {
     path: PathBuf,
@@ -64,9 +64,9 @@ struct TreeWalk {
     pending: Vec<PendingEntry>,
 }
 
-/// Walks the folder at `root`, the files that take part in the order of their names as keys. What is filtered out is not even looked at.
-/// What cannot be read is told as that, and the walk goes on. A folder with nothing in it comes as a file without bytes whose name ends with
-/// a slash, as buckets mark one; if it is `root`, that is the empty name.
+/// Walks the directory at `root`, yielding the selected files in key order. Filtered entries are not even read. Unreadable entries are
+/// reported as such, and the walk continues. An empty directory is yielded as a directory marker: an empty file whose name ends with a
+/// slash; for `root`, that is the empty name.
 pub(crate) fn walk(root: PathBuf, links: Links, filter: Filter, pool: Pool) -> impl Stream<Item = WalkEntry> {
     let pending = vec![PendingEntry::Folder(Folder { path: root, name: String::new(), above: None })];
     futures::stream::unfold((TreeWalk { links, filter, pending }, pool), |(mut walk, pool)| async move {
@@ -86,7 +86,7 @@ pub(crate) fn walk(root: PathBuf, links: Links, filter: Filter, pool: Pool) -> i
     })
 }
 
-/// What is in a folder.
+/// An entry of a directory.
 enum PendingEntry {
     Folder(Folder),
     Item(WalkEntry),
@@ -100,7 +100,7 @@ impl TreeWalk {
                 self.pending.push(PendingEntry::Item(WalkEntry::Unread(folder.name.clone(), failure)));
             }
             Ok((identity, _)) if is_above(folder.above.as_ref(), identity) => {
-                // Everything in it is found where it is; under names that begin with the link's nobody wants it unless by mistake.
+                // Its contents are found under their real path; repeating them below the link would be a mistake.
                 if self.filter.takes(&folder.name) {
                     let failure = Failure::new(Exit::Other, "a symbolic link leads back to a folder above it");
                     let failure = failure.at(folder.path.display()).advise("leave links out with --links skip");
@@ -120,7 +120,7 @@ impl TreeWalk {
                     let mut place = name.as_bytes().to_owned();
                     let entry = self.look(folder, &above, &name)?;
                     if matches!(entry, PendingEntry::Folder(_)) {
-                        // Among keys a folder stands where its name with a slash stands: `a-b` before `a/b`.
+                        // Among keys a directory sorts as its name plus a slash: `a-b` before `a/b`.
                         place.push(b'/');
                     }
                     Some((place, entry))
@@ -132,7 +132,7 @@ impl TreeWalk {
         }
     }
 
-    /// What an entry of a folder is; `None` if it takes no part.
+    /// Classifies a directory entry; `None` if it is skipped.
     fn look(&self, folder: &Folder, above: &Option<Arc<Ancestor>>, own: &OsStr) -> Option<PendingEntry> {
         let path = folder.path.join(own);
         let text = own.to_string_lossy();
@@ -177,7 +177,7 @@ impl TreeWalk {
     }
 }
 
-/// What an entry of a folder turned out to be.
+/// The kind of a directory entry.
 enum DirEntryKind {
     Folder,
     /// With its length.

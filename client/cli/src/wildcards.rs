@@ -1,7 +1,7 @@
-//! `*`, `?` and `**` in the address of what is read, copied or removed: a folder, and which names below it.
+//! `*`, `?` and `**` in the address of what is read, copied or removed: a directory, and which names below it.
 //!
-//! The same patterns as in `--include`, compared with the whole name. Like in a shell, a folder that matches stands for everything in it
-//! where a folder does so without a pattern: with `-r`. Destinations are taken literally, and with `--literal` everything is.
+//! The same patterns as in `--include`, compared with the whole name. Like in a shell, a matching directory means its contents wherever
+//! a plain directory does: with `-r`. Destinations are taken literally, and with `--literal` everything is.
 
 use crate::address::Remote;
 use crate::context::CommandContext;
@@ -9,7 +9,7 @@ use crate::failure::{Exit, Failure};
 use crate::filter::OPTIONS;
 use glob::Pattern;
 
-/// Which names below a folder are meant.
+/// Which names below a directory match.
 #[derive(Clone, Debug)]
 pub(crate) struct Wildcards {
     pattern: Pattern,
@@ -18,8 +18,8 @@ pub(crate) struct Wildcards {
 }
 
 impl Wildcards {
-    /// The folder above the first component that has wildcards, and what is meant in it; an address without any as it is, and so every
-    /// one where the command takes them literally.
+    /// The directory above the first component that has wildcards, and the pattern below it; an address without any as it is, and so
+    /// every one where the command takes them literally.
     pub(crate) fn of(session: &CommandContext, given: &Remote) -> Result<(Remote, Option<Wildcards>), Failure> {
         if session.literal { Ok((given.clone(), None)) } else { Wildcards::split(given) }
     }
@@ -45,20 +45,20 @@ impl Wildcards {
         &self.start
     }
 
-    /// Whether they all lie in the folder itself.
+    /// Whether they are all in the directory itself.
     pub(crate) fn is_flat(&self) -> bool {
         !self.pattern.as_str().contains('/') && !self.crosses()
     }
 
-    /// Whether they may lie at any depth.
+    /// Whether they may be at any depth.
     pub(crate) fn crosses(&self) -> bool {
         self.pattern.as_str().contains("**")
     }
 
-    /// Whether a name below the folder is meant. `deep`: also one that lies in a folder that is.
+    /// Whether a name below the directory matches. `deep`: also names inside a matching directory.
     pub(crate) fn take(&self, name: &str, deep: bool) -> bool {
         let matches = |name: &str| self.pattern.matches_with(name, OPTIONS);
-        // An empty name is the mark of the folder itself.
+        // An empty name is the directory's own marker.
         !name.is_empty() && (matches(name) || deep && name.match_indices('/').any(|(slash, _)| matches(&name[..slash])))
     }
 }

@@ -169,11 +169,11 @@ struct SettingsRecord {
     /// The bucket and prefix that its requests are logged to.
     access_log: Option<String>,
     encrypts: bool,
-    /// Seconds that its history goes back.
+    /// Length of its history, in seconds.
     history: u64,
     /// Bytes that history and snapshots keep beside the files.
     history_bytes: u64,
-    /// From when on its history is there, when the oldest of it ends, and whether it goes back less far because the disks are nearly full.
+    /// When its history starts, when the oldest part expires, and whether it is shortened because the disks are nearly full.
     #[serde(skip_serializing_if = "Option::is_none")]
     history_since: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -186,7 +186,7 @@ struct SettingsRecord {
     lifecycle_rules: usize,
     cors_rules: usize,
     notifications: usize,
-    /// What it goes on with until its import is finished.
+    /// The old store that it falls back to until its import is finished.
     #[serde(skip_serializing_if = "Option::is_none")]
     old_store: Option<String>,
 }

@@ -48,7 +48,7 @@ pub(super) enum Left {
 }
 
 impl Left {
-    /// How many bytes of a piece belong to it, and what is left behind them.
+    /// How many bytes of a piece belong to it, and what is left after them.
     fn take(self, piece: &[u8]) -> (usize, Left) {
         match self {
             Left::All => (piece.len(), Left::All),

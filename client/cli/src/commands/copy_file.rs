@@ -1,5 +1,5 @@
-//! Copies one file within Cairn. Within one cluster by reference, whatever the size; between two, and where a plain file gets into a bucket
-//! that encrypts, streamed through this machine.
+//! Copies one file within Cairn. Within one cluster by reference, whatever the size; between two, and where a plain file enters an
+//! encrypting bucket, streamed through this machine.
 
 use super::reading::{current, read};
 use super::records::ActionRecord;
@@ -24,7 +24,7 @@ pub(super) struct CopyEndpoints {
     pub(super) profiles: (Option<String>, Option<String>),
     /// Whether nothing is to be replaced.
     pub(super) only_new: bool,
-    /// The tag of the only version that may be replaced. A gateway that has to encrypt a copy is not told.
+    /// The ETag of the only version that may be replaced. Not passed to a gateway that encrypts the copy.
     pub(super) replaces: Option<String>,
 }
 
@@ -112,7 +112,7 @@ async fn would_store(
     Ok(CopyOutcome { length, receipt })
 }
 
-/// Copies a file into a bucket that encrypts: its bytes go to a gateway.
+/// Copies a file into an encrypting bucket, through a gateway.
 async fn encrypt(
     session: &CommandContext,
     way: &CopyEndpoints,
@@ -125,7 +125,7 @@ async fn encrypt(
     Ok(CopyOutcome { length: info.length, receipt: relay.store(&file, info.length, body).await? })
 }
 
-/// What goes with a copy that shares no bytes with its source, and the bytes, no faster than they may flow.
+/// The metadata and the rate-limited bytes for a copy that shares no bytes with its source.
 async fn opened<'a>(
     session: &'a CommandContext,
     way: &CopyEndpoints,

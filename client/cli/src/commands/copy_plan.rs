@@ -1,4 +1,4 @@
-//! The files of a source on their way to a destination, for `cp` and `mv`: which they are, and where each of them goes.
+//! The plan for `cp` and `mv`: the files of a source, and the destination of each.
 
 use super::copy_file::{CopyEndpoints, CopyOutcome};
 use super::records::{ActionRecord, address};
@@ -20,7 +20,7 @@ pub(super) struct CopyPlan {
     pub(super) places: DestinationMap,
 }
 
-/// Where each file of a source goes.
+/// Maps each source file to its destination.
 pub(super) struct DestinationMap {
     verb: &'static str,
     source: Remote,
@@ -29,12 +29,12 @@ pub(super) struct DestinationMap {
     destination: Remote,
 }
 
-/// Where one file goes.
+/// The destination of one file.
 pub(super) struct PlannedCopy {
     pub(super) from: FilePath,
-    /// `None`: it is the mark of a folder whose contents go into a bucket itself, which needs none.
+    /// `None`: the marker of a directory whose contents are copied to a bucket's root, which needs none.
     pub(super) to: Option<FilePath>,
-    /// What is said about it when it is there.
+    /// The record printed when it is done.
     pub(super) record: ActionRecord,
 }
 
@@ -76,7 +76,7 @@ pub(super) async fn trips(
 }
 
 impl CopyPlan {
-    /// Does `work` for every file by itself, with its place at the destination, if it gets one.
+    /// Runs `work` for each file separately, with its destination if it has one.
     pub(super) async fn each<W>(self, session: &CommandContext, work: W) -> Result<Tally, Failure>
     where
         W: AsyncFn(&CopyEndpoints, &FilePath, Option<&FilePath>) -> Result<Option<CopyOutcome>, Failure>,
@@ -100,7 +100,7 @@ impl CopyPlan {
 }
 
 impl DestinationMap {
-    /// Where a file goes.
+    /// The destination of a file.
     pub(super) fn of(&self, way: &CopyEndpoints, file: &SourceFile) -> Result<PlannedCopy, Failure> {
         let (source, destination) = (&self.source, &self.destination);
         let (key, shown) = (key_at(destination, source, file.name.as_deref()), self.shown(&file.path));
@@ -145,13 +145,13 @@ fn remote(source: &OsString) -> Result<Remote, Failure> {
 fn key_at(destination: &Remote, source: &Remote, name: Option<&str>) -> String {
     match name {
         None if !source.slash => key_for_file(destination, source.base_name()),
-        // The mark of a folder, named by itself, stays one.
+        // A directory marker that is named directly stays one.
         None => format!("{}/", key_for_file(destination, source.base_name())),
         Some(name) => format!("{}{name}", prefix_for_folder(destination, source.base_name(), source.slash)),
     }
 }
 
-/// A folder that is copied or moved into itself would meet its own copies for ever.
+/// A directory copied or moved into itself would meet its own copies endlessly.
 fn refuse_into_itself(source: &Remote, destination: &Remote, recursive: bool) -> Result<(), Failure> {
     let same_bucket = source.profile == destination.profile && source.bucket == destination.bucket;
     let target = prefix_for_folder(destination, source.base_name(), source.slash);

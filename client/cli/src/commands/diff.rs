@@ -1,4 +1,5 @@
-//! `diff`: in what two trees differ. Sizes and roots tell; bytes are read only of stored files that were cut in different ways.
+//! `diff`: differences between two trees. Sizes and roots decide; bytes are read only for stored files that were chunked
+//! differently.
 
 use super::reading::{FileBody, read};
 use super::records::address;
@@ -53,7 +54,7 @@ impl DifferenceRecord {
     fn new(difference: &'static str, one: Option<&TreeFile>, other: Option<&TreeFile>) -> DifferenceRecord {
         DifferenceRecord {
             difference,
-            // The mark of the folder itself has none.
+            // The root's own marker has no name.
             name: one.or(other).map(|side| side.name.clone()).filter(|name| !name.is_empty()).unwrap_or("/".to_owned()),
             one: one.map(place_of),
             other: other.map(place_of),
@@ -189,7 +190,7 @@ impl Comparison<'_> {
     }
 }
 
-/// Reads both files side by side up to the first difference. Memory: two pieces.
+/// Reads both files in parallel up to the first difference. Memory: two pieces.
 async fn equal_streams(mut left: FileBody, mut right: FileBody) -> Result<bool, Failure> {
     let (mut here, mut there) = (bytes::Bytes::new(), bytes::Bytes::new());
     loop {

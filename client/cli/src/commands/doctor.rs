@@ -20,11 +20,11 @@ use serde::Serialize;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// Clocks that differ by more are told; signatures are refused beyond [`CLOCK_SKEW_MS`]. HTTP tells time in whole seconds.
+/// Larger clock skew is reported; signatures are refused beyond [`CLOCK_SKEW_MS`]. HTTP dates have whole seconds.
 const CLOCK_WARN: Duration = Duration::from_secs(5);
-/// Free room of a disk below which it is told, in percent beyond the reserve that refuses writes.
+/// Free disk space below which to warn, in percent above the reserve that refuses writes.
 const ROOM_WARN_PERCENT: u64 = 5;
-/// Nodes that are reached for at once.
+/// Nodes probed concurrently.
 const PROBES: usize = 16;
 
 /// How a check turned out.
@@ -137,7 +137,7 @@ impl Doctor<'_> {
         self.tell("settings", env!("CARGO_PKG_VERSION"), (state, detail), advice.map(str::to_owned))
     }
 
-    /// Tells whether a process answered, whether it is what is wanted there, and what its clock says; whether it is what is wanted.
+    /// Reports whether a process answered, is the expected service, and its clock; returns whether it is that service.
     fn reached(
         &mut self,
         check: &'static str,
@@ -161,11 +161,11 @@ impl Doctor<'_> {
     async fn cluster(&mut self, probe: &Probe, client: &Client) -> Result<(), Failure> {
         let view = client.view();
         let membership = view.membership();
-        // A process that is a gateway alone is reached by nobody of the cluster.
+        // No node connects to a gateway-only process.
         let reached = |node: &&Node| node.state != NodeState::Removed && !node.address.is_empty();
         let nodes = membership.nodes.values().filter(reached);
         let nodes: Vec<&Node> = nodes.collect();
-        // Several at once: one that is not reached takes seconds to show it.
+        // In parallel: an unreachable node takes seconds to fail.
         let asked = nodes.iter().map(|node| async move { (node, probe.reach(&node.address).await) });
         let mut answers = stream::iter(asked).buffered(PROBES);
         let mut answering = 0;
@@ -204,7 +204,7 @@ impl Doctor<'_> {
         }
     }
 
-    /// Reaches for the stores that buckets go on with between `import switch` and `import finish`.
+    /// Probes the old stores that buckets use between `import switch` and `import finish`.
     async fn old_stores(&mut self, probe: &Probe, client: &Client, buckets: &[BucketInfo]) -> Result<(), Failure> {
         let mut reached = BTreeSet::new();
         for bucket in buckets {
@@ -214,7 +214,7 @@ impl Doctor<'_> {
                 Ok((Some(store), _)) if reached.insert(store.endpoint.clone()) => {
                     self.reached("old store", Service::S3, &store.endpoint, probe.reach(&store.endpoint).await)?;
                 }
-                // Who may not configure a bucket is not told.
+                // Hidden from keys that may not configure the bucket.
                 Ok(_) | Err(_) => {}
             }
         }
@@ -236,7 +236,7 @@ impl Doctor<'_> {
             for volume in &heartbeat.volumes {
                 let subject = format!("{name} {}", volume.label);
                 let (state, found, advice) = match &volume.fault {
-                    // An empty disk in the place of one that only was not mounted would leave its copies behind.
+                    // Replacing a merely unmounted disk with an empty one would abandon its replicas.
                     Some(fault) if fault.contains("not mounted") => {
                         (CheckState::Fail, fault.clone(), Some("mount it; what it holds may have no other copy"))
                     }
@@ -261,7 +261,7 @@ fn holds_chunks(node: &Node) -> bool {
     node.roles.chunkserver && node.state == NodeState::Live
 }
 
-/// Whether there are chunkservers for so many copies, of all and of those that answer.
+/// Whether there are enough chunkservers for the replica count, in total and responding.
 fn copies((answering, there): (usize, usize), replicas: u8) -> ((CheckState, String), Option<&'static str>) {
     let (wanted, quorum) = (usize::from(replicas), write_quorum(replicas));
     let (state, advice) = match there {

@@ -1,4 +1,4 @@
-//! `du`: how many files and bytes there are. Of whole buckets it is known at once; folders are listed.
+//! `du`: counts files and bytes. Bucket totals are known immediately; directories are listed.
 
 use super::records::{count_cell, explain_hidden};
 use super::sources::{Source, SourceFile};

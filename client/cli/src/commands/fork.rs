@@ -1,4 +1,4 @@
-//! `fork`: a bucket that begins as another one. It takes no time and no room, whatever is in the bucket.
+//! `fork`: a bucket that starts with another's contents. It takes no time and no space, whatever the bucket holds.
 
 use super::records::ActionRecord;
 use crate::address::Remote;

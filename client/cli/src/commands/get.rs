@@ -1,5 +1,5 @@
-//! `get`: files from a bucket, streamed straight from the chunkservers and verified; each appears whole or not at all. A download that was
-//! broken off, even by `kill -9`, is gone on with by the next one to the same place.
+//! `get`: files from a bucket, streamed directly from the chunkservers and verified; each appears whole or not at all. After an
+//! interruption, even by `kill -9`, the next download to the same path resumes.
 
 use super::cat::{Left, to_stdout};
 use super::reading::{current, decrypted, folder_hint};
@@ -51,7 +51,7 @@ pub(crate) struct GetArgs {
 }
 
 impl GetArgs {
-    /// Whether the file goes to standard output.
+    /// Whether the file is written to standard output.
     pub(crate) fn to_stdout(&self) -> bool {
         self.paths.len() > 1 && self.paths.last().is_some_and(|path| path == "-")
     }
@@ -149,7 +149,7 @@ impl Download {
             Some(place.root.join(place.relative).to_string_lossy().into_owned())
         };
         let (places, start) = (self.places.clone(), path_of(&self.places, Some(""), true));
-        // The marks of folders take no name away from each other.
+        // Directory markers do not collide with each other.
         self.source.targets(&self.client, filter, start.unwrap_or_default(), move |name| path_of(&places, name, false))
     }
 
@@ -238,7 +238,7 @@ fn flowing(
     })
 }
 
-/// Fetches a file that only gateways decrypt. Nothing of an earlier download can be told to be right.
+/// Fetches a file that only gateways decrypt. An earlier partial download cannot be verified.
 async fn encrypted(
     session: &CommandContext,
     client: &Client,

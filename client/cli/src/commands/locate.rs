@@ -17,7 +17,7 @@ use clap::Args;
 use futures::stream::{self, StreamExt as _};
 use serde::Serialize;
 
-/// Chunks whose nodes are asked at once.
+/// Chunks whose nodes are queried concurrently.
 const CHUNKS_AT_ONCE: usize = 32;
 
 /// Arguments of `where`.
@@ -55,7 +55,7 @@ struct LossRecord {
     short: u64,
     /// Chunks of which no copy would be left.
     gone: u64,
-    /// Copies that would be left of the chunk with the fewest; absent: the masters keep the bytes.
+    /// Replicas that would be left of the chunk with the fewest; absent: the masters keep the bytes.
     fewest_copies: Option<usize>,
     readable: bool,
 }
@@ -83,7 +83,7 @@ impl LossRecord {
         LossRecord { path, lost, chunks: 0, short: 0, gone: 0, fewest_copies: None, readable: true }
     }
 
-    /// Counts a chunk by the copies that its nodes say they have.
+    /// Counts a chunk by the replicas that its nodes report.
     fn count(&mut self, chunk: &ChunkRecord) {
         let present = chunk.copies.iter().filter(|copy| copy.state == "present");
         let left = present.clone().filter(|copy| copy.node != self.lost).count();
@@ -101,7 +101,7 @@ struct LocationRecord {
     path: String,
     size: u64,
     etag: String,
-    /// Copies its bucket asks for.
+    /// Replica count of its bucket.
     replicas: u8,
     /// Whether the masters keep the bytes themselves.
     inline: bool,
@@ -153,7 +153,7 @@ struct CopyRecord {
     volume: Option<u64>,
     /// When its bytes were last read from disk and hashed; absent: not since they were written.
     verified: Option<String>,
-    /// When the scrub of that disk last had read back all that lay in the chunk's slot; absent: never.
+    /// When the scrub of that disk last verified the chunk's whole slot; absent: never.
     slot_scrubbed: Option<String>,
     reason: Option<String>,
 }
@@ -174,7 +174,7 @@ impl OutputRecord for ChunkRecord {
 }
 
 impl ChunkRecord {
-    /// When the copy was read back that has waited longest for it; `None`: one was not since it was written.
+    /// The oldest verification time among the replicas; `None`: one was not verified since it was written.
     fn read_back(&self) -> Option<&str> {
         let present = self.copies.iter().filter(|copy| copy.state == "present");
         present.map(|copy| copy.verified.as_deref()).min().flatten()
@@ -311,7 +311,7 @@ fn known_moment(ms: u64) -> Option<String> {
     (ms > 0).then(|| moment(ms))
 }
 
-/// A node's name; its id if it is not known any more.
+/// A node's name; its id if it is no longer known.
 fn name(membership: &Membership, node: NodeId) -> String {
     membership.nodes.get(&node).map_or_else(|| node.to_string(), |node| node.name.clone())
 }

@@ -1,4 +1,4 @@
-//! `log`: what happened in a bucket, as far back as its history goes.
+//! `log`: the changes in a bucket, as far back as its history reaches.
 
 use super::records::address;
 use super::sources::must_be_folder;
@@ -95,7 +95,7 @@ pub(crate) async fn run(session: &CommandContext, args: LogArgs) -> Result<Tally
         if before.is_some() {
             continue;
         }
-        // Of a file that is there nothing may have happened for as long as is known.
+        // An existing file may have no changes in the retained history.
         if tally.is_nothing()
             && let Err(failure) = must_be_folder(&client, &remote, "").await
             && failure.exit != Exit::Usage

@@ -107,7 +107,7 @@ async fn below(
     Ok(tally)
 }
 
-/// The file of exactly this key: a key can be a file and a folder at once.
+/// The file of exactly this key: a key can be both a file and a directory.
 async fn itself(session: &CommandContext, client: &Client, remote: &Remote) -> Result<Tally, Failure> {
     let key = remote.key.clone();
     let mut pages = std::pin::pin!(listing::pages(client.clone(), remote.bucket.clone(), key, Some("/".to_owned())));
@@ -118,7 +118,7 @@ async fn itself(session: &CommandContext, client: &Client, remote: &Remote) -> R
     show(session, remote, page)
 }
 
-/// Prints a page, files and folders together in the order of their names.
+/// Prints a page, files and directories together in the order of their names.
 fn show(session: &CommandContext, remote: &Remote, page: FilesPage) -> Result<Tally, Failure> {
     let profile = remote.profile.as_deref();
     let mut tally = Tally::default();

@@ -1,4 +1,4 @@
-//! `mv`: moves within a cluster. Within a bucket up to 1,000 files in one step that no reader sees half of; between buckets each by itself, a
+//! `mv`: moves within a cluster. Within a bucket up to 1,000 files in one step that no reader sees half of; between buckets one by one, a
 //! copy and then a removal of exactly the version that was copied.
 
 use super::copy_file::{CopyEndpoints, CopyOutcome, copy};
@@ -45,8 +45,8 @@ pub(crate) async fn run(session: &CommandContext, args: MvArgs) -> Result<Tally,
     Ok(tally)
 }
 
-/// Moves files within their bucket, as many together as can be. The first step that fails is the last: what was moved is gone from the source,
-/// so the same command goes on from there.
+/// Moves files within their bucket, in batches as large as possible. Stops at the first failed step: moved files are gone from the source, so
+/// the same command resumes there.
 async fn within(session: &CommandContext, trip: CopyPlan) -> Result<Tally, Failure> {
     let CopyPlan { way, files, places } = trip;
     let mut batches = files.chunks(CHANGES_MAX);
@@ -102,7 +102,7 @@ fn rename(way: &CopyEndpoints, PlannedCopy { from, to, .. }: &PlannedCopy) -> Ba
     }
 }
 
-/// On the mark of a folder that has nowhere to go: it has no bytes that would be lost.
+/// Condition for a directory marker without a destination: it has no bytes to lose.
 fn empty() -> Condition {
     Condition { size: Some(0), ..Condition::default() }
 }

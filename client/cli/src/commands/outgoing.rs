@@ -1,4 +1,4 @@
-//! What `put` is to store: files, folders with everything below them, or standard input, and the key that each gets.
+//! What `put` stores: files, directories with everything below them, or standard input, and the key of each.
 
 use crate::address::{Address, Remote};
 use crate::context::CommandContext;
@@ -21,10 +21,10 @@ pub(super) enum UploadItem {
     Skip(PathBuf, &'static str),
 }
 
-/// A bucket is there, whether or not the folder that becomes it has files.
+/// A bucket exists whether or not the directory uploaded as it has files.
 const NOTHING: &str = "there is nothing in it";
 
-/// What an argument names, and where it goes.
+/// What an argument names, and its destination.
 pub(super) enum Source {
     File { path: PathBuf, key: String, length: u64 },
     Folder { path: PathBuf, prefix: String },
@@ -89,7 +89,7 @@ impl Source {
                     let name = destination.with_key(format!("{prefix}{}", file.name)).to_string();
                     Some(Ok(Target { name, source: file.path.display().to_string() }))
                 }
-                // What cannot be read takes no name, and is told when its turn comes.
+                // An unreadable entry takes no name, and is reported in its turn.
                 _ => None,
             })
         });

@@ -1,5 +1,5 @@
-//! `presign`: a URL with which somebody without a key can fetch or store one file for a time. Made here, without asking anybody:
-//! the gateway checks it when it is used.
+//! `presign`: a URL that lets a client without a key fetch or store one file for a limited time. Signed locally, without a
+//! request: the gateway checks it on use.
 
 use crate::address::Remote;
 use crate::context::CommandContext;

@@ -179,7 +179,7 @@ fn new_profile(flags: &ConnectionArgs, args: &AddArgs) -> Result<NewProfile, Fai
     })
 }
 
-/// The path from the root, of a file that is there: the profile is used from other folders.
+/// The absolute path of an existing file: the profile is used from other directories.
 fn whole_path(path: &Path) -> Result<String, Failure> {
     let whole = path.canonicalize().map_err(|error| Failure::local(path, "find it", &error))?;
     let text = whole.to_str().map(str::to_owned);

@@ -1,4 +1,4 @@
-//! `put`: local files into a bucket, streamed straight to the chunkservers.
+//! `put`: local files into a bucket, streamed directly to the chunkservers.
 
 use super::outgoing::{Source, UploadItem};
 use super::records::ActionRecord;
@@ -109,7 +109,7 @@ pub(crate) async fn run(session: &CommandContext, mut args: PutArgs) -> Result<T
     .await
 }
 
-/// Tells how far it is, and counts what was not sent because it was there.
+/// Reports progress, and counts the bytes not sent because they existed.
 struct Sent {
     all: crate::progress::TransferProgress,
     found: AtomicU64,
@@ -137,7 +137,7 @@ fn options(session: &CommandContext, sending: &StoreArgs, local: Option<&Metadat
     (PutOptions { attributes, condition, progress: Some(progress), ..PutOptions::default() }, sent)
 }
 
-/// What to do with a stream that cannot go straight.
+/// Advice for a stream that cannot be sent directly.
 const FILE_FIRST: &str = "store it in a file first, or put that with curl -T -";
 
 async fn from_stdin(
@@ -168,7 +168,7 @@ async fn from_stdin(
     Ok(ItemOutcome::Done(committed.length))
 }
 
-/// Marks a folder, as buckets do it: by a file without bytes whose key ends with a slash.
+/// Stores a directory marker: an empty file whose key ends with a slash.
 async fn mark_folder(
     session: &CommandContext,
     sending: &StoreArgs,
@@ -197,7 +197,7 @@ async fn mark_folder(
     Ok(ItemOutcome::Done(0))
 }
 
-/// Stores one file, or marks a folder.
+/// Stores one file or directory marker.
 pub(super) async fn from_file(
     session: &CommandContext,
     sending: &StoreArgs,

@@ -1,4 +1,4 @@
-//! A stored file: what it is, and its bytes from the beginning. They come straight from the chunkservers, or through a gateway where only
+//! A stored file: what it is, and its bytes from the beginning. They come directly from the chunkservers, or through a gateway where only
 //! gateways can decrypt them.
 
 use crate::address::Remote;
@@ -24,7 +24,7 @@ pub(super) async fn current(client: &Client, path: &FilePath) -> Result<FileInfo
     }
 }
 
-/// A folder is no file: says how to look at it.
+/// A directory is not a file: advises how to view it.
 pub(super) fn folder_hint(failure: Failure, remote: &Remote) -> Failure {
     let failure = failure.at(remote);
     match failure.exit {

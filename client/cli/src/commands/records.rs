@@ -12,7 +12,7 @@ use cairn_common::wire::master::{BucketInfo, ListedFile};
 use serde::Serialize;
 use std::collections::BTreeMap;
 
-/// What stands in the place of the counts of a bucket that this key may see only a part of.
+/// Shown instead of the counts of a bucket that this key may see only in part.
 const HIDDEN: &str = "hidden";
 
 /// The cell of a count of a bucket.
@@ -20,7 +20,7 @@ pub(super) fn count_cell(hidden: bool, count: impl ToString) -> String {
     if hidden { HIDDEN.to_owned() } else { count.to_string() }
 }
 
-/// Says what [`HIDDEN`] means, if it stands somewhere.
+/// Explains [`HIDDEN`] if the output has it.
 pub(super) fn explain_hidden(session: &CommandContext, hidden: bool) {
     if hidden {
         session.out.note("hidden: how much is in a bucket is shown to keys that may list all of it");
@@ -202,7 +202,7 @@ pub(super) struct ActionRecord {
     /// Its version.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) version: Option<u64>,
-    /// Durable copies of its least copied chunk.
+    /// Durable replicas of its least replicated chunk.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) replicas_durable: Option<u8>,
     /// Whether nothing was done because of `--dry-run`.

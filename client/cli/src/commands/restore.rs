@@ -1,5 +1,5 @@
-//! `restore` and `undo`: what there was is there again, by reference, whatever its size. What is replaced or removed by that is part of the
-//! history as well, so it can be undone.
+//! `restore` and `undo`: restore earlier contents by reference, whatever their size. What this replaces or removes enters the history too,
+//! so it can be undone.
 
 use super::copy_file::{CopyEndpoints, copy};
 use super::records::{ActionRecord, address};
@@ -77,7 +77,7 @@ pub(crate) async fn undo(session: &CommandContext, args: UndoArgs) -> Result<Tal
     let (at, only) = match &args.since {
         Some(when) => {
             let at = when.stamp(&client, &root.bucket).await.at(&root)?;
-            // A bucket that is younger goes back to its beginning.
+            // A younger bucket reverts to its creation.
             (at.max(client.bucket(&root.bucket).await.at(&root)?.created), None)
         }
         None => {
@@ -112,10 +112,10 @@ async fn last_change(client: &Client, root: &Remote) -> Result<(Stamp, Vec<Strin
     }
 }
 
-/// Goes through changes from the newest on, past those that were taken back and those that did it.
+/// Walks changes newest first, skipping undone changes and their undos.
 #[derive(Default)]
 struct EffectiveChanges {
-    /// Files that were brought back to a moment: what happened to them since does not count.
+    /// Files restored to a point in time: their changes since then do not count.
     back_to: BTreeMap<String, Stamp>,
     /// The last change that counts, with all of its files that were seen.
     last: Option<(Stamp, Vec<String>)>,
@@ -212,7 +212,7 @@ impl<'a> Rollback<'a> {
             let below = remote(client.clone(), self.root.clone(), Filter::default());
             below.filter(move |seen| future::ready(!is_own(seen))).boxed()
         };
-        // The file of exactly the address, and the mark of the folder, which is not below it.
+        // The file of exactly the address, and the directory marker, which is not below it.
         let mut keys = vec![self.root.key.clone(), self.root.prefix()];
         keys.dedup();
         keys.retain(|key| !key.is_empty());
@@ -239,7 +239,7 @@ impl<'a> Rollback<'a> {
         let info = match client.stat(path, Condition::default()).await {
             Ok(ReadOutcome::Here(info)) => info,
             Ok(ReadOutcome::NotModified(info)) => *info,
-            // That nothing was there is something else than that it is not known any more.
+            // A file that did not exist differs from history that has expired.
             Err(Error::Master(MasterError::Refused(Refusal::NoSuchFile(_) | Refusal::FileRemoved { .. }))) => {
                 return Ok(None);
             }
@@ -338,7 +338,7 @@ mod tests {
     #[test]
     fn only_what_was_taken_back_is_passed_over() {
         let made = [("c", 30, 0), ("b", 20, 0), ("a", 20, 0), ("b", 10, 0)];
-        // In the folder of `b` alone.
+        // In the directory of `b` alone.
         let of_b = [&[("b", 40, 19)], &made[..]].concat();
         assert_eq!(last(&of_b), at(30, &["c"]));
         assert_eq!(last(&[&[("c", 50, 29)], &of_b[..]].concat()), at(20, &["a"]));

@@ -96,7 +96,7 @@ async fn address_of(session: &CommandContext, args: &RmArgs, filter: &Filter, te
     Ok(tally)
 }
 
-/// Forgets what was removed below a folder before: its versions, and what the history keeps of it.
+/// Purges what was removed earlier below a directory: its versions and its history.
 async fn forget_removed(client: &Client, folder: &Remote, filter: &Filter) -> Result<(), Error> {
     let (bucket, prefix) = (&folder.bucket, folder.prefix());
     let wanted = |keys: BTreeSet<String>| -> Vec<Key> {
@@ -157,7 +157,7 @@ async fn remove(
                 ActionRecord { size: file.length, ..ActionRecord::of("rm", path) }.print(session)?;
                 tally.count(ItemOutcome::Done(file.length.unwrap_or(0)));
             }
-            // Somebody else was faster, below a folder; a name that was given must exist.
+            // Below a directory, another client was faster; an explicit name must exist.
             DeleteOutcome::Absent if args.force || args.recursive => tally.count(ItemOutcome::Skipped),
             // What the history kept of it has gone.
             DeleteOutcome::Absent if args.now => {

@@ -88,7 +88,7 @@ struct Values<'a> {
 pub(crate) fn run(session: &CommandContext, args: &S3ConfigArgs) -> Result<Tally, Failure> {
     let settings = session.clients.settings(None)?;
     let (endpoint, signer) = (endpoint(&settings)?, signer(&settings, &args.region.region)?);
-    // Whoever reads the settings may be in another folder.
+    // The settings may be used from another directory.
     let absolute = |path: &PathBuf| std::path::absolute(path).unwrap_or_else(|_| path.clone()).display().to_string();
     let ca_file = settings.ca_file.as_ref().map(absolute);
     let values = Values {

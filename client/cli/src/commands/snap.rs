@@ -1,4 +1,5 @@
-//! `snap`: snapshots of buckets. To make one takes no time and no room; what is replaced or removed afterwards stays with it.
+//! `snap`: snapshots of buckets. Creating one takes no time and no space; what is replaced or removed afterwards stays with
+//! it.
 
 use super::diff;
 use super::records::{ActionRecord, count_cell, explain_hidden};
@@ -119,7 +120,7 @@ async fn show(session: &CommandContext, text: &str) -> Result<Tally, Failure> {
     let remote = bucket(text)?;
     let client = session.clients.of(&remote).await?;
     let snapshots = client.snapshots(&remote.bucket).await.at(&remote)?;
-    // Who is shown the size of the bucket is shown theirs.
+    // Snapshot sizes are visible if the bucket's size is.
     let hidden = client.bucket(&remote.bucket).await.at(&remote)?.usage.visible().is_none();
     explain_hidden(session, hidden && !snapshots.is_empty());
     list(session, snapshots.into_iter().map(|snapshot| SnapshotRecord::new(snapshot, hidden)))

@@ -42,10 +42,10 @@ pub(super) type SourceFiles = BoxStream<'static, Result<SourceFile, Failure>>;
 pub(super) struct SourceFile {
     /// The file.
     pub(super) path: FilePath,
-    /// Its name below the source; `None`: the source itself. The mark of a folder, which some tools make beside a file of the same name,
+    /// Its name below the source; `None`: the source itself. A directory marker, which some tools make beside a file of the same name,
     /// has the empty name below it.
     pub(super) name: Option<String>,
-    /// Its length in bytes, if a listing told it.
+    /// Its length in bytes, if a listing gave it.
     pub(super) length: Option<u64>,
 }
 
@@ -54,7 +54,7 @@ pub(super) struct SourceFile {
 pub(super) struct Source {
     /// As it was given.
     given: Remote,
-    /// The same, or the folder above the wildcards in it.
+    /// The same, or the directory above the wildcards in it.
     pub(super) at: Remote,
     wildcards: Option<Wildcards>,
     recursive: bool,
@@ -161,7 +161,7 @@ pub(super) async fn must_be_folder(client: &Client, at: &Remote, instead: &str) 
     }
 }
 
-/// The file of exactly the address: a key can be a file and a folder at once.
+/// The file of exactly the address: a key can be both a file and a directory.
 async fn itself(client: Client, source: Remote) -> Result<Option<SourceFile>, Failure> {
     if source.is_bucket() || source.slash {
         return Ok(None);

@@ -26,7 +26,7 @@ impl StoreArgs {
         let mtime = local.and_then(|local| local.modified().ok()).map(|mtime| (MTIME, mtime_text(mtime)));
         let mode = local.map(|local| (MODE, format!("{:o}", local.mode())));
         let own = mtime.into_iter().chain(mode).map(|(name, value)| (name.to_owned(), value));
-        // Who states another means it.
+        // An explicit value wins.
         let user = own.chain(self.meta.iter().cloned()).collect();
         Attributes { content_type: self.content_type.clone(), user, ..Attributes::default() }
     }

@@ -1,4 +1,4 @@
-//! `tree`: keys as folders, indented. Works while the listing comes in, so its memory does not grow with it.
+//! `tree`: keys as directories, indented. Works while the listing comes in, so its memory does not grow with it.
 
 use crate::address::Remote;
 use crate::context::CommandContext;
@@ -84,7 +84,7 @@ pub(crate) async fn run(session: &CommandContext, args: OutlineArgs) -> Result<T
     Ok(tally)
 }
 
-/// The folders of `name` that were not shown for the name `before`, each with its level, and the last component.
+/// The directories of `name` that were not shown for the name `before`, each with its level, and the last component.
 fn new_folders(before: &mut Vec<String>, name: &str) -> (Vec<(usize, String)>, String) {
     let mut folders: Vec<String> = name.split('/').map(str::to_owned).collect();
     let own = folders.pop().unwrap_or_default();

@@ -28,7 +28,7 @@ pub(super) struct CompareOptions {
 /// One side.
 #[derive(Clone)]
 pub(super) enum Tree {
-    /// A folder.
+    /// A directory.
     Local(PathBuf),
     /// An address, with the client of its cluster.
     Remote(Remote, Client),

@@ -1,4 +1,4 @@
-//! `uploads`: multipart uploads that were begun and neither completed nor given up. Their parts take room until then.
+//! `uploads`: multipart uploads that were neither completed nor aborted. Their parts take space until then.
 
 use super::records::{ActionRecord, address};
 use crate::address::Remote;

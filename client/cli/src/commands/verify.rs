@@ -84,7 +84,7 @@ pub(crate) async fn run(session: &CommandContext, args: VerifyArgs) -> Result<Ta
         let from = root.with_key(file.path.key.as_str());
         let place = places.as_ref().map(|places| places.of(file.name.as_deref(), file.length == Some(0)));
         let place = place.transpose().map_err(|error| error.at(&from))?;
-        // The mark of a folder has no bytes to compare.
+        // A directory marker has no bytes to compare.
         let local = place.filter(|place| !place.is_folder).map(|place| place.root.join(place.relative));
         Ok(Item { client: client.clone(), from, local })
     };

@@ -1,5 +1,4 @@
-//! `put` and `get` through a gateway: see `gateway_client`. A long file goes in pieces, and one whose upload was broken off, even by `kill -9`, goes on
-//! where it was.
+//! `put` and `get` through a gateway: see `gateway_client`. A long file is sent in pieces. An interrupted upload resumes, even after `kill -9`.
 
 use super::reading::current;
 use super::records::ActionRecord;
@@ -66,7 +65,7 @@ impl Upload<'_> {
         self.relay.put(&self.new, body).await
     }
 
-    /// In pieces, behind those that an earlier upload of the same file brought there. Returns how many bytes that were, too.
+    /// Uploads in pieces, resuming an earlier upload of the same file. Also returns the bytes that were skipped.
     async fn in_pieces(&self) -> Result<(StoredFile, u64), Failure> {
         let length = self.before.len();
         let mut kept = self.kept().await;
@@ -134,7 +133,7 @@ impl Upload<'_> {
         })
     }
 
-    /// Whether what an upload became is still what is there: its answer may be from long ago.
+    /// Whether the upload's result is still the current version: its response may be old.
     async fn is_current(&self, receipt: &StoredFile) -> Result<bool, Failure> {
         match current(self.client, &self.new.path).await {
             Ok(info) => Ok(receipt.version == Some(info.stamp.0)),
@@ -166,9 +165,9 @@ impl Upload<'_> {
 
 /// How an interrupted upload resumes.
 enum ResumeOutcome {
-    /// Behind so many bytes.
+    /// After this many bytes.
     At(ResumePoint, u64),
-    /// It is the file that is there.
+    /// It is the current file.
     Done(StoredFile),
     /// It does not.
     Nowhere,

@@ -1,7 +1,7 @@
 //! `watch`: what happens in a bucket, as it happens.
 //!
-//! It asks again and again, from where it is: so it misses nothing whoever leads, and costs the masters one look each time. Only if it
-//! was away for longer than the bucket's history goes back is something missing, and then it says so and ends.
+//! It polls from its position, so leader changes lose nothing, and each poll costs the masters one read. Changes are missed only if it
+//! was away for longer than the bucket's history reaches; then it reports that and ends.
 
 use super::log::ChangeRecord;
 use crate::address::Remote;
@@ -48,7 +48,7 @@ pub(crate) async fn run(session: &CommandContext, args: WatchArgs) -> Result<Tal
     }
 }
 
-/// Shows what happens behind a position for as long as it can.
+/// Shows the changes after a position for as long as it can.
 async fn follow(
     session: &CommandContext,
     client: &Client,
@@ -60,7 +60,7 @@ async fn follow(
     loop {
         let page = match client.events(&remote.bucket, &remote.key, after.clone(), LIST_MAX_KEYS).await {
             Ok(page) => page,
-            // It was there, and will be again: what happens meanwhile is told then.
+            // The outage is temporary: changes in between are shown afterwards.
             Err(error) if after.is_some() && error.kind().is_retryable() => {
                 if !is_away {
                     session.out.note(&format!("{error}; what happens is shown when there is an answer"));

@@ -1,8 +1,8 @@
 //! The way through a gateway's HTTP API, for clients that reach the masters and not the chunkservers: `--direct`.
 //!
-//! Only bytes of files go this way; names, rights and manifests are still asked of the masters. So what comes back is checked here,
-//! chunk by chunk, against the manifest that the masters gave. Of a part of a chunk no hash is known: there the gateway is believed.
-//! What is sent carries its SHA-256, which the gateway compares before anything is visible.
+//! Only file data takes this path; names, rights and manifests still come from the masters. So downloads are checked here, chunk by
+//! chunk, against the masters' manifest. A partial chunk has no known hash: there the gateway is trusted. What is sent carries its
+//! SHA-256, which the gateway compares before anything is visible.
 
 mod new_file;
 pub(crate) mod resume_file;
@@ -29,11 +29,11 @@ use serde::Deserialize;
 use std::net::IpAddr;
 use std::time::Duration;
 
-/// Bytes of a body that goes in one request; longer ones go in pieces of this size, as a resumable upload.
+/// Largest body sent in one request; longer ones are sent in pieces of this size, as a resumable upload.
 pub(crate) const PIECE_BYTES: u64 = 16 << 20;
-/// Pieces that one upload may have, by the API's limit with some room.
+/// Pieces that one upload may have, by the API's limit less a margin.
 const PIECES_MAX: u64 = cairn_common::limits::APPENDED_PARTS_MAX as u64 * 9 / 10;
-/// How long an answer to one request may take, besides the sending of its body, and how long the body of an answer may stand still.
+/// Timeout for a response, not counting the time to send the request body, and for a stalled response body.
 pub(super) const PATIENCE: Duration = Duration::from_secs(120);
 /// Slowest that a body is sent, in bytes a second.
 const PACE_BYTES: u64 = 64 << 10;
@@ -54,7 +54,7 @@ pub(crate) struct StoredFile {
     pub(crate) etag: String,
     /// Its version.
     pub(crate) version: Option<u64>,
-    /// Durable copies of its least copied chunk.
+    /// Durable replicas of its least replicated chunk.
     pub(crate) replicas_durable: Option<u8>,
 }
 
@@ -70,7 +70,7 @@ impl From<&Committed> for StoredFile {
 
 /// How far an upload in pieces is.
 pub(crate) enum UploadProgress {
-    /// So many bytes are there.
+    /// This many bytes are stored.
     At(u64),
     /// It is a file.
     Done(StoredFile),
@@ -130,7 +130,7 @@ impl GatewayClient {
         Ok(receipt(answer.headers()))
     }
 
-    /// Begins an upload in pieces; returns where it goes on, and how large each piece is to be.
+    /// Begins an upload in pieces; returns where to send them, and how large each piece is to be.
     pub(crate) async fn begin(&self, file: &NewFile, length: u64) -> Result<(String, u64), Failure> {
         let piece = length.div_ceil(PIECES_MAX).max(PIECE_BYTES);
         if piece > 16 * PIECE_BYTES {
@@ -180,7 +180,7 @@ impl GatewayClient {
         })
     }
 
-    /// Gives an upload up. One that cannot be given up now ends by itself.
+    /// Aborts an upload. If that fails, the upload expires.
     pub(crate) async fn give_up(&self, place: &str) {
         let headers = named([tus()]);
         if let Err(failure) = self.call(Method::DELETE, place, &headers, Bytes::new()).await {
@@ -227,7 +227,7 @@ fn tus() -> (&'static str, String) {
     ("tus-resumable", "1.0.0".to_owned())
 }
 
-/// Whether what is sent to a URL is read by nobody on the way: over TLS, or within this machine.
+/// Whether traffic to a URL is safe from eavesdropping: over TLS, or within this machine.
 fn keeps_secrets(endpoint: &str) -> bool {
     let Ok(uri) = endpoint.parse::<http::Uri>() else { return false };
     let host = uri.host().unwrap_or_default().trim_start_matches('[').trim_end_matches(']');

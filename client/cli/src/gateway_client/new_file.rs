@@ -1,4 +1,4 @@
-//! What a file is to be that is stored through a gateway: told in headers, or in the metadata of a resumable upload, which has fewer words.
+//! Attributes of a file stored through a gateway: sent in headers, or in a resumable upload's more limited metadata.
 
 use crate::failure::{Exit, Failure};
 use base64::Engine as _;
@@ -38,7 +38,7 @@ impl NewFile {
         Ok(standard.chain(user).collect())
     }
 
-    /// `Upload-Metadata`; `None`: there is nothing to tell.
+    /// `Upload-Metadata`; `None`: there is nothing to send.
     pub(super) fn metadata(&self) -> Result<Option<String>, Failure> {
         let untold = self.only_headers().into_iter().find(|(_, value)| value.is_some()).map(|(name, _)| name);
         if let Some(name) = untold.or((!self.attributes.tags.is_empty()).then_some("labels")) {

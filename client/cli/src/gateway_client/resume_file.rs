@@ -1,8 +1,8 @@
-//! Uploads through a gateway that are not finished: where each goes on, in a file of its own below `$XDG_STATE_HOME/cairn/uploads`.
+//! Unfinished uploads through a gateway: where each resumes, in a file of its own below `$XDG_STATE_HOME/cairn/uploads`.
 //!
-//! Its name follows from everything that the upload is made of: the cluster, the address, what is stored with the file, and which state of
-//! which local file it is, by the marks that every change of it moves. So what is found there belongs to the very same bytes, or is
-//! not found. Nothing depends on these files: without them an upload begins anew.
+//! Its name is derived from all inputs of the upload: the cluster, the address, what is stored with the file, and which state of which
+//! local file it is, by attributes that every change updates. So what is found there belongs to the very same bytes, or is not found.
+//! Nothing depends on these files: without them an upload restarts.
 
 use cairn_common::limits::APPENDED_UPLOAD_MS;
 use serde::{Deserialize, Serialize};
@@ -17,7 +17,7 @@ const MAX_BYTES: u64 = 16 << 10;
 /// Files that are looked at to find old ones.
 const LOOKED_AT_MAX: usize = 1000;
 
-/// Where an upload goes on.
+/// Where an upload resumes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ResumePoint {
@@ -56,8 +56,8 @@ pub(crate) fn name(parts: &[&str], file: &Metadata) -> String {
 }
 
 impl ResumeFile {
-    /// What is kept under a name; empty at first. `None`: another process works at it. Removes what is so old that the upload has
-    /// ended by itself, as of `now`.
+    /// Opens the state under a name; empty at first. `None`: another process is using it. Removes the state of uploads that have
+    /// expired as of `now`.
     pub(crate) fn open(folder: &Path, name: &str, now: SystemTime) -> io::Result<Option<ResumeFile>> {
         DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
         remove_old(folder, now)?;
@@ -70,7 +70,7 @@ impl ResumeFile {
         Ok((locked && same).then_some(ResumeFile { file, path }))
     }
 
-    /// Where the upload goes on, if it was begun.
+    /// Where the upload resumes, if it was begun.
     pub(crate) fn place(&mut self) -> Option<ResumePoint> {
         let mut text = Vec::new();
         self.file.rewind().ok()?;
@@ -78,7 +78,7 @@ impl ResumeFile {
         serde_json::from_slice(&text).ok()
     }
 
-    /// Keeps where it goes on. Not synced: what is lost with the machine only costs that the upload begins anew.
+    /// Saves where it resumes. Not synced: losing it in a crash only restarts the upload.
     pub(crate) fn keep(&mut self, place: &ResumePoint) -> io::Result<()> {
         self.file.set_len(0)?;
         self.file.rewind()?;
@@ -113,7 +113,7 @@ mod tests {
         ResumePoint { place: text.to_owned(), piece: 5 }
     }
 
-    /// The time of the newest change below a folder.
+    /// The time of the newest change below a directory.
     fn now(folder: &Path) -> SystemTime {
         std::fs::metadata(folder).unwrap().modified().unwrap()
     }

@@ -1,4 +1,4 @@
-//! Storing a stream through a gateway. One that is broken off begins anew: it may not come a second time as it was.
+//! Storing a stream through a gateway. An interrupted one restarts: its bytes may differ the second time.
 
 use super::{GatewayClient, NewFile, PIECE_BYTES, StoredFile};
 use crate::failure::{Exit, Failure};

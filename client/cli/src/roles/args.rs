@@ -242,7 +242,7 @@ pub(super) struct RoleArgs {
     pub(super) log_format: Option<LogFormat>,
 }
 
-/// Arguments that say the same in two ways: one that was given stands for both.
+/// Arguments that set the same thing in two ways: giving one counts for both.
 const SAME: [&str; 2] = ["disk", "disks"];
 /// Arguments that no file can set.
 const NOT_IN_FILES: [&str; 3] = ["config", "help", "version"];
@@ -312,7 +312,7 @@ fn flags_of_file(file: &Path, role: &clap::Command, given: &ArgMatches) -> anyho
     Ok(flags)
 }
 
-/// What clap says, without how it is called: nobody called it with that.
+/// The error from clap without the usage, which does not apply here.
 fn in_one_line(error: &clap::Error) -> String {
     let told = error.to_string();
     let first = told.split("\n\n").next().unwrap_or_default();

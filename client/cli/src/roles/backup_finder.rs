@@ -1,10 +1,10 @@
 //! Finding the newest backup of the masters' state that chunkservers keep, when every master is lost.
 //!
-//! The chunkservers go on serving reads, and a holder of the cluster's key can derive theirs: so it asks them, as a master would,
-//! what they hold in the masters' own domain, and reads the pieces. Each says what it is of; the newest backup of which every
-//! piece is there, and opens, and makes up the whole with the right hash, is the one. Nothing has to be remembered anywhere, and a
-//! chunkserver that is lost, or a piece that is damaged, only costs a look at the next copy or the next older backup. So does one
-//! that is somebody else's: whatever pieces it makes up, only what opens under the cluster's key counts.
+//! The chunkservers keep serving reads, and a holder of the cluster's key can derive theirs: so it lists, as a master would, what
+//! they hold in the masters' own domain, and reads the pieces. Each names its backup. It picks the newest backup whose pieces all
+//! exist, decrypt, and add up to the right hash. Nothing has to be remembered anywhere, and a chunkserver that is lost, or a piece
+//! that is damaged, only costs trying the next replica or the next older backup. So does a foreign one: whatever pieces it forges,
+//! only what decrypts under the cluster's key counts.
 
 use anyhow::{bail, ensure};
 use bytes::Bytes;
@@ -40,7 +40,7 @@ struct Holder {
 /// Which holders have a chunk, by their place in the list.
 type Found = BTreeMap<ChunkAddress, Vec<usize>>;
 
-/// What says that it is of one backup, by the number that it says it has. Anybody can say that.
+/// Chunks that claim to belong to one backup, by claimed piece number. Claims can be forged.
 type Claims = BTreeMap<u32, Vec<ChunkAddress>>;
 
 /// Chunkservers that answer to the cluster's key.
@@ -116,7 +116,7 @@ impl BackupFinder {
         let mut options = std::fs::OpenOptions::new();
         let mut out = options.create(true).write(true).truncate(true).mode(0o600).open(file)?;
         let whole = RealDisk.open(file, OpenMode::Read)?;
-        // It will hold every secret of the cluster. Without a name it goes with this process, however that ends.
+        // It will hold every secret of the cluster. Unlinked, it disappears with this process, however that ends.
         RealDisk.remove(file)?;
         let read = async |address: ChunkAddress| {
             let holders = found.get(&address).map_or(&[][..], Vec::as_slice);
@@ -195,7 +195,7 @@ impl Holder {
     }
 }
 
-/// Asks who is there as anybody may, then comes as a master.
+/// Asks anonymously which node it is, then connects as a master.
 async fn connect(
     address: &str,
     key: &ClusterKey,
@@ -238,7 +238,7 @@ mod tests {
         let content: Vec<u8> = (0..PIECE_BYTES * 2).map(|n| (n >> 9) as u8).collect();
         let (own, forged) = (sealed(1, &content), sealed(2, &[7; PIECE_BYTES as usize * 4]));
         assert!(own.len() < forged.len());
-        // Whoever comes first, or last, is not the one for that.
+        // Arriving first or last does not decide which piece wins.
         for order in [[&forged, &own], [&own, &forged]] {
             let (mut chunks, mut claims) = (BTreeMap::new(), Claims::new());
             for piece in order.into_iter().flatten() {

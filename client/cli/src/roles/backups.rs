@@ -2,10 +2,10 @@
 //!
 //! The leader writes its state as a file into a bucket of the masters' own: written, placed, repaired, scrubbed and collected as
 //! every other file is, and referred to by the state itself. What makes it different is inside (`cairn_common::backup::pieces`):
-//! each of its chunks is sealed, and says of itself what it is. The newest two are kept, so that one is whole at any moment.
+//! each of its chunks is encrypted and self-describing. The newest two are kept, so that one is always complete.
 //!
-//! A backup holds the bytes of its files. While the disks are short of room only the newest is kept, and the next is made as soon as removed files wait for
-//! nothing but it: they are free when it goes. Full disks have room for backups (`RESERVE_PERCENT`).
+//! A backup holds the bytes of its files. While the disks are short of space only the newest is kept, and the next is made as soon as removed files wait
+//! for nothing but it: they are freed with it. Full disks have space for backups (`RESERVE_PERCENT`).
 
 use anyhow::Context as _;
 use bytes::Bytes;
@@ -30,15 +30,15 @@ use std::time::Duration;
 
 /// Longest pause between two looks whether a backup is due.
 const LOOK: Duration = Duration::from_secs(600);
-/// How soon it is seen that a backup would make room.
+/// How often to check whether a backup would free space.
 const LOOK_AT_ROOM: Duration = Duration::from_secs(5);
-/// After a backup that made room, the next one waits so many times as long as it took.
+/// After a backup that freed space, the next one waits this many times as long as it took.
 const RESTS: u32 = 20;
 /// Backups that are kept.
 const KEPT: usize = 2;
 /// What the bytes of a backup's files are held for.
 const PURPOSE: &str = "a backup that chunkservers keep";
-/// A backup holds the bytes of its files until it is replaced. If that does not come about, they are not kept for ever.
+/// A backup holds the bytes of its files until it is replaced. If that never happens, the hold expires.
 const HOLD: Duration = Duration::from_secs(30 * 24 * 3600);
 
 /// Keeps backups while the master of this process leads.
@@ -49,7 +49,7 @@ pub(super) struct BackupTask {
     pub(super) remote: Arc<RemoteMaster>,
     pub(super) node: NodeId,
     pub(super) transport: Arc<dyn Transport>,
-    /// The cluster's key at the last look: when it is replaced, who has only the new one needs a backup too.
+    /// The cluster key at the last check: after a rotation, a holder of only the new key needs a backup too.
     pub(super) last_key: Mutex<Option<[u8; 32]>>,
     pub(super) clock: Arc<dyn Clock>,
     pub(super) random: Arc<dyn Random>,
@@ -101,7 +101,7 @@ impl BackupTask {
         kept
     }
 
-    /// Makes a backup if the newest one is old enough, or if a new one makes room.
+    /// Makes a backup if the newest one is old enough, or if a new one frees space.
     async fn keep_if_due(&self, client: &Client, makes_room: bool) -> anyhow::Result<Option<Stamp>> {
         let bucket = BucketName::new(pieces::BUCKET).expect("a constant that is a name");
         let kept = match kept_in(client, &bucket).await {
@@ -111,7 +111,7 @@ impl BackupTask {
             }
             kept => kept.context("what is kept")?,
         };
-        // A clock that is behind does not put it off for ever.
+        // A clock that is behind does not delay it indefinitely.
         let now_ms = self.clock.wall_ms().max(self.own.status().stamp.ms());
         let age_ms = |newest: &ListedFile| u128::from(now_ms.saturating_sub(newest.stamp.ms()));
         let key = self.own.cluster_key();
@@ -123,7 +123,7 @@ impl BackupTask {
         let stamp = self.keep(client, &bucket, &key).await?;
         *self.last_key.lock().unwrap_or_else(PoisonError::into_inner) = Some(*key.expose());
         let kept = kept_in(client, &bucket).await.context("what is kept now")?;
-        // The new one is whole, so that the one before can go if its room is needed.
+        // The new one is complete, so the previous one can be removed for space.
         let old = &kept[..kept.len().saturating_sub(if self.own.is_short_of_room() { 1 } else { KEPT })];
         if !old.is_empty() {
             let files = old.iter().map(|file| (file.key.clone(), Condition::default())).collect();

@@ -1,8 +1,8 @@
-//! Which cluster a process belongs to: the one in its data folder, the one it is told to join, or a new one.
+//! Which cluster a process belongs to: the one in its data directory, the one it is told to join, or a new one.
 //!
-//! An empty data folder may be one that is not mounted. A cluster made there would answer in place of the old one, with nothing in it.
-//! So an empty folder means a new cluster only while nothing speaks against that: no disk that knows a cluster, no token to join one, and
-//! no `--require-data`.
+//! An empty data directory may be one that is not mounted. A cluster made there would answer in place of the old one, with nothing in it.
+//! So an empty directory means a new cluster only while nothing speaks against that: no disk that knows a cluster, no token to join one,
+//! and no `--require-data`.
 
 use super::first::First;
 use super::identity::{DataFolder, Identity};
@@ -20,7 +20,7 @@ use cairn_common::wire;
 use cairn_master::{Bootstrap, MasterServer};
 use std::path::Path;
 
-/// The identity of this node. A folder that has none gets one, and keeps it.
+/// The identity of this node. A directory that has none gets one, and keeps it.
 pub(super) async fn identity(shared: &Shared, data: &DataFolder) -> anyhow::Result<Identity> {
     if let Some(identity) = data.identity(&RealDisk)? {
         return Ok(identity);
@@ -49,7 +49,7 @@ pub(super) async fn identity(shared: &Shared, data: &DataFolder) -> anyhow::Resu
     Ok(identity)
 }
 
-/// Refuses a data folder without an identity if there must be one. Nothing is made there.
+/// Refuses a data directory without an identity if there must be one. Nothing is created there.
 pub(super) fn check_required(settings: &RoleSettings) -> anyhow::Result<()> {
     let data = &settings.data;
     if settings.require_data && !RealDisk.exists(&data.join("node.json")).with_context(|| data.display().to_string())? {
@@ -62,7 +62,7 @@ pub(super) fn check_required(settings: &RoleSettings) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Refuses to make a cluster, or to join one, where something says that this node has data already, which is not in its data folder.
+/// Refuses to create or join a cluster if there are signs that this node already has data, which is not in its data directory.
 pub(super) fn check_first_start(settings: &RoleSettings, data: &DataFolder) -> anyhow::Result<()> {
     if RealDisk.exists(&data.file("node.json"))? {
         return Ok(());

@@ -1,7 +1,7 @@
 //! What a new cluster begins with, if the environment says so: its first access key and its first buckets.
 //!
-//! Containers and scripts that set up a whole system know the key before there is a cluster. They say it by variables and not by flags,
-//! which every user of the machine can see. A cluster that is there already is not changed by them.
+//! Containers and scripts that set up a whole system know the key before there is a cluster. They pass it in variables, not in flags,
+//! which every user of the machine can see. They do not change an existing cluster.
 
 use crate::profile::{Credential, key_file, pair};
 use anyhow::{Context as _, anyhow, bail};
@@ -13,7 +13,7 @@ use cairn_master::check_key_pair;
 pub(super) struct First {
     /// Id and secret of the first access key; `None`: new ones are made.
     pub(super) key: Option<(String, String)>,
-    /// Buckets that are there from the start.
+    /// Buckets created with the cluster.
     pub(super) buckets: Vec<BucketName>,
 }
 

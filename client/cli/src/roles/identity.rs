@@ -1,4 +1,4 @@
-//! Who this process is: kept in its data folder, got from a join, or made with a new cluster.
+//! The identity of this process: kept in its data directory, obtained by a join, or created with a new cluster.
 
 use super::modes;
 use anyhow::{Context as _, bail};
@@ -40,10 +40,10 @@ struct IdentityFile {
 const FORMAT: u8 = 1;
 const FORMAT_OF_TWO: u8 = 2;
 
-/// Files of a data folder that hold secrets.
+/// Files of a data directory that hold secrets.
 const SECRETS: [&str; 3] = ["node.json", "cluster.key", "admin.key"];
 
-/// Looks whether another process has let go of a folder, and the pause between them: ten seconds in all.
+/// Checks whether another process has released a directory, and the pause between them: ten seconds in all.
 const LOOKS: u32 = 50;
 const PAUSE: Duration = Duration::from_millis(200);
 
@@ -52,7 +52,7 @@ fn in_use(path: &Path) -> String {
 }
 
 /// Refuses a file with a secret that any user of the machine may have read. What only its group could read is narrowed with the rest of the
-/// folder: volumes of containers are given to a group at each start.
+/// directory: volumes of containers are given to a group at each start.
 fn refuse_exposed(path: &Path) -> anyhow::Result<()> {
     let shown = path.display();
     match std::fs::metadata(path) {
@@ -64,19 +64,19 @@ fn refuse_exposed(path: &Path) -> anyhow::Result<()> {
     }
 }
 
-/// The data folder of a process, held against every other process while this lives.
+/// The data directory of a process, locked against every other process while this lives.
 pub(super) struct DataFolder {
     path: PathBuf,
     _lock: Box<dyn cairn_common::seam::DiskFile>,
 }
 
 impl DataFolder {
-    /// Makes the folder if it is not there, and takes it. Refused if others may read its secrets.
+    /// Creates the directory if it is missing, and locks it. Refused if others may read its secrets.
     pub(super) fn open(disk: &dyn Disk, path: &Path) -> anyhow::Result<DataFolder> {
         DataFolder::take(disk, path)?.with_context(|| in_use(path))
     }
 
-    /// The same, and waits for another process that is about to end: one that was killed may take seconds to let go of a slow disk.
+    /// The same, and waits for another process that is about to end: one that was killed may take seconds to release a slow disk.
     pub(super) async fn wait_for(disk: &dyn Disk, path: &Path, clock: &dyn Clock) -> anyhow::Result<DataFolder> {
         for look in 0..LOOKS {
             if let Some(data) = DataFolder::take(disk, path)? {
@@ -100,14 +100,14 @@ impl DataFolder {
         if lock.lock().is_err() {
             return Ok(None);
         }
-        // On a file system without modes everything looks exposed, and nobody could mend it.
+        // On a file system without modes everything looks exposed, and that cannot be fixed.
         if modes::can_be_narrowed(&file) {
             SECRETS.iter().try_for_each(|name| refuse_exposed(&path.join(name)))?;
         }
         Ok(Some(DataFolder { path: path.to_owned(), _lock: lock }))
     }
 
-    /// Where something of this folder is.
+    /// The path of a file in this directory.
     pub(super) fn file(&self, name: &str) -> PathBuf {
         self.path.join(name)
     }

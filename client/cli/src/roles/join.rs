@@ -83,7 +83,7 @@ pub(super) async fn join(shared: &Shared, masters: &[String]) -> anyhow::Result<
     }
 }
 
-/// What to do if the masters were not reached because their certificates are not trusted. A token is often copied without those behind it.
+/// Advice if the masters were not reached because their certificates are not trusted. A token is often copied without those after it.
 fn untrusted(reason: &str, token: &Path) -> Option<String> {
     reason.contains("certificate").then(|| {
         format!(

@@ -1,5 +1,4 @@
-//! What is served on a port whose role has not started yet: whether it is ready can be asked from the first moment on, and other requests wait
-//! for the start a while.
+//! Routes of a port whose role has not started yet: readiness can be queried from the start, and other requests wait a while for the role.
 
 use axum::Router;
 use axum::extract::Request;
@@ -21,7 +20,7 @@ impl LateRoutes {
         let _ = self.0.set(routes);
     }
 
-    /// What the port serves, from now on. Until the role has started, requests wait for `patience` and are told then to come again.
+    /// What the port serves, from now on. Until the role has started, requests wait for `patience` and are then told to retry.
     pub(super) fn router(&self, health: &Health, patience: Duration) -> Router {
         let (late, health) = (self.clone(), health.clone());
         Router::new().fallback(move |request: Request| {

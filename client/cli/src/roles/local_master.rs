@@ -1,5 +1,5 @@
-//! The masters as a process sees them that is one itself: its own member first, the one that leads for the rest. And the other way
-//! round: what such a process answers to those who ask it as a master while it waits outside of the group.
+//! How a process with the master role reaches the masters: its own member first, the leader for the rest. Also what such a process
+//! answers to callers while it is on standby outside the Raft group.
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -13,8 +13,8 @@ use cairn_common::wire::master::{Caller, Master, MasterCall, MasterError, Master
 use cairn_master::{MasterFrames, MasterServer};
 use std::sync::Arc;
 
-/// Asks the member in this process, which answers every question by itself and every command while it leads; what it cannot do
-/// goes to the others.
+/// Calls the member in this process, which answers every query itself and every command while it leads; the rest is forwarded
+/// to the others.
 pub(super) struct LocalMaster {
     own: Arc<MasterServer>,
     others: Arc<RemoteMaster>,
@@ -25,8 +25,8 @@ impl LocalMaster {
         LocalMaster { own, others }
     }
 
-    /// Asks the others, whoever they are by now: when this process started, its own log may not have been applied far enough to
-    /// name them. The state of one that is not in the group grows old, and names nobody who is not known.
+    /// Calls the other masters as currently known: when this process started, its log may not have been applied far enough to
+    /// name them. The state of a node outside the group grows stale, and names no new masters.
     async fn forward(&self, caller: &Caller, call: MasterCall) -> Result<MasterReply, MasterError> {
         let known = self.own.other_masters();
         if !known.is_empty() && (self.own.can_answer() || self.others.nearest().is_none()) {
@@ -55,8 +55,8 @@ impl Master for LocalMaster {
     }
 }
 
-/// The master of this process for those outside. While it waits it has no state: it names a master that has one, and asks that one
-/// who the holder of an access key is, so that clients may be given the address of any node.
+/// The master of this process for remote callers. On standby it has no state: it names a master that has one, and looks up access
+/// keys there, so that clients may be given the address of any node.
 pub(super) struct LocalMasterFrames {
     frames: MasterFrames,
     own: Arc<MasterServer>,
@@ -96,7 +96,7 @@ impl Verifier for LocalMasterFrames {
         let request = MasterRequest::Credential { access: access.clone() };
         match self.others.call(&Caller::Node(self.node), MasterCall { actor: None, request }).await {
             Ok(MasterReply::Credential(found)) => Ok(found.map(|found| key_secret(&found.secret))),
-            // Nobody answers.
+            // No master answers.
             _ => known,
         }
     }

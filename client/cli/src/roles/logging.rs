@@ -1,7 +1,7 @@
 //! The log of a server: standard error, and the access log apart from it on standard output.
 //!
-//! What goes to systemd's journal begins with `<N>`, which is taken off there and says how bad a line is (sd-daemon(3)). Without it the journal
-//! has one level for all lines.
+//! Lines for systemd's journal begin with `<N>`, the priority, which the journal strips (sd-daemon(3)). Without it the journal has one level
+//! for all lines.
 
 use super::args::LogFormat;
 use rustix::fd::AsFd;
@@ -26,7 +26,7 @@ pub(super) fn start(format: LogFormat, access_log: bool) {
     }
 }
 
-/// Tells why a server does not start, or ends. `text` has whole lines.
+/// Reports why a server does not start, or ends. `text` has whole lines.
 pub(super) fn complain(text: &str) {
     let level = journal_has_errors().then_some(ERROR);
     let _ = io::stderr().write_all(&with_level(text.as_bytes(), level));

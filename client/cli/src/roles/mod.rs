@@ -1,7 +1,7 @@
 //! The server roles: what a process runs, put together from the crates that do the work.
 //!
 //! `cairn server` runs all of them in one process; `cairn master`, `cairn chunkserver` and `cairn gateway` run one each. All are
-//! the same start: settings, identity (from the folder, from a join, or of a new cluster), listeners, then master,
+//! the same start: settings, identity (from the directory, from a join, or of a new cluster), listeners, then master,
 //! chunkserver and gateway in this order, each using the one before through memory.
 
 mod announce;
@@ -51,7 +51,7 @@ pub(crate) fn command() -> clap::Command {
 /// Runs the role that the arguments name until the process is told to stop.
 pub(crate) fn main(arguments: Vec<OsString>) -> ExitCode {
     modes::begin();
-    // A role takes flags only, so that a word behind it is a verb.
+    // A role takes flags only, so a word after it is a verb.
     let is_restore =
         arguments.get(1).is_some_and(|role| role == "master") && arguments.get(2).is_some_and(|verb| verb == "restore");
     let ended = if is_restore {

@@ -1,27 +1,27 @@
 //! Whose eyes the files of a server are for: its own user's.
 //!
-//! What a server writes has names, small files and secrets in it, and much of it is written by RocksDB, which asks nobody for a mode. So
-//! the process has a umask that leaves nothing to others, and what an earlier release or another hand left open is narrowed when the
-//! process starts. What it cannot narrow, because it belongs to somebody else or lies on a file system without modes, is named
-//! in the log, and used all the same: such a volume is somebody's decision.
+//! What a server writes contains names, small files and secrets, and RocksDB, which takes no file mode, writes much of it. So the
+//! process has a umask that denies others all access, and at start it narrows what an earlier release or an operator left open. What it
+//! cannot narrow, because it has another owner or is on a file system without modes, is logged and still used: such a volume is the
+//! operator's decision.
 
 use std::fs::{DirEntry, Metadata, Permissions};
 use std::io;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
-/// Bits of a mode that speak of anybody but the owner.
+/// Mode bits for group and others.
 const OTHERS: u32 = 0o077;
-/// Folders that servers make in a data folder and on a disk. Others there are somebody else's.
+/// Directories that servers create in a data directory and on a disk. Any others are not theirs.
 const OWN_FOLDERS: [&str; 4] = ["master", "tls", "packs", "index"];
-/// Certificates to trust, which people copy to where clients find them.
+/// Certificates to trust, which operators copy to where clients find them.
 const PUBLIC: &str = "ca.pem";
 /// Made with many file systems, and root's.
 const LOST_AND_FOUND: &str = "lost+found";
 /// Files that are looked at for one that this process may not open.
 const LOOKS_MAX: usize = 100_000;
 
-/// From here on files and folders are made for the eyes of this process's user alone.
+/// From here on, new files and directories are private to this process's user.
 pub(super) fn begin() {
     rustix::process::umask(rustix::fs::Mode::from_raw_mode(OTHERS));
 }
@@ -30,7 +30,7 @@ fn own_user() -> u32 {
     rustix::process::geteuid().as_raw()
 }
 
-/// What stays open to others: how many files and folders, and the first of them with the reason.
+/// What stays open to others: how many files and directories, and the first of them with the reason.
 #[derive(Default)]
 struct Open {
     count: usize,
@@ -68,12 +68,12 @@ fn set_mode(path: &Path, mode: u32) -> Result<(), &'static str> {
     }
 }
 
-/// Whether a file of this process can be made its owner's alone, where it lies.
+/// Whether a file of this process can be made private on its file system.
 pub(super) fn can_be_narrowed(path: &Path) -> bool {
     std::fs::metadata(path).is_ok_and(|found| found.uid() == own_user() && set_mode(path, 0o600).is_ok())
 }
 
-/// Narrows a data folder, or that of a disk, with what servers have written in it; says in the log what stays open.
+/// Narrows a data or disk directory, with what servers have written in it; logs what stays open.
 pub(super) fn narrow(folder: &Path) {
     let mut open = Open::default();
     if let Err(error) = narrow_all(folder, &mut open) {
@@ -102,7 +102,7 @@ fn narrow_all(folder: &Path, open: &mut Open) -> io::Result<()> {
         }
         is_shared |= inside.uid() != own && entry.file_name() != LOST_AND_FOUND;
     }
-    // Where others keep something as well, closing the folder would take it from them.
+    // Closing a shared directory would lock others out of their files.
     match is_shared && found.uid() == own_user() && found.mode() & OTHERS != 0 {
         true => open.add(folder, "others keep files in it as well"),
         false => open.narrow(folder, &found),
@@ -110,7 +110,7 @@ fn narrow_all(folder: &Path, open: &mut Open) -> io::Result<()> {
     Ok(())
 }
 
-/// Narrows all that is in a folder that is open, and then it: one that is closed was left so by an earlier start.
+/// Narrows the contents of an open directory, then the directory: a closed one was done by an earlier start.
 fn narrow_folder(folder: &Path, open: &mut Open) -> io::Result<()> {
     let found = std::fs::metadata(folder)?;
     if !found.is_dir() || found.mode() & OTHERS == 0 {
@@ -129,7 +129,7 @@ fn narrow_folder(folder: &Path, open: &mut Open) -> io::Result<()> {
     Ok(())
 }
 
-/// What to type if this process was refused something in these folders because it is another user's: one start as root is enough for that.
+/// Advice if access in these directories was denied because another user owns something: one start as root causes that.
 pub(super) fn advice(told: &str, folders: &[PathBuf]) -> Option<String> {
     if !told.contains("ermission denied") {
         return None;
@@ -148,7 +148,7 @@ pub(super) fn advice(told: &str, folders: &[PathBuf]) -> Option<String> {
     })
 }
 
-/// The first file or folder that is another user's and may not be read and written.
+/// The first file or directory that is another user's and may not be read and written.
 fn out_of_reach(path: &Path, looks: &mut usize) -> Option<PathBuf> {
     *looks = looks.checked_sub(1)?;
     let found = std::fs::symlink_metadata(path).ok()?;

@@ -1,7 +1,7 @@
-//! Following the cluster when it replaces its key: a node fetches its part of the next key, and the certificates to trust, before anybody
-//! needs them, and forgets the old ones when the cluster does.
+//! Follows a rotation of the cluster key: a node fetches its part of the next key, and the certificates to trust, before they are needed,
+//! and forgets the old ones when the cluster does.
 //!
-//! What is new is on disk before the masters are told that it is kept: from then on they count on it.
+//! New keys are on disk before the node reports them to the masters, which then rely on them.
 
 use super::cluster;
 use super::identity::{DataFolder, Identity};
@@ -97,7 +97,7 @@ impl NodeKeysFollower<'_> {
             *left_since = None;
         }
         let now = self.shared.clock.monotonic();
-        // Only where nobody has put others' certificates into the file is it known what is left.
+        // Which are left over is known only if no foreign certificates were added to the file.
         let is_over = is_own && !left.is_empty() && now >= *left_since.get_or_insert(now) + TRUST_LEFT;
         let wanted = if is_over { authorities.to_owned() } else { format!("{authorities}{}", left.concat()) };
         if wanted != known {

@@ -1,8 +1,8 @@
 //! `/metrics` on the node port and on that of the HTTP API: what this process counts, and what the leading master knows of the cluster.
 //!
-//! Only keys that may see how the cluster is are shown them. The masters know them: they are asked in the name of the key itself, so that no
-//! node needs to learn secrets for this, and answer with the metrics of the cluster. A key that was good goes on being good while no master can
-//! be asked, for that is when metrics are wanted most.
+//! Only keys that may see the cluster's status can read them. The masters know the keys: they are queried on behalf of the key itself, so that
+//! no node needs to learn secrets for this, and answer with the cluster's metrics. A valid key stays valid while no master is reachable,
+//! because that is when metrics matter most.
 
 use super::tls::Slots;
 use async_trait::async_trait;
@@ -130,7 +130,8 @@ impl NodeMetrics {
         let asked = async {
             match call(MasterRequest::Metrics).await {
                 Ok(MasterReply::Metrics(text)) => Ok(text.into()),
-                // The leader runs the release before, and knows no metrics of the cluster. Who may see its masters may see this process's.
+                // The leader runs the previous release, which has no cluster metrics. A key that may list the masters may see this
+                // process's metrics.
                 Err(MasterError::BadRequest(_)) => call(MasterRequest::Masters).await.map(|_| "".into()),
                 Ok(_) => Err(MasterError::Bug("the masters answered something else".to_owned())),
                 Err(error) => Err(error),

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::path::Path;
 
-/// What no file can set, and what is no setting for people.
+/// What no file can set, and what is not meant for users.
 const LEFT_OUT: [&str; 4] = ["config", "help", "version", "test-lifecycle-day"];
 
 #[test]

@@ -20,7 +20,7 @@ pub(super) struct Ports {
     pub(super) node: Option<Listener>,
     /// Base URL under which others reach the node port.
     pub(super) node_url: Option<String>,
-    /// Base URL that stands for this process among the cluster's nodes: the node port's, or of a gateway alone the HTTP API's.
+    /// Base URL that identifies this process among the cluster's nodes: the node port's, or of a gateway alone the HTTP API's.
     pub(super) address: String,
     pub(super) s3: Option<Listener>,
     pub(super) api: Option<Listener>,
@@ -51,7 +51,7 @@ impl Ports {
         }
         ports.address = match (&ports.node_url, &ports.api) {
             (Some(url), _) => url.clone(),
-            // It names this process; nobody is sent there.
+            // It names this process; no client is sent there.
             (None, Some(api)) => api.base_url()?,
             (None, None) => unreachable!("every role has a port"),
         };
@@ -59,7 +59,7 @@ impl Ports {
     }
 }
 
-/// Base URL of a port, for those who are not on this machine.
+/// Base URL of a port, for remote clients.
 fn url_for_others(port: &Listener) -> anyhow::Result<String> {
     let (bound, url) = (port.local_addr()?, port.base_url()?);
     let address = reach::address(bound)?;

@@ -38,7 +38,7 @@ fn disable_core_dumps() -> rustix::io::Result<()> {
     set_dumpable_behavior(DumpableBehavior::NotDumpable)
 }
 
-/// A broken invariant must not leave a process that half works: what it would go on to do is not known.
+/// A broken invariant must not leave a process that half works: its state can no longer be trusted.
 fn end_process_on_panic() {
     let report = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
@@ -48,8 +48,8 @@ fn end_process_on_panic() {
     }));
 }
 
-/// The first SIGTERM ends the process after a time in which load balancers see that it will; SIGINT, which comes from a person at a terminal,
-/// without it. The next signal ends it at once.
+/// The first SIGTERM ends the process after a time in which load balancers see that it will; SIGINT, which comes from a user at a terminal,
+/// without it. The next signal ends it immediately.
 fn end_on_signals(shutdown: Shutdown, health: Health, delay: Duration) -> anyhow::Result<()> {
     let mut terminate = signal(SignalKind::terminate()).context("cannot watch for SIGTERM")?;
     let mut interrupt = signal(SignalKind::interrupt()).context("cannot watch for SIGINT")?;

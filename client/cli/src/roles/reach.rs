@@ -1,7 +1,7 @@
 //! Under which address others reach a process that listens everywhere (`0.0.0.0`, `[::]`).
 //!
-//! That address itself would name whoever is told it. The kernel's tables say which addresses this machine has, and which of them is on the
-//! way to everywhere else; nobody else is asked, and nothing is sent. Where they do not say it, the operator has to.
+//! That address itself would point at whichever machine receives it. The kernel's tables list this machine's addresses, and which of them
+//! is on the default route; nothing else is queried, and nothing is sent. If they do not show it, the operator has to.
 
 use anyhow::bail;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -48,9 +48,9 @@ fn own_v6(table: &str) -> Vec<Ipv6Addr> {
     global.filter_map(|line| u128::from_str_radix(line.get(..32)?, 16).ok().map(Ipv6Addr::from)).collect()
 }
 
-/// The one of `own` that lies in a network of the interface that leads everywhere else, from `/proc/net/route`.
+/// The one of `own` in a network of the default route's interface, from `/proc/net/route`.
 fn on_the_way(table: &str, own: &[IpAddr]) -> Option<IpAddr> {
-    // The kernel prints numbers as they lie in memory.
+    // The kernel prints numbers in host byte order.
     let number = |text: &str| u32::from_str_radix(text, 16).ok().map(|number| u32::from_be_bytes(number.to_ne_bytes()));
     let routes = table.lines().skip(1).filter_map(|line| {
         let fields: Vec<&str> = line.split_whitespace().collect();

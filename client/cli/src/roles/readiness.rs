@@ -13,7 +13,7 @@ use std::time::Duration;
 
 /// Pause between two questions.
 const PAUSE: Duration = Duration::from_secs(1);
-/// A node is ready for so long without an answer. Masters elect a leader in less, and all nodes at once must not be taken for lost then.
+/// A node stays ready this long without an answer. An election takes less, and must not make all nodes look lost together.
 const PATIENCE: Duration = Duration::from_secs(4);
 /// Questions for one word about the release that runs here.
 const TURNS_TO_RELEASE: u32 = 10;
@@ -58,7 +58,7 @@ impl ReadinessCheck<'_> {
         }
     }
 
-    /// Tells the masters which release runs here. Those of 0.1.0 cannot read it; that one does not matter, nor any other failure.
+    /// Reports to the masters which release runs here. Masters of 0.1.0 cannot read it; that and any other failure is ignored.
     async fn tell_release(&self, caller: &Caller) {
         let request = MasterRequest::Running { version: env!("CARGO_PKG_VERSION").to_owned() };
         tokio::select! {

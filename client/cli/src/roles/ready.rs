@@ -1,4 +1,4 @@
-//! The file `ready` in the data folder: there while the process can be used, and says how. systemd is told the same (`Type=notify`).
+//! The file `ready` in the data directory exists while the process is usable, and says how. systemd is notified too (`Type=notify`).
 
 use super::identity::DataFolder;
 use anyhow::Context as _;
@@ -37,8 +37,8 @@ pub(super) fn write(data: &DataFolder, addresses: &Addresses) -> anyhow::Result<
 /// How long an end may take to systemd: requests and disks have their time, as in `TimeoutStopSec=` of the packaged unit.
 const END: Duration = Duration::from_secs(90);
 
-/// Tells systemd that this process ends, because it was asked to or for a reason of its own, and first goes on serving for `delay`: that
-/// must not count as an end that hangs, however long it is.
+/// Notifies systemd that this process stops, on request or on its own, and first keeps serving for `delay`: that must not count as a
+/// hung shutdown, however long it is.
 pub(super) fn stopping(delay: Duration) {
     let within = u32::try_from((delay + END).as_micros()).unwrap_or(u32::MAX);
     tell_systemd(&[NotifyState::Stopping, NotifyState::ExtendTimeoutUsec(within)]);

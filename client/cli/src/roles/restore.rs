@@ -44,7 +44,7 @@ pub(super) struct RestoreArgs {
     as_node: Option<String>,
 }
 
-/// Brings the state back, then gives the folder its identity: a folder without one is not started as this cluster's.
+/// Restores the state, then gives the directory its identity: without one it is not started as this cluster's.
 pub(super) fn run(args: RestoreArgs) -> anyhow::Result<()> {
     let data = DataFolder::open(&RealDisk, &args.data)?;
     let backup = match &args.file {
@@ -82,7 +82,7 @@ pub(super) fn run(args: RestoreArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The newest backup that chunkservers keep. It has no name where it lies.
+/// The newest backup that chunkservers keep. Its local file is unlinked.
 fn gather(args: &RestoreArgs, into: &Path) -> anyhow::Result<BackupReader> {
     let file = args.cluster_key.as_ref().context("--cluster-key FILE is needed")?;
     let key = parse_key(file).with_context(|| file.display().to_string())?;

@@ -2,8 +2,7 @@
 //!
 //! The order matters: listeners first, so that a port in use is known before anything is changed; identity; the master, so that
 //! the others can ask it; the node port, without which masters do not hear each other; the chunkserver, which needs a master to
-//! start; the gateway, which is a client of both. Taking apart goes the other way round: nothing is asked of a part that has
-//! ended.
+//! start; the gateway, which is a client of both. Shutdown runs in reverse: no call reaches a part that has ended.
 
 use super::announce::announce;
 use super::backups::BackupTask;
@@ -69,11 +68,11 @@ pub(super) struct Shared {
     pub(super) trust: Arc<TrustingTransport>,
     /// What this node may have to prove itself with instead of the key that it began with.
     pub(super) next_secret: SecretSlot,
-    /// Has this process look at its certificates at once.
+    /// Makes this process check its certificates immediately.
     pub(super) certificates_changed: Notify,
-    /// Base URL under which others reach this process; `None`: nobody does.
+    /// Base URL under which others reach this process; `None`: none do.
     pub(super) node_url: Option<String>,
-    /// What stands for this process among the cluster's nodes.
+    /// What identifies this process among the cluster's nodes.
     pub(super) address: String,
     shutdown: Shutdown,
     health: Health,
@@ -146,7 +145,7 @@ fn own_certificates(
     Ok(Some(OwnCertificates::new(settings, identity, slot, masters, seams)))
 }
 
-/// A folder that cannot be made is a disk that has failed; the chunkserver says so, and goes on with the others.
+/// A directory that cannot be created is a failed disk; the chunkserver reports it, and continues with the others.
 fn make_folder(disk: &Path) {
     if let Err(error) = RealDisk.create_dir_all(disk) {
         tracing::error!(%error, disk = %disk.display(), "cannot use a disk");
@@ -280,7 +279,7 @@ async fn run(
         own.stop().await;
     }
     if is_replaced {
-        // So that whoever watches over the process starts it again.
+        // So that the supervisor restarts the process.
         anyhow::bail!(
             "the masters know another run of this node than this one. If they were restored from a backup, start this process again; if its \
              data folder was copied, run one of both"
@@ -477,7 +476,7 @@ async fn embedded_client(
     Ok(Client::embedded(master, Some(remote), caller, local, transport, &config).await?)
 }
 
-/// Frames, health, and chunk bodies once the chunkserver has started: until then clients ask other nodes at once.
+/// Frames, health, and chunk bodies once the chunkserver has started: until then clients ask other nodes immediately.
 fn node_router(
     shared: &Shared,
     node_port: &Arc<NodePort>,
@@ -491,7 +490,7 @@ fn node_router(
         random: Arc::clone(&shared.random),
     };
     let chunks = chunk_routes.router(&shared.health, Duration::ZERO);
-    // Who is missing is for those who may reach this port.
+    // Only callers that can reach this port learn which masters are missing.
     let health = detailed_health_routes(shared.health.clone(), move || own.as_ref()?.missing_majority());
     frames_route(service).merge(health).merge(chunks)
 }

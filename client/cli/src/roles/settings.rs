@@ -24,18 +24,18 @@ const BACKUP_PAUSE_S: u64 = 6 * 3600;
 /// Seconds in which load balancers see that a node is stopping, unless another number is set: most ask every five.
 const SHUTDOWN_DELAY_S: u64 = 10;
 
-/// What a process was told to be.
+/// The configuration of a process.
 #[derive(Clone, Debug)]
 pub(super) struct RoleSettings {
     pub(super) roles: Roles,
     pub(super) data: PathBuf,
-    /// The data folder must have an identity.
+    /// The data directory must have an identity.
     pub(super) require_data: bool,
     pub(super) disks: Vec<PathBuf>,
     pub(super) disk_capacity: Option<u64>,
     pub(super) name: String,
     pub(super) zone: String,
-    /// `None`: as large as its disks, once they are there.
+    /// `None`: as large as its disks, once they exist.
     pub(super) weight: Option<u32>,
     pub(super) replicas: Option<u8>,
     pub(super) listen: String,
@@ -49,7 +49,7 @@ pub(super) struct RoleSettings {
     pub(super) s3_region: Option<String>,
     pub(super) signature_version_2: SignatureVersion2,
     pub(super) new_bucket_ownership: ObjectOwnership,
-    /// Who says whose requests it passes on.
+    /// Proxies trusted to name the client of a request.
     pub(super) trusted_proxies: Arc<[TrustedProxy]>,
     /// Masters of the cluster to join.
     pub(super) join: Option<Vec<String>>,
@@ -62,11 +62,11 @@ pub(super) struct RoleSettings {
     pub(super) log_format: LogFormat,
     /// Whether each request has a line.
     pub(super) access_log: bool,
-    /// From the word that this process stops to its end, if anybody asks.
+    /// Time from reporting not ready to stopping, if readiness is polled.
     pub(super) shutdown_delay: Duration,
-    /// A chunkserver that is silent for so long leaves the ring.
+    /// A chunkserver that is unresponsive this long leaves the ring.
     pub(super) dead_after: Duration,
-    /// A lone master goes by this machine's clock, whatever it says.
+    /// A lone master trusts this machine's clock, whatever it says.
     pub(super) believe_clock: bool,
     /// What objects can be encrypted under by name.
     pub(super) named_keys: NamedKeys,
@@ -82,7 +82,7 @@ pub(super) struct RoleSettings {
 impl RoleSettings {
     /// Checks what was given, and puts in what was not.
     pub(super) fn new(roles: Roles, args: RoleArgs) -> anyhow::Result<RoleSettings> {
-        // systemd names the folder that it keeps for a service (`StateDirectory=`).
+        // systemd names the directory that it keeps for a service (`StateDirectory=`).
         let data = args.data.or_else(|| variable("STATE_DIRECTORY").map(PathBuf::from));
         let data = data.context("--data DIR is needed: the folder that keeps this node's identity and data")?;
         let name = args.name.unwrap_or_else(|| rustix::system::uname().nodename().to_string_lossy().into_owned());

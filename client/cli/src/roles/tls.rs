@@ -2,12 +2,12 @@
 //!
 //! With `--tls-self-signed` every node gets a certificate by the authority that all masters derive from the cluster's key: a
 //! master makes its own, any other node asks the masters once it has an identity. A join token carries the authority's
-//! certificate, so a new node knows whom it talks to before it sends anything. What a node was given is kept in its data folder:
+//! certificate, so a new node knows whom it talks to before it sends anything. A node keeps them in its data directory:
 //! `tls/ca.pem`, whom it trusts and clients should; `tls/node.json`, its certificate and key in one file, so that a crash never
 //! leaves one without the other.
 //!
 //! Certificates are replaced while the process serves: its own when a third of their life is left, given ones when their files
-//! change (looked at every minute, and at once on SIGHUP). Connections that are open stay.
+//! change (checked every minute, and immediately on SIGHUP). Open connections stay.
 
 use super::cluster;
 use super::identity::{DataFolder, Identity};
@@ -48,7 +48,7 @@ pub(super) struct Slots {
 }
 
 impl Slots {
-    /// The slots that the settings ask for; given files are read at once.
+    /// The slots that the settings ask for; given files are read immediately.
     pub(super) fn new(settings: &RoleSettings, now_ms: u64) -> anyhow::Result<Slots> {
         let own = settings.tls_self_signed.then(CertificateSlot::new);
         let given = match &settings.tls {
@@ -159,7 +159,7 @@ pub(super) fn store_authority(data: &DataFolder, pem: &str) -> anyhow::Result<()
     std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o644)).context("cannot share tls/ca.pem")
 }
 
-/// Who makes certificates.
+/// The issuer of certificates.
 enum Issuer {
     /// This process: it is a master, and has the key that the authority follows from.
     Own,
@@ -170,7 +170,7 @@ enum Issuer {
 pub(super) struct OwnCertificates {
     issuer: Issuer,
     caller: Caller,
-    /// The node's name, for people.
+    /// The node's display name.
     node_name: String,
     names: Vec<String>,
     /// Names that it has no certificate for, as the log has it.
@@ -281,7 +281,7 @@ impl OwnCertificates {
             return Ok(None);
         }
         let Ok(certificate) = stored.open() else { return Ok(None) };
-        // Who removed the certificates to trust gets new ones with a new certificate.
+        // If the trusted certificates were removed, new ones come with a new certificate.
         let Ok(trusted) = trusted(data) else { return Ok(None) };
         let missing = certificate.missing(&self.names, first_of(&trusted), now_ms).len();
         // None at all: another authority made it.
@@ -329,8 +329,8 @@ impl OwnCertificates {
     }
 }
 
-/// Replaces certificates for as long as the process serves, at once when `changed` says so. Also takes SIGHUP, which would end a process without
-/// this.
+/// Replaces certificates for as long as the process serves, immediately when `changed` fires. Also handles SIGHUP, which would end a process
+/// without this.
 pub(super) async fn keep_fresh(
     own: Option<&OwnCertificates>,
     files: Option<(&TlsFiles, &CertificateSlot)>,
@@ -381,7 +381,7 @@ fn names(settings: &RoleSettings, node_url: Option<&str>) -> Vec<String> {
     names
 }
 
-/// The certificates that a file with a join token carries behind its first line.
+/// The certificates that a file with a join token carries after its first line.
 pub(super) fn of_token(text: &str) -> Option<&str> {
     text.find("-----BEGIN CERTIFICATE-----").map(|at| &text[at..])
 }

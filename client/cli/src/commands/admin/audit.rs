@@ -85,7 +85,7 @@ pub(super) async fn run(session: &CommandContext, args: AuditArgs) -> Result<Tal
                 break;
             }
         };
-        // A node that does not answer is one finding, in however many stretches.
+        // A node that does not answer is one finding, in however many ranges.
         audited.findings.retain(|finding| !matches!(finding, AuditFinding::Silent(node) if !silent.insert(*node)));
         for finding in &audited.findings {
             session.out.record(&FindingRecord::new(&membership, finding))?;

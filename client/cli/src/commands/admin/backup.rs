@@ -77,7 +77,7 @@ async fn fetch(session: &CommandContext, client: &Client, args: &BackupArgs) -> 
     let bytes = match store(session, backup, file).await {
         Ok(bytes) => bytes,
         Err(failure) => {
-            // If nobody can be told, it ends by itself.
+            // If no master can be reached, the hold expires.
             let _ = client.hold(header.stamp, Duration::ZERO, "").await;
             return Err(failure);
         }
@@ -101,7 +101,7 @@ async fn store(session: &CommandContext, backup: Backup, file: &Path) -> Result<
     let pieces = backup.into_pieces().map_err(Failure::from).boxed();
     let place = file.to_owned();
     let disk = session.disk.clone();
-    // What another backup left of itself is of another moment.
+    // A partial file left by another backup is of another point in time.
     let partial = session.pool.run(move || Partial::alone(&place, &disk)).await;
     let partial = partial.map_err(|error| Failure::local(file, "write beside it", &error))?;
     let attributes = LocalAttributes { is_secret: true, ..LocalAttributes::default() };

@@ -1,4 +1,4 @@
-//! `admin certificate`: names for which a node gets a certificate only if somebody says so, because they may be another node's.
+//! `admin certificate`: names for which a node gets a certificate only after approval, because they may be another node's.
 
 use super::node::find;
 use crate::commands::records::ActionRecord;

@@ -1,4 +1,4 @@
-//! `admin collect`: how the removal of bytes that no file needs goes, and whether it may.
+//! `admin collect`: status and control of garbage collection.
 
 use crate::commands::records::ActionRecord;
 use crate::context::{CommandContext, DryRun};

@@ -1,4 +1,4 @@
-//! `admin disk`: taking a disk out of a node that goes on.
+//! `admin disk`: removing a disk from a node that stays in service.
 
 use super::node::find;
 use crate::commands::records::ActionRecord;

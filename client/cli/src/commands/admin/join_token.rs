@@ -1,4 +1,4 @@
-//! `admin join-token create`: prints nothing but the token, so that a script can put it into a file; and behind it the
+//! `admin join-token create`: prints nothing but the token, so that a script can put it into a file; then the
 //! certificates by which this client trusts the masters, so that the new node can as well, from its first connection on.
 
 use crate::context::{CommandContext, DryRun};

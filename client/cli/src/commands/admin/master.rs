@@ -1,4 +1,4 @@
-//! `admin master`: the masters' group, who is in it, and who leads.
+//! `admin master`: the Raft group, its members and its leader.
 
 use crate::commands::records::ActionRecord;
 use crate::context::{CommandContext, DryRun};

@@ -40,7 +40,7 @@ impl OutputRecord for NodeRecord {
     }
 }
 
-/// When every slot had been read back for the last time, and how far it is with the next.
+/// When every slot was last scrubbed, and the progress of the current pass.
 fn scrubbed(node: &NodeRecord) -> String {
     let last = moment_or_dash(node.scrubbed_ms);
     if node.scrub_percent == 0 { last } else { format!("{last} (now at {} %)", node.scrub_percent) }

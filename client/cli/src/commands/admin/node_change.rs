@@ -1,4 +1,4 @@
-//! `admin node drain`, `rm` and `set`: nodes that leave, come back, or change their place in the ring; and what that would do.
+//! `admin node drain`, `rm` and `set`: nodes that leave, rejoin, or change their place in the ring; and what that would do.
 
 use super::node::find;
 use crate::commands::records::ActionRecord;
@@ -55,10 +55,10 @@ struct ReplacementRecord {
     node: String,
     /// For --join-token, good for one node within 24 hours.
     token: String,
-    /// Certificates to trust, in PEM: in the file behind the token.
+    /// Certificates to trust, in PEM: in the file after the token.
     #[serde(skip_serializing_if = "Option::is_none")]
     authority: Option<String>,
-    /// What starts the new node, but for the folder of its data.
+    /// The command that starts the new node, without its data directory.
     command: String,
 }
 

@@ -1,4 +1,4 @@
-//! `admin status`: the cluster in figures, its nodes and their disks.
+//! `admin status`: cluster totals, its nodes and their disks.
 
 use crate::context::CommandContext;
 use crate::failure::Failure;
@@ -49,7 +49,7 @@ fn level(common: u16, known: u16) -> String {
     }
 }
 
-/// Something that needs a person.
+/// A problem that needs an operator.
 #[derive(Serialize)]
 struct AlarmRecord {
     alarm: String,

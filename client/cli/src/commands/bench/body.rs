@@ -1,9 +1,9 @@
-//! Bodies for load: incompressible and all different, so that neither compression nor sharing of chunks helps anybody; and cheap, so that
-//! the generator is not what is measured.
+//! Bodies for load: incompressible and all different, so that neither compression nor deduplication helps; and cheap, so that the
+//! generator is not what is measured.
 
 use bytes::{Bytes, BytesMut};
 
-/// Every stretch of so many bytes differs from that of any other body.
+/// Every range of this many bytes differs from that of any other body.
 const STRETCH: usize = 64 << 10;
 
 /// Makes the bodies of a run.

@@ -13,7 +13,7 @@ use tokio::task::JoinSet;
 pub(super) const RANGE_BYTES: u64 = 64 << 10;
 /// Errors that are kept for showing.
 const PROBLEMS_SHOWN: usize = 3;
-/// Listings at once: each is many requests.
+/// Concurrent listings: each is many requests.
 const LISTERS_MAX: usize = 8;
 
 /// A kind of operation.
@@ -164,7 +164,7 @@ impl LoadWorker {
         seen
     }
 
-    /// The number of the next operation; `None`: the phase is over.
+    /// The number of the next operation; `None`: the phase has ended.
     fn claim(&self) -> Option<u64> {
         let in_time = self.clock.monotonic() < self.ramp + self.run.seconds;
         let going_on = match self.phase {
@@ -183,7 +183,7 @@ impl LoadWorker {
         let known = if self.before > 0 { number.wrapping_mul(2_654_435_761) % self.before } else { 0 };
         match (self.phase, number % 10) {
             (Phase::Put, _) => self.put(number).await,
-            // New objects, behind all others.
+            // New objects, after all others.
             (Phase::Mixed, 0 | 1) => self.put(self.run.stored.fetch_add(1, Ordering::Relaxed)).await,
             (Phase::Get, _) | (Phase::Mixed, 2..=8) => self.get(known).await,
             (Phase::Head, _) | (Phase::Mixed, _) => {

@@ -1,4 +1,4 @@
-//! What is put under load: any S3 endpoint, by signed URLs, or Cairn itself through the client library, straight to the chunkservers.
+//! The benchmark target: any S3 endpoint, by signed URLs, or Cairn itself through the client library, directly to the chunkservers.
 
 use crate::s3_client::{S3Body, S3Call, S3Client, S3Failure};
 use bytes::Bytes;
@@ -10,7 +10,7 @@ use cairn_common::wire::master::{GetRange, ListAfter, ListRequest};
 use futures::TryStreamExt as _;
 use std::convert::Infallible;
 
-/// Where the load goes.
+/// The target of the load.
 pub(super) enum Target {
     /// Over S3.
     S3(Box<S3>),
@@ -24,7 +24,7 @@ pub(super) struct S3 {
     pub(super) bucket: String,
 }
 
-/// What went wrong with one operation, for people.
+/// Error message of one operation.
 pub(super) type BenchFailure = String;
 
 impl Target {

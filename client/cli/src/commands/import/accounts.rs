@@ -25,7 +25,7 @@ use std::path::Path;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-/// What to look at when MinIO tells its key nothing.
+/// Advice for when MinIO refuses the key.
 const MINIO_KEY: &str = "the key of the old store has to administer it; without --from-minio only buckets are copied";
 
 /// Characters of a new access key, and of a new secret.
@@ -181,7 +181,7 @@ fn is_enabled(status: &str) -> bool {
     matches!(status, "enabled" | "on")
 }
 
-/// `None`: never. MinIO writes the first moment of 1970, or of the year 1, as well.
+/// `None`: never. MinIO writes the start of 1970, or of the year 1, as well.
 fn moment_ms(text: &str) -> Option<u64> {
     let moment = OffsetDateTime::parse(text, &Rfc3339).ok()?.unix_timestamp();
     u64::try_from(moment).ok().filter(|seconds| *seconds > 0).map(|seconds| seconds * 1000)
@@ -216,7 +216,7 @@ impl KeyFile<'_> {
         Ok(KeyFile { file, path })
     }
 
-    /// Writes the key of an account down for good; returns how long the file was.
+    /// Writes the key of an account durably; returns the previous length of the file.
     fn add(&mut self, account: &str, id: &str, secret: &str) -> Result<u64, Failure> {
         let account = printable(account);
         let section = format!("[{account}]\naws_access_key_id = {id}\naws_secret_access_key = {secret}\n\n");

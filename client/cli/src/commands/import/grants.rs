@@ -1,7 +1,7 @@
 //! What policies of MinIO allow, as grants of Cairn.
 //!
 //! A policy allows any action on any pattern of names; a grant has five rights below a prefix. So a right is given where policies allow what it is
-//! mainly for, and where they deny any of it, it is not. What grants cannot say is left out, and told.
+//! mainly for, and where they deny any of it, it is not. What grants cannot express is omitted and reported.
 
 use cairn_common::bucket::covers_all;
 use cairn_common::ids::{Stamp, TenantId};
@@ -15,7 +15,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What somebody may do.
+/// The rights of an account.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Granted {
     pub(super) grants: Vec<Grant>,
@@ -63,7 +63,7 @@ impl<T> OneOrMore<T> {
     }
 }
 
-/// What is allowed to everybody who has a right in the bucket, or comes with one.
+/// Actions that any right in the bucket allows or implies.
 const MINOR: [&str; 6] = [
     "GetBucketLocation",
     "ListAllMyBuckets",
@@ -208,7 +208,7 @@ impl Statement {
         };
         let prefix = match &self.condition {
             Some(conditions) if !conditions.is_empty() => {
-                // The one that everybody's own folder has.
+                // The condition used for per-user home directories.
                 let lists_alone = Rights { list: true, ..Rights::default() };
                 let listed = conditions.get("StringLike")?.get("s3:prefix")?;
                 let listed = listed.as_str().or_else(|| listed.as_array().filter(|all| all.len() == 1)?[0].as_str())?;

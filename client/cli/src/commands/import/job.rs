@@ -161,7 +161,7 @@ async fn wait(session: &CommandContext, client: &Client, mut job: ImportJob) -> 
         }
         SystemClock::new().sleep(PAUSE).await;
         match client.import_job(&job.bucket).await {
-            // It goes on when the masters are back.
+            // The import resumes when the masters return.
             Err(error) if error.kind() == ErrorKind::Unavailable => {}
             Ok(Some(now)) => job = now,
             Ok(None) => return Err(Failure::new(Exit::Conflict, "the import was stopped").at(&job.bucket)),

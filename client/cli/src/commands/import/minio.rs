@@ -1,7 +1,7 @@
 //! MinIO's administration API, as far as an import reads it: users, groups, policies, service accounts and quotas.
 //!
 //! Routes, documents and encryption are as its published client has them (madmin-go). Nothing is changed there. What it knows about secrets is
-//! encrypted under the secret of whoever asks.
+//! encrypted under the secret of the caller.
 
 use crate::s3_client::{S3Client, S3Failure};
 use argon2::{Algorithm, Argon2, Params, Version};
@@ -28,7 +28,7 @@ const ARGON2: (u32, u32, u32) = (64 << 10, 1, 4);
 /// The administration API of a MinIO store.
 pub(super) struct MinioAdmin(pub(super) Arc<S3Client>);
 
-/// Whoever asks.
+/// The caller.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub(super) struct MinioCaller {
@@ -70,7 +70,7 @@ pub(super) struct MinioServiceAccount {
     pub(super) implied_policy: bool,
     /// Otherwise what it may do of that, in JSON.
     pub(super) policy: String,
-    /// Its name, for people.
+    /// Its display name.
     pub(super) name: String,
     /// When it ends.
     pub(super) expiration: Option<String>,
@@ -92,7 +92,7 @@ impl MinioAdmin {
         read(route, &opened.ok_or_else(|| S3Failure::wrong(format!("its answer to {route} cannot be decrypted")))?)
     }
 
-    /// Whoever asks, with what that user may do.
+    /// The caller, with its rights.
     pub(super) async fn caller(&self) -> Result<MinioCaller, S3Failure> {
         self.plain("accountinfo", &[]).await
     }
@@ -118,7 +118,7 @@ impl MinioAdmin {
         self.plain("list-canned-policies", &[]).await
     }
 
-    /// The service accounts of a user, by access key; `None`: of whoever asks.
+    /// The service accounts of a user, by access key; `None`: of the caller.
     pub(super) async fn service_accounts(
         &self,
         user: Option<&str>,
@@ -148,7 +148,7 @@ fn read<T: DeserializeOwned>(route: &str, text: &[u8]) -> Result<T, S3Failure> {
         .map_err(|error| S3Failure::wrong(format!("its answer to {route} is not that of MinIO: {error}")))
 }
 
-/// Decrypts an answer. `None`: it is not as it should be, or for somebody else.
+/// Decrypts a response. `None`: it is malformed, or for another key.
 ///
 /// It is cut into fragments, each encrypted with a nonce of its own: the one in the head, and the number of the fragment. All are bound to a tag
 /// over nothing, which has the number 0, and the last one is marked, so that none can be left out.

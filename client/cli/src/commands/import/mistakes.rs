@@ -5,7 +5,7 @@ use crate::failure::{Exit, Failure};
 use crate::s3_client::S3FailureAt as _;
 use cairn_gateway::import::{Importer, S3Bucket};
 
-/// Header of an answer about a bucket that goes on with an old store.
+/// Response header for a bucket that falls back to an old store.
 const SWITCHED: &str = "x-cairn-switched";
 /// Tag of a bucket whose import was finished, and its value.
 pub(super) const FINISHED: (&str, &str) = ("cairn-import", "finished");

@@ -1,5 +1,5 @@
 //! `import`: brings buckets from another S3 store, with versions, metadata, tags, locks and settings. The work is done by
-//! [`cairn_gateway::import`], here or in the gateways; this is what people type and are told.
+//! [`cairn_gateway::import`], here or in the gateways; this is the command line and its output.
 
 mod accounts;
 mod grants;
@@ -165,7 +165,7 @@ fn of_key(failure: Failure, advice: &str) -> Failure {
     if failure.exit == Exit::Denied { failure.advise(advice) } else { failure }
 }
 
-/// Whether there is a store at all, told at once: later a store that is away for a moment is waited for.
+/// Checks first that the store exists at all: later, brief outages are waited out.
 async fn reach(store: &S3Client, at: &str, advice: &str) -> Result<(), Failure> {
     match store.send(&S3Call { method: "HEAD", ..S3Call::default() }, S3Body::none()).await {
         Err(failure) if failure.status == 0 => Err(failure.at(at).advise(advice)),

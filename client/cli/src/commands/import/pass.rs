@@ -141,7 +141,7 @@ impl Pass<'_> {
         }
         session.out.start_progress();
         let differences = importer.compare().into_stream().map_err(|failure| failure.at(report::COMPARING));
-        // Who watches wants to know when it ends, so what is missing is summed up meanwhile. Where that fails, the copy does too and says so.
+        // The progress bar needs a total, so missing bytes are summed meanwhile. If that fails, the copy does too and reports it.
         let summing = async {
             let mut comparison = importer.compare();
             while session.out.is_progress_shown()

@@ -73,7 +73,7 @@ impl ImportRecord {
     }
 }
 
-/// For people: `3 h`, `12 min`.
+/// For display: `3 h`, `12 min`.
 pub(super) fn duration(seconds: u64) -> String {
     match seconds {
         0..=90 => format!("{seconds} s"),

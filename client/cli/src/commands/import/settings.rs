@@ -1,4 +1,4 @@
-//! What became of the settings of a bucket, for people.
+//! Reports how the settings of a bucket were imported.
 
 use crate::context::CommandContext;
 use crate::failure::{Exit, Failure};
@@ -34,7 +34,7 @@ impl OutputRecord for SettingRecord<'_> {
     }
 }
 
-/// Tells and counts what became of a setting. `Err`: no object must be copied without it.
+/// Reports and counts the outcome of a setting. `Err`: no object may be copied without it.
 pub(super) fn tell(
     session: &CommandContext,
     importer: &Importer,

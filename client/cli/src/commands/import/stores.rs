@@ -82,14 +82,14 @@ pub(super) fn split(source: &str) -> Result<(&str, Option<&str>, &str), Failure>
     Ok((store, Some(bucket).filter(|bucket| !bucket.is_empty()), prefix))
 }
 
-/// The old store, as whoever the environment or a profile names.
+/// The old store, with credentials from the environment or a profile.
 pub(super) fn old_store(args: &OldStoreArgs, address: &str) -> Result<S3Client, Failure> {
     let (_, signer) = source_signer(args)?;
     let trust = args.source_ca_file.clone().map_or(TlsTrust::System, TlsTrust::File);
     Ok(S3Client::new(&trust, Endpoint::parse(address)?, signer, "the old store")?)
 }
 
-/// The region of the old store, and who signs there, if anybody does.
+/// The region of the old store, and the signer, if there is one.
 fn source_signer(args: &OldStoreArgs) -> Result<(String, Option<Signer>), Failure> {
     let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
     let region =

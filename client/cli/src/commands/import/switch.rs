@@ -21,9 +21,9 @@ use futures::StreamExt as _;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// After this time all gateways know that a bucket goes on with an old store.
+/// After this time all gateways know that a bucket falls back to an old store.
 const GATEWAYS_KNOW: Duration = Duration::from_secs(2);
-/// Pause before it is asked again whether a large object is there.
+/// Pause between checks whether a large object has arrived.
 const FETCHING: Duration = Duration::from_secs(1);
 /// Walks over the bucket, if applications still write to the old store.
 const WALKS: usize = 4;
@@ -169,7 +169,7 @@ pub(super) async fn finish(session: &CommandContext, args: FinishArgs) -> Result
         }
     }
     if !session.dry_run {
-        // First, so that nobody imports into it once more by mistake.
+        // First, to prevent another import into it by mistake.
         let mut tags = client.bucket(&remote.bucket).await.at(&remote)?.settings.tags;
         tags.insert(FINISHED.0.to_owned(), FINISHED.1.to_owned());
         let change = BucketChange { tags: Some(tags), ..BucketChange::default() };
@@ -225,7 +225,7 @@ async fn wait_for(here: &S3Bucket, key: &str) -> Result<(), S3Failure> {
 
 type Pending = (Vec<(String, u64)>, Option<String>);
 
-/// A page of the objects that gateways still have to take over, each with its bytes, and where to go on.
+/// A page of the objects that gateways still have to take over, each with its bytes, and where to resume.
 async fn pending(here: &S3Bucket, limit: Option<&str>, after: Option<String>) -> Result<Pending, S3Failure> {
     let mut query = vec![("list-type", "2"), ("encoding-type", "url"), ("max-keys", limit.unwrap_or("1000"))];
     query.extend(after.as_deref().map(|after| ("continuation-token", after)));

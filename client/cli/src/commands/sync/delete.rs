@@ -1,6 +1,7 @@
 //! The second pass of `sync --delete`: what only the destination has is removed.
 //!
-//! A stored file is removed only if it is still the version that was listed, so that one that somebody has just written stays.
+//! A stored file is removed only if it is still the version that was listed, so a file that another client has just written
+//! stays.
 
 use crate::commands::records::{ActionRecord, address};
 use crate::commands::trees::Tree;
@@ -16,7 +17,7 @@ use cairn_common::wire::command::DeleteOutcome;
 use futures::stream::{BoxStream, StreamExt as _};
 use std::path::Path;
 
-/// Files that are to go at once, at most.
+/// Maximum files removed in one batch.
 const BATCH: usize = LIST_MAX_KEYS as usize;
 
 /// Removes what only the destination has. `may_remove`: the source has files, or it is meant all the same.
@@ -31,7 +32,7 @@ pub(super) async fn run(
     while let Some(pair) = pairs.next().await {
         let side = match pair? {
             Pair::Right(side) if !unread.may_have(&side.name) => side,
-            // It was told when it should have been brought.
+            // Already reported by the transfer pass.
             Pair::Unread(name, _) => {
                 unread.add(name);
                 continue;
@@ -61,7 +62,7 @@ impl Unread {
         self.0.push(name);
     }
 
-    /// Whether a file of the source may be behind this name of the destination.
+    /// Whether the source may have a file for this destination name.
     fn may_have(&self, name: &str) -> bool {
         let is_in = |folder: &String| name.strip_prefix(folder.as_str()).is_some_and(|rest| rest.starts_with('/'));
         self.0.iter().any(|unread| unread.is_empty() || unread == name || is_in(unread))
@@ -155,7 +156,7 @@ fn only_this_version(key: &Key, tags: &ETags) -> (Key, Condition) {
     (key.clone(), Condition { if_match, ..Condition::default() })
 }
 
-/// Removes a file or an empty folder, and the folders above it that are empty then.
+/// Removes a file or an empty directory, and the directories above it that are empty then.
 fn remove_file(root: &Path, path: &Path) -> Result<(), Failure> {
     let is_folder = std::fs::symlink_metadata(path).is_ok_and(|found| found.is_dir());
     let removed = if is_folder { std::fs::remove_dir(path) } else { std::fs::remove_file(path) };

@@ -1,9 +1,9 @@
 //! `sync`: makes one tree like another. Bytes are compared by root, so what is the same already is neither sent nor fetched.
 //!
-//! What is missing or differs is transferred in a first pass. With `--delete` a second pass lists both sides once more and
-//! removes what only the destination has, but nothing that a part of the source may stand for which could not be read: that looks like one
-//! that has gone. It is not begun if the network or a lack of room kept something back, such as the new name of a file whose old one would
-//! go. A third pass brings files for which folders had to make way, and the reverse.
+//! What is missing or differs is transferred in a first pass. With `--delete` a second pass lists both sides once more and removes what
+//! only the destination has, except below unreadable parts of the source, which look as if they were deleted. It is skipped if the network
+//! or a lack of space blocked a transfer, such as the new name of a file whose old one would be removed. A third pass transfers files for
+//! which directories had to make way, and the reverse.
 
 mod delete;
 
@@ -215,7 +215,7 @@ impl SyncRun<'_> {
     async fn fetch(&self, root: &Path, key: &str, side: &TreeFile) -> Result<ItemOutcome, Failure> {
         let Tree::Remote(source, client) = &self.source else { return Err(both_local()) };
         let from = source.with_key(key);
-        // Some tools mark a folder by a key without bytes that ends with a slash.
+        // Some tools mark a directory by an empty key that ends with a slash.
         let (name, is_folder) = match side.name.strip_suffix('/').filter(|_| side.length == 0) {
             Some(folder) => (folder, true),
             None => (side.name.as_str(), false),
@@ -250,7 +250,7 @@ impl SyncRun<'_> {
     }
 }
 
-/// Whether a file is where a folder has to be, or a folder where the file goes.
+/// Whether a file is where a directory must be, or the reverse.
 fn is_blocked(root: &Path, relative: &Path) -> bool {
     let at = |relative: &Path| std::fs::symlink_metadata(root.join(relative));
     let mut above = relative.ancestors().skip(1).filter(|folder| !folder.as_os_str().is_empty());
