@@ -377,8 +377,10 @@ const _: () = assert!(SILENCE_MAX_MS < CALL_TIMEOUT_MS && MASTER_SILENCE_MAX_MS 
 /// How long one master may take to answer. Longer than a group needs for an election: a master that leads no more, or is
 /// stopped, should not hold a call for as long as a connection may stay silent.
 pub const MASTER_ANSWER_MS: u64 = 4_000;
-/// How long a stretch of an audit may take: the first recomputes counters from all rows.
+/// How long a page of an audit may take.
 pub const AUDIT_ANSWER_MS: u64 = 10 * 60_000;
+/// The same for the first page, which recomputes counters from all rows.
+pub const AUDIT_RECOUNT_MS: u64 = 6 * 60 * 60_000;
 /// Time after which one batch of an audit ends, so that the caller sees progress.
 pub const AUDIT_STRETCH_MS: u64 = 2_000;
 /// How long an audit waits for a node to report what it holds, or to verify a replica.

@@ -47,7 +47,7 @@ pub(crate) mod tests;
 mod tx;
 mod window;
 
-pub use check::{CheckPartition, Violation, check, check_lot};
+pub use check::{Violation, check};
 pub use lifecycle::{ExpiredVersion, ended};
 pub use membership_index::MembershipIndex;
 pub(crate) use past::is_in_snapshot;

@@ -17,7 +17,7 @@ use crate::chunk::ChunkAddress;
 use crate::event::EventPosition;
 use crate::file::Condition;
 use crate::ids::{NodeId, Slot, Stamp, TenantId, UploadId, WindowId};
-use crate::limits::{AUDIT_ANSWER_MS, MASTER_ANSWER_MS};
+use crate::limits::{AUDIT_ANSWER_MS, AUDIT_RECOUNT_MS, MASTER_ANSWER_MS};
 use crate::membership::Roles;
 use crate::name::{BucketName, FilePath, WebhookName};
 use crate::old_store::OldStore;
@@ -479,7 +479,7 @@ pub enum MasterRequest {
         /// Which bucket.
         bucket: BucketName,
     },
-    /// Gateways only: a bucket's access log target; none, if it does not exist. Answer: [`MasterReply::Logging`].
+    /// A bucket's access log target; none, if it does not exist. Answer: [`MasterReply::Logging`].
     Logging {
         /// Which bucket.
         bucket: BucketName,
@@ -643,6 +643,7 @@ impl MasterRequest {
     /// How long one master may take to answer, in milliseconds.
     pub fn answer_ms(&self) -> u64 {
         match self {
+            MasterRequest::Audit { from, .. } if from.is_start() => AUDIT_RECOUNT_MS,
             MasterRequest::Audit { .. } => AUDIT_ANSWER_MS,
             _ => MASTER_ANSWER_MS,
         }

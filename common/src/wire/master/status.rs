@@ -9,16 +9,23 @@ use crate::membership::{Membership, Node, NodeState};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// How far an audit is. The default is its beginning: the masters' own rows are recounted first, in as many lots as it takes; an audit
-/// that begins with a later slot leaves that out.
+/// How far an audit is. The default is its beginning, where the masters' own rows are recounted; an audit that begins with a later slot
+/// leaves that out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct AuditCursor {
-    /// The lot to recount, and how many there are; none: that is not known yet.
+    /// The next partition of the rows and their number, for masters of 0.1.0, which recount one at a time.
     pub lot: (u32, u32),
     /// The slot to go on with.
     pub slot: Slot,
     /// Behind this chunk of it.
     pub after: Option<ChunkAddress>,
+}
+
+impl AuditCursor {
+    /// Whether the masters recount their rows before they answer.
+    pub fn is_start(&self) -> bool {
+        (self.slot, self.after) == (Slot(0), None)
+    }
 }
 
 /// What an audit found in a range of slots.

@@ -9,7 +9,7 @@
 
 use crate::query::{self, ChunkOwners};
 use crate::server::MasterServer;
-use crate::state::{CheckPartition, check_lot};
+use crate::state;
 use crate::store::MetaView;
 use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::{NodeId, Slot, Stamp};
@@ -28,8 +28,6 @@ use futures::StreamExt as _;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// Chunks, manifests and small bodies that are recounted at once, about: each takes up to a hundred bytes of memory.
-const RECOUNTED_AT_ONCE: u64 = 1_000_000;
 /// Chunks that are read back at the same time, each from all of its owners.
 const READ_BACK_AT_ONCE: usize = 4;
 /// Slots that are looked at at the same time, each with all nodes that hold something in it.
@@ -90,27 +88,14 @@ enum ReplicaState {
 impl MasterServer {
     pub(super) async fn audit(&self, from: AuditCursor, options: AuditOptions) -> Result<AuditPage, MasterError> {
         let mut audited = AuditPage::default();
-        if (from.slot, from.after) == (Slot(0), None) {
-            let lot = self.recount(from.lot, &mut audited).await?;
-            if lot.number < lot.of {
-                audited.next = Some(AuditCursor { lot: (lot.number, lot.of), ..AuditCursor::default() });
-                return Ok(audited);
+        if from.is_start() {
+            for violation in self.read_on_pool(|view: &dyn MetaView| Ok(state::check(view)?)).await? {
+                audited.note(AuditFinding::State(format!("{violation:?}")));
             }
         }
         let (links, begun, silent) = (self.links()?, self.clock.monotonic(), BTreeSet::new());
         let stretch = AuditRun { server: self, links, options, begun, silent, audited };
         stretch.go_on(from).await
-    }
-
-    /// Recomputes counters and references of a lot from the rows. Answers which is the next.
-    async fn recount(&self, (number, of): (u32, u32), audited: &mut AuditPage) -> Result<CheckPartition, MasterError> {
-        let recount = move |view: &dyn MetaView| {
-            let of = if of == 0 { CheckPartition::needed(view, RECOUNTED_AT_ONCE)? } else { of };
-            Ok((of, check_lot(view, CheckPartition { number, of })?))
-        };
-        let (of, violations) = self.read_on_pool(recount).await?;
-        violations.into_iter().for_each(|violation| audited.note(AuditFinding::State(format!("{violation:?}"))));
-        Ok(CheckPartition { number: number.saturating_add(1), of })
     }
 
     /// Ways to all chunkservers, as a master.

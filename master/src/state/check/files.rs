@@ -1,48 +1,37 @@
-//! Files, small bodies, uploads, and the counters of buckets.
+//! Files, inline objects, uploads, and the counters of buckets.
 
-use super::{CheckPartition, Violation, each, past, versions};
+use super::tally::{Counted, Tally};
+use super::{Violation, each, past, versions};
 use crate::store::key::{
     AttributesKey, BodyLocation, BucketAclKey, BucketKey, BucketRow, BucketTagsKey, CorsKey, CurrentKey, CurrentRow,
-    EncryptionKey, HoldersKey, InlineId, InlineRow, LifecycleKey, LoggingKey, MultipartKey, NotificationsKey, PartKey,
+    EncryptionKey, HoldersKey, InlineKey, InlineRow, LifecycleKey, LoggingKey, MultipartKey, NotificationsKey, PartKey,
     PolicyKey, PublicKey, QuotaKey, Record, RowKey, ScannedKey, SharingKey, StagingKey, UsageKey, WebsiteKey,
 };
 use crate::store::{KeyRange, MetaView, ScanDirection, StoreError, Table};
-use cairn_common::ids::{BucketId, ManifestId, UploadId};
+use cairn_common::ids::{BucketId, UploadId};
 use cairn_common::wire::DecodeError;
 use cairn_common::wire::master::Usage;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Who holds which manifest, and how often.
-pub(super) type ManifestHolders = BTreeMap<ManifestId, u64>;
-
-/// What is found on the way.
+/// What the pass has counted so far.
 pub(super) struct FileTotals {
-    lot: CheckPartition,
     pub(super) usage: BTreeMap<BucketId, Usage>,
-    manifests: ManifestHolders,
-    inline: BTreeMap<InlineId, u64>,
+    tally: Tally,
 }
 
 impl FileTotals {
     pub(super) fn hold(&mut self, body: BodyLocation) {
         match body {
             BodyLocation::Empty => {}
-            BodyLocation::Inline(id) if !self.lot.has(id.0) => {}
-            BodyLocation::Manifest(id) if !self.lot.has(id.0) => {}
-            BodyLocation::Inline(id) => *self.inline.entry(id).or_default() += 1,
-            BodyLocation::Manifest(id) => *self.manifests.entry(id).or_default() += 1,
+            BodyLocation::Inline(id) => self.tally.hold(Counted::Inline(id.0)),
+            BodyLocation::Manifest(id) => self.tally.hold(Counted::Manifest(id)),
         }
     }
 }
 
-/// Checks all of them; answers who holds manifests.
-pub(super) fn check(
-    view: &dyn MetaView,
-    lot: CheckPartition,
-    violations: &mut Vec<Violation>,
-) -> Result<ManifestHolders, StoreError> {
-    let mut found =
-        FileTotals { lot, usage: BTreeMap::new(), manifests: ManifestHolders::new(), inline: BTreeMap::new() };
+/// Checks all of them, and adds what they hold to the tally.
+pub(super) fn check(view: &dyn MetaView, tally: Tally, violations: &mut Vec<Violation>) -> Result<Tally, StoreError> {
+    let mut found = FileTotals { usage: BTreeMap::new(), tally };
     buckets(view, &mut found)?;
     settings::<QuotaKey>(view, QuotaKey::all(), &found, violations, |key| key.0)?;
     settings::<PublicKey>(view, PublicKey::all(), &found, violations, |key| key.0)?;
@@ -61,7 +50,7 @@ pub(super) fn check(
     versions::check(view, &mut found, violations)?;
     past::check(view, &mut found, violations)?;
     uploads(view, &mut found, violations)?;
-    inline(view, &mut found, violations)?;
+    inline(view, &mut found.tally, violations)?;
     each::<UsageKey>(view, UsageKey::all(), |UsageKey(bucket), stored| {
         let counted = found.usage.remove(&bucket);
         if counted != Some(stored) {
@@ -73,7 +62,7 @@ pub(super) fn check(
     for (bucket, counted) in found.usage {
         violations.push(Violation::Usage { bucket, stored: None, counted });
     }
-    Ok(found.manifests)
+    Ok(found.tally)
 }
 
 fn buckets(view: &dyn MetaView, found: &mut FileTotals) -> Result<(), StoreError> {
@@ -165,16 +154,12 @@ fn uploads(view: &dyn MetaView, found: &mut FileTotals, violations: &mut Vec<Vio
     })
 }
 
-fn inline(view: &dyn MetaView, found: &mut FileTotals, violations: &mut Vec<Violation>) -> Result<(), StoreError> {
-    let (lot, mut held) = (found.lot, std::mem::take(&mut found.inline));
+fn inline(view: &dyn MetaView, tally: &mut Tally, violations: &mut Vec<Violation>) -> Result<(), StoreError> {
     each::<HoldersKey>(view, HoldersKey::all(), |key, more| {
         let HoldersKey::Inline(id) = key else { return Ok(()) };
-        if !lot.has(id.0) {
-            return Ok(());
-        }
-        let counted = held.get(&id).copied().unwrap_or(0);
-        if counted != more + 1 {
-            violations.push(Violation::InlineCount { inline: id.0, stored: more + 1, counted });
+        match view.row(&InlineKey(id))? {
+            Some(_) => tally.expect(Counted::Inline(id.0), more),
+            None => violations.push(Violation::Orphan { table: HoldersKey::TABLE, key: hex::encode(key.encode()) }),
         }
         Ok(())
     })?;
@@ -182,23 +167,12 @@ fn inline(view: &dyn MetaView, found: &mut FileTotals, violations: &mut Vec<Viol
     while let Some((bytes, value)) = cursor.row() {
         let damaged = |reason| StoreError::row(Table::Inline, bytes, reason);
         let id = <[u8; 8]>::try_from(bytes).map_err(|_| damaged(DecodeError::Malformed))?;
-        let inline = u64::from_be_bytes(id);
-        if !lot.has(inline) {
-            cursor.advance()?;
-            continue;
-        }
-        let row = InlineRow::from_slice(value).map_err(damaged)?;
-        let counted = held.remove(&InlineId(inline)).unwrap_or(0);
-        let shared = view.row(&HoldersKey::Inline(InlineId(inline)))?.is_some();
-        if counted == 0 || (counted > 1 && !shared) {
-            violations.push(Violation::InlineCount { inline, stored: 1, counted });
-        }
+        let (inline, row) = (u64::from_be_bytes(id), InlineRow::from_slice(value).map_err(damaged)?);
+        tally.expect(Counted::Inline(inline), 1);
         if blake3::hash(&row.bytes) != row.hash {
             violations.push(Violation::InlineHash(inline));
         }
         cursor.advance()?;
     }
-    let missing = |(InlineId(inline), counted)| Violation::InlineCount { inline, stored: 0, counted };
-    violations.extend(held.into_iter().map(missing));
     Ok(())
 }

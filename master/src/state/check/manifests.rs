@@ -1,72 +1,60 @@
 //! Manifests, their holders, and the references they hold.
 
-use super::files::ManifestHolders;
-use super::{CheckPartition, Violation, each};
+use super::tally::{Counted, Tally};
+use super::{Violation, each};
 use crate::state::chunks;
 use crate::store::key::{
     Due, DueKey, FilePartsKey, FilePartsRow, HoldersKey, ManifestKey, ManifestRow, ReferenceKey, RowKey, SegmentKey,
     SegmentRow, StagingKey,
 };
 use crate::store::{EntryWalk, MetaView, StoreError, Table};
-use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::ManifestId;
 use cairn_common::limits::SEGMENT_ENTRIES;
 use cairn_common::manifest::{Entry, Extent, RootHasher};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-/// What is found on the way.
+/// What the pass has counted so far.
 struct ManifestTotals<'a> {
     view: &'a dyn MetaView,
-    lot: CheckPartition,
-    holders: ManifestHolders,
-    /// Runs of each chunk, and its length.
-    runs: BTreeMap<ChunkAddress, u64>,
-    releasing: BTreeMap<ManifestId, u64>,
-    /// Manifests whose segments belong to something.
-    known: BTreeSet<ManifestId>,
+    tally: Tally,
+    /// Manifests that may have segments and no row: staged uploads, and those that are being released.
+    without_row: BTreeSet<ManifestId>,
 }
 
-pub(super) fn check(
-    view: &dyn MetaView,
-    lot: CheckPartition,
-    holders: ManifestHolders,
-    violations: &mut Vec<Violation>,
-) -> Result<(), StoreError> {
-    let (runs, known) = (BTreeMap::new(), BTreeSet::new());
-    let mut found = ManifestTotals { view, lot, holders, runs, releasing: BTreeMap::new(), known };
-    each::<DueKey>(view, DueKey::all(), |key, _| {
-        if let Due::Release(manifest) = key.what
-            && lot.has(manifest.0)
-        {
-            *found.releasing.entry(manifest).or_default() += 1;
-        }
-        Ok(())
-    })?;
-    let mut rows = Vec::new();
+/// Checks all of them, and adds their counts and what they hold to the tally.
+pub(super) fn check(view: &dyn MetaView, tally: Tally, violations: &mut Vec<Violation>) -> Result<Tally, StoreError> {
+    let mut found = ManifestTotals { view, tally, without_row: BTreeSet::new() };
+    found.release_queue(violations)?;
     each::<ManifestKey>(view, Vec::new(), |ManifestKey(id), row| {
-        found.take_in(&row.embedded);
-        if lot.has(id.0) {
-            rows.push(id);
-            found.look_at(id, &row, violations)?;
-        }
-        Ok(())
+        found.tally.expect(Counted::Manifest(id), 1);
+        found.count(&row.embedded);
+        found.entries(id, &row, violations)
     })?;
     found.parts(violations)?;
     found.uploads(violations)?;
     found.segments(violations)?;
-    found.holders(rows, violations)?;
-    references(view, lot, found.runs, violations)
+    found.shared(violations)?;
+    found.references(violations)?;
+    Ok(found.tally)
 }
 
 impl ManifestTotals<'_> {
+    fn release_queue(&mut self, violations: &mut Vec<Violation>) -> Result<(), StoreError> {
+        each::<DueKey>(self.view, DueKey::all(), |key, _| {
+            let Due::Release(manifest) = key.what else { return Ok(()) };
+            let is_wrong = if self.view.row(&ManifestKey(manifest))?.is_some() {
+                self.tally.release(manifest);
+                self.view.row(&HoldersKey::Manifest(manifest))?.is_some()
+            } else {
+                !self.without_row.insert(manifest)
+            };
+            violations.extend(is_wrong.then_some(Violation::ReleaseQueue(manifest)));
+            Ok(())
+        })
+    }
+
     /// Whether the entries of a manifest are what its row says.
-    fn look_at(
-        &mut self,
-        id: ManifestId,
-        row: &ManifestRow,
-        violations: &mut Vec<Violation>,
-    ) -> Result<(), StoreError> {
-        self.known.insert(id);
+    fn entries(&self, id: ManifestId, row: &ManifestRow, violations: &mut Vec<Violation>) -> Result<(), StoreError> {
         let (mut hasher, mut tail, mut as_row_says) = (RootHasher::new(), Vec::new(), true);
         let mut walk = EntryWalk::at(self.view, id, row.clone(), 0)?;
         let whole = loop {
@@ -94,15 +82,13 @@ impl ManifestTotals<'_> {
         Ok(())
     }
 
-    fn take_in(&mut self, entries: &[Entry]) {
-        for address in chunks::runs(entries).filter(|address| self.lot.has_chunk(address)) {
-            *self.runs.entry(address).or_default() += 1;
+    fn count(&mut self, entries: &[Entry]) {
+        for address in chunks::runs(entries) {
+            self.tally.hold(Counted::Chunk(address));
         }
         for entry in entries {
-            if let Extent::Range { manifest, .. } = entry.extent
-                && self.lot.has(manifest.0)
-            {
-                *self.holders.entry(manifest).or_default() += 1;
+            if let Extent::Range { manifest, .. } = entry.extent {
+                self.tally.hold(Counted::Manifest(manifest));
             }
         }
     }
@@ -128,9 +114,7 @@ impl ManifestTotals<'_> {
             Ok(())
         })?;
         each::<StagingKey>(self.view, StagingKey::all(), |key, _| {
-            if self.lot.has(key.manifest().0) {
-                self.known.insert(key.manifest());
-            }
+            self.without_row.insert(key.manifest());
             if !due.contains(&key.0) {
                 violations.push(Violation::Upload(key.0));
             }
@@ -138,69 +122,35 @@ impl ManifestTotals<'_> {
         })
     }
 
-    /// Compares who holds manifests with what is noted, and with the release queue.
-    fn holders(&mut self, rows: Vec<ManifestId>, violations: &mut Vec<Violation>) -> Result<(), StoreError> {
-        each::<HoldersKey>(self.view, HoldersKey::all(), |key, more| {
-            if let HoldersKey::Manifest(manifest) = key
-                && self.lot.has(manifest.0)
-            {
-                let counted = self.holders.get(&manifest).copied().unwrap_or(0);
-                if counted != more + 1 {
-                    violations.push(Violation::ManifestCount { manifest, stored: more + 1, counted });
-                }
-            }
-            Ok(())
-        })?;
-        for manifest in rows {
-            let counted = self.holders.remove(&manifest).unwrap_or(0);
-            let shared = self.view.row(&HoldersKey::Manifest(manifest))?.is_some();
-            if counted > 1 && !shared {
-                violations.push(Violation::ManifestCount { manifest, stored: 1, counted });
-            }
-            let queued = self.releasing.remove(&manifest).unwrap_or(0);
-            if queued != u64::from(counted == 0) {
-                violations.push(Violation::ReleaseQueue(manifest));
-            }
-        }
-        for (manifest, counted) in std::mem::take(&mut self.holders) {
-            violations.push(Violation::ManifestCount { manifest, stored: 0, counted });
-        }
-        // What is left of the queue is half gone: without a row.
-        let twice = self.releasing.iter().filter(|(_, queued)| **queued != 1);
-        violations.extend(twice.map(|(manifest, _)| Violation::ReleaseQueue(*manifest)));
-        Ok(())
-    }
-
     fn segments(&mut self, violations: &mut Vec<Violation>) -> Result<(), StoreError> {
-        let releasing: BTreeSet<ManifestId> = self.releasing.keys().copied().collect();
         each::<SegmentKey>(self.view, Vec::new(), |key, SegmentRow { entries, .. }| {
-            self.take_in(&entries);
-            let is_known = !self.lot.has(key.manifest.0) || self.known.contains(&key.manifest);
-            if !is_known && !releasing.contains(&key.manifest) {
+            self.count(&entries);
+            if !self.without_row.contains(&key.manifest) && self.view.row(&ManifestKey(key.manifest))?.is_none() {
                 violations.push(Violation::Orphan { table: Table::Segments, key: hex::encode(key.encode()) });
             }
             Ok(())
         })
     }
-}
 
-fn references(
-    view: &dyn MetaView,
-    lot: CheckPartition,
-    mut runs: BTreeMap<ChunkAddress, u64>,
-    violations: &mut Vec<Violation>,
-) -> Result<(), StoreError> {
-    each::<ReferenceKey>(view, Vec::new(), |key, row| {
-        if !lot.has_chunk(&key.address) {
-            return Ok(());
-        }
-        let counted = runs.remove(&key.address).unwrap_or(0);
-        if row.count != counted || counted == 0 || key.slot != key.address.slot() {
-            violations.push(Violation::References { address: key.address, stored: row.count, counted });
-        }
-        Ok(())
-    })?;
-    let missing = |(address, counted)| Violation::References { address, stored: 0, counted };
-    violations.extend(runs.into_iter().map(missing));
-    Ok(())
+    /// The rows that count the holders of a manifest beyond the first.
+    fn shared(&mut self, violations: &mut Vec<Violation>) -> Result<(), StoreError> {
+        each::<HoldersKey>(self.view, HoldersKey::all(), |key, more| {
+            let HoldersKey::Manifest(manifest) = key else { return Ok(()) };
+            match self.view.row(&ManifestKey(manifest))? {
+                Some(_) => self.tally.expect(Counted::Manifest(manifest), more),
+                None => violations.push(Violation::Orphan { table: HoldersKey::TABLE, key: hex::encode(key.encode()) }),
+            }
+            Ok(())
+        })
+    }
+
+    fn references(&mut self, violations: &mut Vec<Violation>) -> Result<(), StoreError> {
+        each::<ReferenceKey>(self.view, Vec::new(), |key, row| {
+            self.tally.expect(Counted::Chunk(key.address), row.count);
+            if row.count == 0 || key.slot != key.address.slot() {
+                violations.push(Violation::Orphan { table: Table::References, key: hex::encode(key.encode()) });
+            }
+            Ok(())
+        })
+    }
 }

@@ -1,13 +1,13 @@
 //! What must hold between the rows, written down a second time: recomputed from scratch, the slow way, and compared.
 //!
-//! Tests do this after every step; an audit does it on a snapshot. It reads everything and keeps a count for each chunk, manifest
-//! and small body in memory, or for those of one [`CheckPartition`].
+//! Tests do this after every step; an audit does it on a snapshot. It reads every row once, and a second time to name wrong counts.
 
 mod files;
 mod manifests;
 mod notify;
 mod past;
 mod sessions;
+mod tally;
 mod versions;
 
 use crate::store::key::{
@@ -17,6 +17,7 @@ use crate::store::{KeyRange, MetaView, ScanDirection, StoreError, Table};
 use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::{BucketId, ManifestId, SessionId, UploadId, WindowId};
 use cairn_common::wire::master::Usage;
+use tally::Tally;
 
 /// A rule that does not hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,16 +44,16 @@ pub enum Violation {
     ManifestCount {
         /// Which.
         manifest: ManifestId,
-        /// What the rows say; 0: there is no such manifest.
+        /// What the rows say; 0: there is no such manifest, or it is being released.
         stored: u64,
         /// What is there.
         counted: u64,
     },
     /// The entries of a manifest are not what its row says: number, length, root, or that they are there.
     ManifestContent(ManifestId),
-    /// A manifest without holders is not in the release queue exactly once, or one with holders is in it.
+    /// A manifest is in the release queue more than once, or while it is shared.
     ReleaseQueue(ManifestId),
-    /// A small body has another number of holders than is noted; or there are holders and no body.
+    /// An inline object has another number of holders than is noted; or there are holders and no body.
     InlineCount {
         /// Its id.
         inline: u64,
@@ -61,7 +62,7 @@ pub enum Violation {
         /// What is there.
         counted: u64,
     },
-    /// A small body is not what its hash says.
+    /// An inline object is not what its hash says.
     InlineHash(u64),
     /// A chunk has another number of references than manifests hold. With fewer, it may be collected while it is needed.
     References {
@@ -72,6 +73,11 @@ pub enum Violation {
         /// What manifests hold.
         counted: u64,
     },
+    /// Wrong counts beyond those that are named.
+    MoreCounts {
+        /// How many there are at least.
+        at_least: usize,
+    },
     /// A row that belongs to another one which is not there.
     Orphan {
         /// In which table.
@@ -79,7 +85,7 @@ pub enum Violation {
         /// Its key, in hex.
         key: String,
     },
-    /// An earlier version or a mark of removal is not where it belongs, or newer than the current version.
+    /// A noncurrent version or a delete marker is not where it belongs, or newer than the current version.
     Version {
         /// Its key, in hex.
         key: String,
@@ -92,73 +98,21 @@ pub enum Violation {
     Window(WindowId),
 }
 
-/// Chunks, manifests and small bodies that are counted together. All lots make up the state, each takes a walk over all rows: as many
-/// lots as it takes bound the memory, whatever the size.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct CheckPartition {
-    /// Which, from 0.
-    pub number: u32,
-    /// Of how many.
-    pub of: u32,
-}
-
-impl CheckPartition {
-    /// Everything at once.
-    pub const ALL: CheckPartition = CheckPartition { number: 0, of: 1 };
-
-    /// How many lots there are if each is to have about `size` chunks, manifests and small bodies. It is these that are remembered while a lot
-    /// is counted, and not the files: copies and forks can have many more files.
-    pub fn needed(view: &dyn MetaView, size: u64) -> Result<u32, StoreError> {
-        let mut remembered = 0;
-        for table in [Table::Manifests, Table::Inline, Table::References] {
-            remembered += count_rows(view, table, Vec::new())?;
-        }
-        Ok(u32::try_from(remembered / size + 1).unwrap_or(u32::MAX))
-    }
-
-    fn has(self, id: u64) -> bool {
-        // Ids are stamps: they are alike in their last bits, and in their first.
-        (id.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32) % u64::from(self.of) == u64::from(self.number)
-    }
-
-    fn has_chunk(self, address: &ChunkAddress) -> bool {
-        self.has(u64::from(address.slot().0))
-    }
-}
-
 /// All rules that do not hold. Empty, unless there is a bug or damage.
 pub fn check(view: &dyn MetaView) -> Result<Vec<Violation>, StoreError> {
-    check_lot(view, CheckPartition::ALL)
-}
-
-/// The rules that do not hold in a lot; with the first, those that are not about chunks, manifests and small bodies as well.
-pub fn check_lot(view: &dyn MetaView, lot: CheckPartition) -> Result<Vec<Violation>, StoreError> {
+    let pass = |tally, violations: &mut Vec<Violation>| {
+        let tally = files::check(view, tally, violations)?;
+        manifests::check(view, tally, violations)
+    };
     let mut violations = Vec::new();
-    let holders = files::check(view, lot, &mut violations)?;
-    manifests::check(view, lot, holders, &mut violations)?;
-    if lot.number == 0 {
-        sessions::check(view, &mut violations)?;
-        totals(view, &mut violations)?;
-        notify::check(view, &mut violations)?;
-    } else {
-        violations.retain(Violation::is_of_a_lot);
+    if let Some(closer) = pass(Tally::default(), &mut violations)?.closer_look() {
+        // All else that it finds is known from the first pass.
+        pass(closer, &mut Vec::new())?.report(&mut violations);
     }
+    sessions::check(view, &mut violations)?;
+    totals(view, &mut violations)?;
+    notify::check(view, &mut violations)?;
     Ok(violations)
-}
-
-impl Violation {
-    /// Whether it is found in one lot; every other is found with each.
-    fn is_of_a_lot(&self) -> bool {
-        matches!(
-            self,
-            Violation::ManifestCount { .. }
-                | Violation::ManifestContent(_)
-                | Violation::ReleaseQueue(_)
-                | Violation::InlineCount { .. }
-                | Violation::InlineHash(_)
-                | Violation::References { .. }
-        )
-    }
 }
 
 fn totals(view: &dyn MetaView, violations: &mut Vec<Violation>) -> Result<(), StoreError> {
