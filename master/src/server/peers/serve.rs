@@ -11,15 +11,17 @@ use cairn_common::seam::{Clock, spawn_thread};
 use cairn_common::wire;
 use std::collections::BTreeMap;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// Bytes of rows in a page.
 const PAGE_BYTES: usize = 1 << 20;
 /// Snapshots kept at a time.
 const KEPT_MAX: usize = 4;
-/// A snapshot that nobody asked about for this long is dropped.
+/// A snapshot without a request for this long is dropped when another is taken.
 const IDLE: Duration = Duration::from_secs(60);
+/// After this long it is dropped in any case: it keeps RocksDB from freeing what was deleted since.
+const ABANDONED: Duration = Duration::from_secs(10 * 60);
 /// One that was begun, and nobody asked about for this long, is not being fetched any more.
 const STALLED: Duration = Duration::from_secs(10);
 /// A snapshot younger than this is given to the next member that needs one as well, if nobody has begun on it.
@@ -29,6 +31,7 @@ const FRESH: Duration = Duration::from_secs(10);
 pub(crate) struct SnapshotServer {
     stores: Arc<Stores>,
     clock: Arc<dyn Clock>,
+    /// The Raft thread takes this lock at every tick, so no page is read under it.
     kept: Mutex<BTreeMap<u64, Kept>>,
 }
 
@@ -39,7 +42,8 @@ struct Kept {
     /// Whether it may be given to a member that needs one.
     for_members: bool,
     asked: Duration,
-    pages: Receiver<PeerReply>,
+    /// Locked by the one request that is being answered.
+    pages: Arc<Mutex<Receiver<PeerReply>>>,
     /// Number of the next page, and the one before.
     next: u64,
     last: Option<PeerReply>,
@@ -57,26 +61,37 @@ impl SnapshotServer {
         SnapshotServer { stores, clock, kept: Mutex::default() }
     }
 
+    fn kept(&self) -> MutexGuard<'_, BTreeMap<u64, Kept>> {
+        let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
+        let now = self.clock.monotonic();
+        kept.retain(|_, snapshot| now.saturating_sub(snapshot.asked) < ABANDONED);
+        kept
+    }
+
     /// A page. Blocks while it is read.
     pub(crate) fn page(&self, id: u64, page: u64) -> PeerReply {
-        let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
-        let Some(snapshot) = kept.get_mut(&id) else { return PeerReply::Gone };
-        snapshot.asked = self.clock.monotonic();
-        if page + 1 == snapshot.next {
-            return snapshot.last.clone().unwrap_or(PeerReply::Gone);
+        let Some(pages) = self.kept().get(&id).map(|it| Arc::clone(&it.pages)) else { return PeerReply::Gone };
+        let pages = pages.lock().unwrap_or_else(PoisonError::into_inner);
+        {
+            let mut kept = self.kept();
+            let Some(snapshot) = kept.get_mut(&id) else { return PeerReply::Gone };
+            snapshot.asked = self.clock.monotonic();
+            if page != snapshot.next {
+                let is_repeated = snapshot.next.checked_sub(1) == Some(page);
+                return snapshot.last.clone().filter(|_| is_repeated).unwrap_or(PeerReply::Gone);
+            }
         }
-        if page != snapshot.next {
-            return PeerReply::Gone;
+        let Ok(reply) = pages.recv() else { return PeerReply::Gone };
+        if let Some(snapshot) = self.kept().get_mut(&id) {
+            snapshot.next += 1;
+            snapshot.last = Some(reply.clone());
         }
-        let Ok(reply) = snapshot.pages.recv() else { return PeerReply::Gone };
-        snapshot.next += 1;
-        snapshot.last = Some(reply.clone());
         reply
     }
 
     /// Takes a snapshot that is given to nobody else.
     pub(crate) fn begin(&self) -> Result<SnapshotTag, StoreError> {
-        let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut kept = self.kept();
         let now = self.clock.monotonic();
         if !make_room(&mut kept, now) {
             return Err(StoreError::Failed("the state is being given to others already; try again".to_owned()));
@@ -98,7 +113,7 @@ impl SnapshotServer {
             Err(_) => return Err(StoreError::Failed("the snapshot thread ended".to_owned())),
         };
         let now = self.clock.monotonic();
-        let tag = SnapshotTag { id, position };
+        let (tag, pages) = (SnapshotTag { id, position }, Arc::new(Mutex::new(pages)));
         Ok(Kept { tag, conf, made: now, for_members: true, asked: now, pages, next: 0, last: None })
     }
 }
@@ -152,7 +167,7 @@ fn give(store: &RocksStore, started: &SyncSender<FetchStart>, pages: &SyncSender
 impl SnapshotSource for SnapshotServer {
     fn take(&self) -> Option<TakenSnapshot> {
         let now = self.clock.monotonic();
-        let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut kept = self.kept();
         let is_fresh =
             |snapshot: &&Kept| snapshot.for_members && snapshot.next == 0 && now.saturating_sub(snapshot.made) < FRESH;
         let both = |snapshot: &Kept| (snapshot.tag.clone(), snapshot.conf.clone());
@@ -180,14 +195,14 @@ impl SnapshotSource for SnapshotServer {
 
     fn oldest_in_use(&self) -> Option<u64> {
         let now = self.clock.monotonic();
-        let kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
+        let kept = self.kept();
         let in_use = kept.values().filter(|snapshot| now.saturating_sub(snapshot.asked) < IDLE);
         in_use.map(|snapshot| snapshot.tag.position.index).min()
     }
 
     fn is_read(&self) -> bool {
         let now = self.clock.monotonic();
-        let kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
+        let kept = self.kept();
         kept.values().any(|snapshot| {
             let under_way = snapshot.next > 0 && !snapshot.is_given();
             under_way && now.saturating_sub(snapshot.asked) < STALLED
@@ -199,18 +214,75 @@ impl SnapshotSource for SnapshotServer {
 mod tests {
     use super::*;
     use crate::store::RocksMemory;
-    use cairn_common::seam::{RealDisk, SystemClock};
+    use cairn_common::seam::RealDisk;
+    use futures::future::BoxFuture;
+    use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 
     fn read_to_the_end(server: &SnapshotServer, id: u64) {
         let end = (0..).map(|page| server.page(id, page)).find(|reply| !matches!(reply, PeerReply::Page { .. }));
         assert!(matches!(end, Some(PeerReply::End { .. })), "{end:?}");
     }
 
+    /// Its monotonic time is set by the test, in seconds.
+    #[derive(Default)]
+    struct SetClock(AtomicU64);
+
+    impl Clock for SetClock {
+        fn wall_ms(&self) -> u64 {
+            0
+        }
+
+        fn monotonic(&self) -> Duration {
+            Duration::from_secs(self.0.load(SeqCst))
+        }
+
+        fn sleep(&self, _: Duration) -> BoxFuture<'static, ()> {
+            unreachable!("snapshots wait for no time")
+        }
+    }
+
+    fn server() -> (SnapshotServer, Arc<SetClock>, tempfile::TempDir) {
+        let (folder, clock) = (tempfile::tempdir().unwrap(), Arc::new(SetClock::default()));
+        let stores = Stores::open(folder.path(), Arc::new(RealDisk), RocksMemory::new(1 << 20, 1 << 20)).unwrap();
+        (SnapshotServer::new(Arc::new(stores), Arc::clone(&clock) as Arc<_>), clock, folder)
+    }
+
+    #[test]
+    fn the_raft_thread_does_not_wait_for_a_slow_page() {
+        let (server, clock, _folder) = server();
+        let (server, (disk, pages), (answer, answered)) = (Arc::new(server), sync_channel(0), sync_channel(1));
+        let id = server.begin().unwrap().id;
+        server.kept().get_mut(&id).unwrap().pages = Arc::new(Mutex::new(pages));
+        clock.0.store(1, SeqCst);
+        let (reader, raft) = (Arc::clone(&server), Arc::clone(&server));
+        spawn_thread("reader", move || drop(reader.page(id, 0)));
+        spawn_thread("raft", move || {
+            while raft.kept()[&id].asked.is_zero() {
+                std::thread::yield_now();
+            }
+            answer.send(raft.is_read()).unwrap();
+        });
+        assert_eq!(answered.recv_timeout(Duration::from_secs(30)), Ok(false));
+        disk.send(PeerReply::End { digest: [7; 32] }).unwrap();
+        assert!(matches!(server.page(id, 0), PeerReply::End { digest: [7, ..] }), "the repeated request");
+        assert!(matches!(server.page(id, u64::MAX), PeerReply::Gone));
+    }
+
+    #[test]
+    fn an_abandoned_snapshot_is_dropped_at_a_tick() {
+        let (server, clock, _folder) = server();
+        let id = server.begin().unwrap().id;
+        let pages = Arc::downgrade(&server.kept()[&id].pages);
+        for (seconds, is_kept) in [(ABANDONED.as_secs() - 1, true), (ABANDONED.as_secs(), false)] {
+            clock.0.store(seconds, SeqCst);
+            server.is_read();
+            assert_eq!(pages.upgrade().is_some(), is_kept);
+        }
+    }
+
     #[test]
     fn snapshots_that_were_given_to_their_end_are_in_nobodys_way() {
-        let folder = tempfile::tempdir().unwrap();
-        let stores = Stores::open(folder.path(), Arc::new(RealDisk), RocksMemory::new(1 << 20, 1 << 20)).unwrap();
-        let server = SnapshotServer::new(Arc::new(stores), Arc::new(SystemClock::new()));
+        let (server, _, _folder) = server();
         for _ in 0..3 * KEPT_MAX {
             read_to_the_end(&server, server.begin().unwrap().id);
         }
