@@ -11,6 +11,7 @@ use cairn_common::lifecycle::{EvaluationTime, LifecycleRule};
 use cairn_common::limits::{EXPIRED_AT_ONCE_MAX, LIFECYCLE_WALK_MAX};
 use cairn_common::name::{BucketName, Key};
 use cairn_common::wire::DecodeError;
+use std::ops::Bound;
 
 /// What was found in a stretch of a bucket.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
@@ -41,7 +42,7 @@ pub fn lifecycle_buckets(view: &dyn MetaView) -> Result<Vec<BucketName>, QueryEr
     Ok(names)
 }
 
-/// Looks at up to `limit` keys of a bucket behind `after`.
+/// Looks at up to `limit` keys of a bucket after `after`. Skips ranges of keys that no rule expires.
 pub fn lifecycle_work(
     view: &dyn MetaView,
     name: &BucketName,
@@ -60,7 +61,8 @@ pub fn lifecycle_work(
     }
     let mut last = after.map(str::to_owned);
     for _ in 0..limit {
-        let Some(key) = next_key(view, &bucket, last.as_deref())? else { return Ok(work) };
+        let Some(from) = resume_at(&rules, last.as_deref()) else { return Ok(work) };
+        let Some(key) = next_key(view, &bucket, from)? else { return Ok(work) };
         if !ended(view, &bucket, &rules, &key, at)?.is_empty() {
             work.keys.push(Key::new(key.clone()).map_err(|_| damaged())?);
         }
@@ -73,13 +75,27 @@ pub fn lifecycle_work(
     Ok(work)
 }
 
-/// The first key behind `after` that has any version.
-fn next_key(view: &dyn MetaView, bucket: &BucketRow, after: Option<&str>) -> Result<Option<String>, StoreError> {
+/// Where the scan continues after the key `last`. `None`: no rule expires a later key.
+fn resume_at<'a>(rules: &'a [LifecycleRule], last: Option<&'a str>) -> Option<Bound<&'a str>> {
+    let expiring = rules.iter().filter(|rule| rule.enabled && (rule.expire.is_some() || rule.noncurrent.is_some()));
+    let prefixes = expiring.map(|rule| rule.scope.prefix.as_str());
+    match last {
+        Some(last) if prefixes.clone().any(|prefix| last.starts_with(prefix)) => Some(Bound::Excluded(last)),
+        _ => prefixes.filter(|prefix| last.is_none_or(|last| *prefix > last)).min().map(Bound::Included),
+    }
+}
+
+/// The first key from `from` on that has any version.
+fn next_key(view: &dyn MetaView, bucket: &BucketRow, from: Bound<&str>) -> Result<Option<String>, StoreError> {
     let mut files = walk::now(view, bucket, "".into(), CommonPrefixes::new("", None))?;
     let mut history = KeyRange::prefix(NoncurrentKey::prefix(bucket.id, ""));
-    match after {
-        None => files.start()?,
-        Some(after) => {
+    match from {
+        Bound::Unbounded | Bound::Included("") => files.start()?,
+        Bound::Included(prefix) => {
+            files.seek(prefix)?;
+            history.start = NoncurrentKey::prefix(bucket.id, prefix);
+        }
+        Bound::Excluded(after) => {
             files.behind(after)?;
             match successor(&NoncurrentKey::of(bucket.id, after)) {
                 Some(behind) => history.start = behind,

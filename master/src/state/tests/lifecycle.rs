@@ -200,3 +200,30 @@ fn rules_that_cannot_be_kept_change_nothing() {
     world.run(Command::DeleteBucket { name: name("one") }).unwrap();
     assert_eq!(query::lifecycle_buckets(world.view()).unwrap(), []);
 }
+
+#[test]
+fn the_scan_skips_keys_that_no_rule_expires() {
+    let mut world = versioned();
+    for directory in ["a", "b", "c", "d", "e"] {
+        for n in 0..10 {
+            world.put_inline(&format!("{directory}/{n}"), b"x");
+        }
+    }
+    world.put_inline("d/", b"x");
+    let below = |prefix: &str| LifecycleRule {
+        scope: LifecycleFilter { prefix: prefix.to_owned(), ..LifecycleFilter::default() },
+        expire: Some(Expiration::Days(1)),
+        ..rule(prefix)
+    };
+    let of_uploads = LifecycleRule { abort_uploads_days: Some(1), ..rule("uploads") };
+    let scan = |world: &World, limit| {
+        let at = EvaluationTime { now: world.now.plus_ms(3 * DAY_MS), day: DayLength::default() };
+        query::lifecycle_work(world.view(), &name("one"), None, limit, at).unwrap()
+    };
+    rules(&mut world, vec![of_uploads.clone(), LifecycleRule { enabled: false, ..below("a/") }]);
+    assert_eq!(scan(&world, 1).next, None);
+    rules(&mut world, vec![of_uploads, below("d/"), below("b/"), below("b/3"), below("bb")]);
+    // Those of the rules, and one beyond each range.
+    let work = scan(&world, 24);
+    assert_eq!((work.keys.len(), work.next), (21, None));
+}
