@@ -176,11 +176,12 @@ PLAIN_HTTP = {"test_boto3.py", "test_programs.py", "test_signing.py"}
 
 
 def pytest_collection_modifyitems(config, items):
-    """Everything over https, and over http what differs there."""
+    """Everything over https, and over http what differs there or has chosen that scheme."""
 
     def is_wanted(item):
         scheme = item.callspec.params.get("cluster") if hasattr(item, "callspec") else None
-        return QUICK or scheme != "http" or item.path.name in PLAIN_HTTP
+        is_http_only = any(mark.args[0] == "cluster" for mark in item.iter_markers("parametrize"))
+        return QUICK or scheme != "http" or is_http_only or item.path.name in PLAIN_HTTP
 
     left_out = [item for item in items if not is_wanted(item)]
     config.hook.pytest_deselected(items=left_out)

@@ -115,11 +115,10 @@ def test_digests_are_those_of_the_bytes(cluster, bucket, tmp_path):
     assert f"repr-digest: {digest}" in head and f"content-digest: {digest}" in head
 
 
+@pytest.mark.parametrize("cluster", ["http"], indirect=True)
 def test_what_the_document_of_the_api_says_is_so(cluster, bucket, tmp_path):
     """Requests that a foreign tool makes of the document, right and wrong ones: none may end in a server error, and every answer
     must be one that the document names."""
-    if cluster.ca:
-        pytest.skip("one scheme is enough: what is tested lies behind it")
     document = json.loads(cluster.curl("-f", f"{cluster.api}/v1/openapi.json").stdout)
     # Names of which some are there: else most requests would end at a bucket that is not.
     for path, item in document["paths"].items():
