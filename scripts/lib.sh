@@ -64,10 +64,11 @@ need_build() { # [--trial]
   # g++: RocksDB and everything that is linked. libclang-dev: the bindings to RocksDB are made from its headers.
   need_packages g++ libclang-dev
   need_rust
+  [[ $(target_dir) == */prebuilt ]] || CARGO_TARGET_DIR=$(target_dir)/prebuilt
+  export CARGO_TARGET_DIR
   [ -z "${ROCKSDB_LIB_DIR:-}" ] || return 0
   ROCKSDB_LIB_DIR=$("$top/scripts/rocksdb-library" "$@")
-  CARGO_TARGET_DIR=$(target_dir)/prebuilt
-  export ROCKSDB_LIB_DIR ROCKSDB_STATIC=1 CARGO_TARGET_DIR
+  export ROCKSDB_LIB_DIR ROCKSDB_STATIC=1
 }
 
 # Sees to it that CAIRN_BIN is a program: the one that it names already, or this checkout's.
