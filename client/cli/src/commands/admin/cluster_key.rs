@@ -76,8 +76,9 @@ pub(super) async fn run(session: &CommandContext, verb: ClusterKeyVerb) -> Resul
         }
         ClusterKeyVerb::Retire { now, .. } => {
             client.retire_cluster_key(now).await?;
-            "the old key is worth nothing any more. Replace copies of cluster.key that you keep for `cairn master restore`, and make a new \
-             backup if you keep your own: older ones know the old key only"
+            "the old key is no longer valid. Each master writes the new cluster.key within seconds: wait until that file differs from \
+             the copy that you keep for `cairn master restore`, then replace the copy. Make a new backup if you keep your own: older ones \
+             know the old key only"
         }
     };
     if !session.dry_run {
