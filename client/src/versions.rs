@@ -20,7 +20,7 @@ impl Client {
     }
 
     /// Removes versions permanently, at most 1,000, each independently and on its own condition; results are in their order. `bypass`: also those that
-    /// are locked in governance mode, which requires the right to configure the bucket.
+    /// are locked in governance mode, which requires the admin right on the bucket.
     pub async fn delete_versions(
         &self,
         bucket: &BucketName,
@@ -34,7 +34,7 @@ impl Client {
     }
 
     /// Removes files of one bucket, at most 1,000, with all of their versions that are not locked and all that the history keeps of them, so that their
-    /// space is freed when the read grace ends. Requires the right to configure the bucket; without it nothing is removed. In a bucket that keeps
+    /// space is freed when the read grace ends. Requires the admin right on the bucket; without it nothing is removed. In a bucket that keeps
     /// versions each file is removed in several steps, in which others see some of them: repeat it if it fails in between. Results are in the order of
     /// the files; `Locked`: a version stays.
     pub async fn delete_now(&self, bucket: &BucketName, keys: Vec<Key>) -> Result<Vec<DeleteOutcome>, Error> {
@@ -75,7 +75,7 @@ impl Client {
     }
 
     /// Changes what keeps a version (`None`: the current one) from being removed. `bypass`: also what governance mode would
-    /// refuse, which requires the right to configure the bucket, as does removing a hold.
+    /// refuse, which requires the admin right on the bucket, as does removing a hold.
     pub async fn set_lock(
         &self,
         path: &FilePath,

@@ -136,10 +136,10 @@ pub enum LifecycleError {
     #[error("a prefix has at most {KEY_MAX_BYTES} bytes")]
     Prefix,
     /// A filter on something that neither delete markers nor uploads have.
-    #[error("uploads and marks of removal have no labels and no size")]
+    #[error("uploads and delete markers have no tags and no size")]
     Scope,
     /// Tags that no file can have.
-    #[error("a rule asks for labels that a file can have")]
+    #[error("a rule asks for tags that a file can have")]
     Tags,
 }
 

@@ -93,20 +93,20 @@ pub const METRICS: &[Metric] = {
         row("cairn_cluster_alarms", OF_CLUSTER, &[], "Findings that need an operator, as `cairn admin status` lists them"),
         row("cairn_cluster_buckets", OF_CLUSTER, &[], "Buckets of all tenants"),
         row("cairn_cluster_lost_chunks", OF_CLUSTER, &[], "Chunks without an intact replica on any node: their files cannot be read whole. At most 1000 are counted"),
-        row("cairn_cluster_misplaced_chunks", OF_CLUSTER, &[], "Chunks known to lie on other nodes than those that should hold them"),
+        row("cairn_cluster_misplaced_chunks", OF_CLUSTER, &[], "Chunks known to be stored on nodes that do not own them"),
         row("cairn_cluster_voters", OF_CLUSTER, &[], "Masters that vote. A majority of them must run"),
         row("cairn_cluster_voters_up", OF_CLUSTER, &[], "Voting masters that the leader hears from"),
         row("cairn_cluster_leader", OF_CLUSTER, &["node"], "1 for the master that leads"),
         row("cairn_cluster_lag_entries", OF_CLUSTER, &[], "Log entries that the slowest master lacks"),
 
-        row("cairn_node_up", OF_CLUSTER, &["node"], "1 if the chunkserver of the node sends heartbeats, 0 if it is silent"),
+        row("cairn_node_up", OF_CLUSTER, &["node"], "1 if the chunkserver of the node sends heartbeats, else 0"),
         row("cairn_node_draining", OF_CLUSTER, &["node"], "1 if the node is out of the ring and its chunks move to others"),
         row("cairn_node_missing_chunks", OF_CLUSTER, &["node"], "Replicas that the node should hold and has yet to fetch"),
         row("cairn_node_missing_bytes", OF_CLUSTER, &["node"], "Bytes of the replicas that the node has yet to fetch"),
         row("cairn_node_foreign_chunks", OF_CLUSTER, &["node"], "Replicas that the node holds for others until they have them"),
         row("cairn_node_foreign_bytes", OF_CLUSTER, &["node"], "Bytes of the replicas that the node holds for others"),
 
-        row("cairn_disk_up", OF_CLUSTER, DISK, "1 if the disk is in service, 0 if it has failed, is missing or belongs to a silent node"),
+        row("cairn_disk_up", OF_CLUSTER, DISK, "1 if the disk is in service, 0 if it has failed, is missing or belongs to an unresponsive node"),
         row("cairn_disk_draining", OF_CLUSTER, DISK, "1 if the chunks of the disk are moved to other disks of its node"),
         row("cairn_disk_slow", OF_CLUSTER, DISK, "1 if writes to the disk take seconds, so that new chunks go elsewhere"),
         row("cairn_disk_size_bytes", OF_CLUSTER, DISK, "What the disk may hold"),
@@ -114,11 +114,11 @@ pub const METRICS: &[Metric] = {
         row("cairn_disk_free_bytes", OF_CLUSTER, DISK, "What the disk can still take"),
         row("cairn_disk_chunks", OF_CLUSTER, DISK, "Replicas on the disk"),
         row("cairn_disk_damaged_total", (MetricKind::Counter, MetricScope::Cluster), DISK, "Damaged replicas found on the disk since its node started"),
-        row("cairn_disk_verified_timestamp_seconds", OF_CLUSTER, DISK, "Everything on the disk was read back and verified since then (0: not yet)"),
+        row("cairn_disk_verified_timestamp_seconds", OF_CLUSTER, DISK, "Everything on the disk was scrubbed since then (0: not yet)"),
 
         row("cairn_bucket_files", OF_CLUSTER, &["bucket"], "Files in the bucket. The 50 largest buckets are named, all others are `(others)`"),
         row("cairn_bucket_bytes", OF_CLUSTER, &["bucket"], "Bytes of the files in the bucket, without replicas"),
-        row("cairn_bucket_past_bytes", OF_CLUSTER, &["bucket"], "Bytes of earlier versions, history and snapshots of the bucket, without replicas"),
+        row("cairn_bucket_past_bytes", OF_CLUSTER, &["bucket"], "Bytes of noncurrent versions, history and snapshots of the bucket, without replicas"),
 
         // Every process.
         row("cairn_build_info", GAUGE, &["version"], "1, with the version of the program"),

@@ -173,7 +173,7 @@ pub(super) enum Checked {
     Bad(ChunkRow, QuarantinedRow),
 }
 
-/// Reads the record of a chunk from the disk, past the page cache, and hashes it. A record that fails is read a second time,
+/// Reads the record of a chunk from the disk, past the page cache, and hashes it. A record that fails is read again,
 /// so that one flipped bit on the way does not condemn a replica. Nor does an error that is not about its bytes.
 pub(super) fn check(shared: &Shared, address: &ChunkAddress) -> Result<Checked, ReadError> {
     let mut tries = 0;

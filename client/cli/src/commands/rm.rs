@@ -34,7 +34,7 @@ pub(crate) struct RmArgs {
     #[arg(long)]
     yes: bool,
     /// Delete permanently, including history and noncurrent versions. This cannot be undone. The space is freed an hour
-    /// later, when no read can still be in progress. Requires the right to configure the bucket
+    /// later, when no read can still be in progress. Requires the admin right on the bucket
     #[arg(long)]
     now: bool,
     #[command(flatten)]

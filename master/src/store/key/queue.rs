@@ -51,7 +51,8 @@ impl DueKey {
 
 impl RowKey for DueKey {
     const TABLE: Table = Table::System;
-    /// For a release: when the manifest lost its last reference. For others: when the row was made.
+    /// For a release: when the manifest lost its last reference. For a shorter grace: where its scan resumes. For others: when the
+    /// row was made.
     type Row = Stamp;
 
     fn encode(&self) -> KeyBytes {
@@ -91,7 +92,7 @@ impl ScannedKey for DueKey {
     }
 }
 
-/// A stamp whose state is still needed (a backup, a snapshot): data that existed then is not released.
+/// A stamp whose state is still needed (by a backup): data that existed then is not released.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HoldKey(pub Stamp);
 

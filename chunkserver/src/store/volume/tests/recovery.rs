@@ -1,4 +1,4 @@
-//! The tables of `recover.rs`, row by row.
+//! The tables of `recover/mod.rs`, row by row.
 
 use super::super::super::index::{ChunkIndex, QuarantineReason};
 use super::super::super::pack::{PackHeader, PackNumber, Position};
