@@ -1,9 +1,10 @@
 //! What both APIs share: the client, the clocks, and the limits.
 
 use crate::access_log::RequestLog;
+use crate::bucket_cache::BucketCache;
 use crate::bucket_log::{BucketLogs, RequestNotes};
 use crate::credentials::{AccessKey, Credentials};
-use crate::limits::{APPENDS_MAX, LOGGED_REMEMBERED_MAX, LONG_JSON_MAX, REMEMBERED_MAX, REMEMBERED_MS};
+use crate::limits::{APPENDS_MAX, LOGGED_REMEMBERED_MAX, LONG_JSON_MAX, REMEMBERED_MS};
 use crate::old_store::{OldBucket, OldStoreError, OldStores};
 use crate::options::GatewayOptions;
 use crate::request_metrics::RequestMetrics;
@@ -25,9 +26,8 @@ use cairn_common::seam::{Clock, Random};
 use cairn_common::website::Website;
 use cairn_common::wire::master::{Actor, BucketAccess, MasterError, RequestContext};
 use http::{HeaderMap, HeaderName, HeaderValue, header};
-use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 /// The state of a gateway, shared by all handlers.
@@ -58,42 +58,6 @@ pub(crate) struct GatewayContext {
     pub(crate) old_stores: OldStores,
     sealing_key: OnceLock<Secret>,
     drain: Arc<Drain>,
-}
-
-/// A short-lived cache of bucket settings. Browsers send an origin with every request of a script, and every upload needs to know
-/// whether to encrypt; without the cache each would cost a request to the masters. The number of buckets in it is bounded.
-struct BucketCache<V>(Mutex<BTreeMap<BucketName, (Duration, V)>>, usize);
-
-impl<V> Default for BucketCache<V> {
-    fn default() -> BucketCache<V> {
-        BucketCache(Mutex::default(), REMEMBERED_MAX)
-    }
-}
-
-impl<V: Clone> BucketCache<V> {
-    fn fresh(&self, bucket: &BucketName, now: Duration) -> Option<V> {
-        let kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        kept.get(bucket).filter(|(at, _)| is_fresh(*at, now)).map(|(_, value)| value.clone())
-    }
-
-    /// `at`: when the value was requested.
-    fn remember(&self, bucket: &BucketName, value: V, at: Duration) {
-        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if kept.len() >= self.1 {
-            kept.retain(|_, (kept, _)| is_fresh(*kept, at));
-        }
-        if kept.len() < self.1 {
-            kept.insert(bucket.clone(), (at, value));
-        }
-    }
-
-    fn forget(&self, bucket: &BucketName) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).remove(bucket);
-    }
-}
-
-fn is_fresh(at: Duration, now: Duration) -> bool {
-    now.saturating_sub(at) < Duration::from_millis(REMEMBERED_MS)
 }
 
 /// The caller, and the context of its request.
@@ -171,7 +135,7 @@ impl GatewayContext {
             lifecycle: BucketCache::default(),
             encrypts: BucketCache::default(),
             access: BucketCache::default(),
-            logged: BucketCache(Mutex::default(), LOGGED_REMEMBERED_MAX),
+            logged: BucketCache::with_capacity(LOGGED_REMEMBERED_MAX),
             logs: BucketLogs::default(),
             old_stores: OldStores::default(),
             sealing_key: OnceLock::new(),
@@ -384,30 +348,4 @@ pub(crate) fn damage(info: &FileInfo) -> Option<(HeaderName, HeaderValue)> {
 /// `Content-Length`, if there is one. The listener has refused requests with contradictory ones.
 pub(crate) fn content_length(headers: &HeaderMap) -> Option<u64> {
     headers.get(header::CONTENT_LENGTH)?.to_str().ok()?.parse().ok()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn bucket(number: usize) -> BucketName {
-        BucketName::new(format!("bucket-{number}")).unwrap()
-    }
-
-    #[test]
-    fn answers_are_remembered_shortly_and_not_of_any_number_of_buckets() {
-        let kept = BucketCache::default();
-        let age = Duration::from_millis(REMEMBERED_MS);
-        for number in 0..=REMEMBERED_MAX {
-            kept.remember(&bucket(number), true, Duration::ZERO);
-        }
-        assert!(kept.fresh(&bucket(0), age - Duration::from_millis(1)).is_some());
-        assert!(kept.fresh(&bucket(REMEMBERED_MAX), Duration::ZERO).is_none());
-        assert!(kept.fresh(&bucket(0), age).is_none());
-        kept.remember(&bucket(REMEMBERED_MAX), true, age);
-        assert!(kept.fresh(&bucket(REMEMBERED_MAX), age).is_some());
-        assert_eq!(kept.0.lock().unwrap().len(), 1);
-        kept.forget(&bucket(REMEMBERED_MAX));
-        assert!(kept.fresh(&bucket(REMEMBERED_MAX), age).is_none());
-    }
 }

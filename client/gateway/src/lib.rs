@@ -28,6 +28,7 @@
 
 mod access_log;
 pub mod admin;
+mod bucket_cache;
 mod bucket_log;
 mod checksum;
 mod conditions;

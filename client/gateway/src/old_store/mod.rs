@@ -12,6 +12,7 @@ pub(crate) use fetch::{Fetched, begin, fetch, own_bucket};
 pub(crate) use list::{UNKNOWN_ROOT, list};
 pub(crate) use remote::{OldBucket, OldObject, source_bucket};
 
+use crate::bucket_cache::BucketCache;
 use crate::context::GatewayContext;
 use crate::import::StoredVersion;
 use crate::limits::{LOGGED_REMEMBERED_MAX, OLD_STORE_FETCHES_MAX, REMEMBERED_MS};
@@ -22,7 +23,6 @@ use cairn_common::name::{BucketName, FilePath};
 use cairn_common::wire::command::Origin;
 use cairn_common::wire::master::{Actor, MasterError};
 use fetch::Running;
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::Semaphore;
@@ -44,15 +44,11 @@ pub(crate) enum OldStoreError {
     Client(#[from] Error),
 }
 
-/// By bucket: when it was asked about, and its old store.
-type KnownBuckets = BTreeMap<BucketName, (Duration, Option<Arc<OldBucket>>)>;
-
 /// What is known of old stores.
 pub(crate) struct OldStores {
     /// Until when no bucket of the cluster has one, as far as is known.
     none_until: Mutex<Duration>,
-    /// Bounded by [`LOGGED_REMEMBERED_MAX`].
-    known: Mutex<KnownBuckets>,
+    known: BucketCache<Option<Arc<OldBucket>>>,
     /// Objects that are being fetched.
     running: Running,
     /// One place for each that is being stored.
@@ -63,7 +59,7 @@ impl Default for OldStores {
     fn default() -> OldStores {
         OldStores {
             none_until: Mutex::default(),
-            known: Mutex::default(),
+            known: BucketCache::with_capacity(LOGGED_REMEMBERED_MAX),
             running: Running::default(),
             places: Arc::new(Semaphore::new(OLD_STORE_FETCHES_MAX)),
         }
@@ -82,33 +78,24 @@ impl OldStores {
         bucket: &BucketName,
         now: Duration,
     ) -> Result<Option<Arc<OldBucket>>, OldStoreError> {
-        let remembered = Duration::from_millis(REMEMBERED_MS);
         if now < *lock(&self.none_until) {
             return Ok(None);
         }
-        let before = lock(&self.known).get(bucket).cloned();
-        if let Some((_, known)) = before.as_ref().filter(|(at, _)| now.saturating_sub(*at) < remembered) {
-            return Ok(known.clone());
+        if let Some(known) = self.known.fresh(bucket, now) {
+            return Ok(known);
         }
         let (store, any) = Box::pin(client.old_store(bucket)).await?;
         if !any {
-            *lock(&self.none_until) = now + remembered;
+            *lock(&self.none_until) = now + Duration::from_millis(REMEMBERED_MS);
             return Ok(None);
         }
-        let before = before.and_then(|(_, known)| known);
-        let found = match (store.filter(|store| store.is_switched()), before) {
+        let found = match (store.filter(|store| store.is_switched()), self.known.last(bucket).flatten()) {
             (None, _) => None,
             // Its connections are still good.
             (Some(store), Some(before)) if before.store == store => Some(before),
             (Some(store), _) => Some(Arc::new(OldBucket::new(store)?)),
         };
-        let mut known = lock(&self.known);
-        if known.len() >= LOGGED_REMEMBERED_MAX {
-            known.retain(|_, (at, _)| now.saturating_sub(*at) < remembered);
-        }
-        if known.len() < LOGGED_REMEMBERED_MAX {
-            known.insert(bucket.clone(), (now, found.clone()));
-        }
+        self.known.remember(bucket, found.clone(), now);
         Ok(found)
     }
 }

@@ -1,0 +1,90 @@
+//! A short-lived cache of a bucket setting.
+//!
+//! Browsers send an origin with every request of a script, and every upload needs to know whether to encrypt. Without a cache each would
+//! cost a request to the masters.
+
+use crate::limits::{REMEMBERED_MAX, REMEMBERED_MS};
+use cairn_common::name::BucketName;
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+/// Each value, and when it was requested.
+type Entries<V> = BTreeMap<BucketName, (Duration, V)>;
+
+/// One setting of a bounded number of buckets. Times are of the monotonic clock.
+pub(crate) struct BucketCache<V> {
+    entries: Mutex<Entries<V>>,
+    capacity: usize,
+}
+
+impl<V: Clone> Default for BucketCache<V> {
+    fn default() -> BucketCache<V> {
+        BucketCache::with_capacity(REMEMBERED_MAX)
+    }
+}
+
+impl<V: Clone> BucketCache<V> {
+    pub(crate) fn with_capacity(capacity: usize) -> BucketCache<V> {
+        BucketCache { entries: Mutex::default(), capacity }
+    }
+
+    fn entries(&self) -> MutexGuard<'_, Entries<V>> {
+        self.entries.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The value, if it is less than [`REMEMBERED_MS`] old.
+    pub(crate) fn fresh(&self, bucket: &BucketName, now: Duration) -> Option<V> {
+        self.entries().get(bucket).filter(|(at, _)| is_fresh(*at, now)).map(|(_, value)| value.clone())
+    }
+
+    /// The value, however old.
+    pub(crate) fn last(&self, bucket: &BucketName) -> Option<V> {
+        self.entries().get(bucket).map(|(_, value)| value.clone())
+    }
+
+    /// `at`: when the value was requested. It is not stored if the cache is full of fresh values.
+    pub(crate) fn remember(&self, bucket: &BucketName, value: V, at: Duration) {
+        let mut entries = self.entries();
+        if entries.len() >= self.capacity {
+            entries.retain(|_, (requested, _)| is_fresh(*requested, at));
+        }
+        if entries.len() < self.capacity {
+            entries.insert(bucket.clone(), (at, value));
+        }
+    }
+
+    pub(crate) fn forget(&self, bucket: &BucketName) {
+        self.entries().remove(bucket);
+    }
+}
+
+fn is_fresh(at: Duration, now: Duration) -> bool {
+    now.saturating_sub(at) < Duration::from_millis(REMEMBERED_MS)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn bucket(number: usize) -> BucketName {
+        BucketName::new(format!("bucket-{number}")).unwrap()
+    }
+
+    #[test]
+    fn answers_are_remembered_shortly_and_not_of_any_number_of_buckets() {
+        let kept = BucketCache::default();
+        let age = Duration::from_millis(REMEMBERED_MS);
+        for number in 0..=REMEMBERED_MAX {
+            kept.remember(&bucket(number), true, Duration::ZERO);
+        }
+        assert!(kept.fresh(&bucket(0), age - Duration::from_millis(1)).is_some());
+        assert!(kept.fresh(&bucket(REMEMBERED_MAX), Duration::ZERO).is_none());
+        assert!(kept.fresh(&bucket(0), age).is_none());
+        kept.remember(&bucket(REMEMBERED_MAX), true, age);
+        assert!(kept.fresh(&bucket(REMEMBERED_MAX), age).is_some());
+        assert_eq!(kept.entries().len(), 1);
+        kept.forget(&bucket(REMEMBERED_MAX));
+        assert!(kept.fresh(&bucket(REMEMBERED_MAX), age).is_none());
+    }
+}
