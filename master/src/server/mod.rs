@@ -220,6 +220,8 @@ pub struct MasterServer {
     pub(crate) random: Arc<dyn Random>,
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) scans: Pool,
+    /// Held by the one audit that recounts the state. That outlasts a caller who gives up, and must not take all of `scans`.
+    pub(crate) recounting: Arc<tokio::sync::Mutex<()>>,
     /// The chunkservers' last heartbeats, and their times on the monotonic clock.
     pub(crate) heartbeats: Heartbeats,
     /// What this master makes of them while it leads.
@@ -320,6 +322,7 @@ impl MasterServer {
             random: seams.random,
             transport: seams.transport,
             scans: Pool::new(SCANS_MAX),
+            recounting: Arc::default(),
             heartbeats: Mutex::default(),
             watch: ChunkserverMonitor::new(dead_after, room),
             webhooks: Webhooks::new(seams.outside),

@@ -26,6 +26,7 @@ use cairn_common::wire::master::{AuditCursor, AuditFinding, AuditPage, Caller, M
 use cairn_common::wire::repair::{ReferencePage, ReferencedChunk};
 use futures::StreamExt as _;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Chunks that are read back at the same time, each from all of its owners.
@@ -89,7 +90,12 @@ impl MasterServer {
     pub(super) async fn audit(&self, from: AuditCursor, options: AuditOptions) -> Result<AuditPage, MasterError> {
         let mut audited = AuditPage::default();
         if from.is_start() {
-            for violation in self.read_on_pool(|view: &dyn MetaView| Ok(state::check(view)?)).await? {
+            let turn = Arc::clone(&self.recounting).lock_owned().await;
+            let recount = move |view: &dyn MetaView| {
+                let _turn = turn;
+                Ok(state::check(view)?)
+            };
+            for violation in self.read_on_pool(recount).await? {
                 audited.note(AuditFinding::State(format!("{violation:?}")));
             }
         }

@@ -1,7 +1,7 @@
 //! Files, inline objects, uploads, and the counters of buckets.
 
 use super::tally::{Counted, Tally};
-use super::{Violation, each, past, versions};
+use super::{Violation, Violations, each, past, versions};
 use crate::store::key::{
     AttributesKey, BodyLocation, BucketAclKey, BucketKey, BucketRow, BucketTagsKey, CorsKey, CurrentKey, CurrentRow,
     EncryptionKey, HoldersKey, InlineKey, InlineRow, LifecycleKey, LoggingKey, MultipartKey, NotificationsKey, PartKey,
@@ -30,7 +30,7 @@ impl FileTotals {
 }
 
 /// Checks all of them, and adds what they hold to the tally.
-pub(super) fn check(view: &dyn MetaView, tally: Tally, violations: &mut Vec<Violation>) -> Result<Tally, StoreError> {
+pub(super) fn check(view: &dyn MetaView, tally: Tally, violations: &mut Violations) -> Result<Tally, StoreError> {
     let mut found = FileTotals { usage: BTreeMap::new(), tally };
     buckets(view, &mut found)?;
     settings::<QuotaKey>(view, QuotaKey::all(), &found, violations, |key| key.0)?;
@@ -80,7 +80,7 @@ fn settings<K: ScannedKey>(
     view: &dyn MetaView,
     prefix: Vec<u8>,
     found: &FileTotals,
-    violations: &mut Vec<Violation>,
+    violations: &mut Violations,
     bucket: impl Fn(&K) -> BucketId,
 ) -> Result<(), StoreError> {
     each::<K>(view, prefix, |key, _| {
@@ -91,7 +91,7 @@ fn settings<K: ScannedKey>(
     })
 }
 
-fn current(view: &dyn MetaView, found: &mut FileTotals, violations: &mut Vec<Violation>) -> Result<(), StoreError> {
+fn current(view: &dyn MetaView, found: &mut FileTotals, violations: &mut Violations) -> Result<(), StoreError> {
     let mut cursor = view.scan(Table::Current, KeyRange::default(), ScanDirection::Forward)?;
     while let Some((bytes, value)) = cursor.row() {
         let damaged = |reason| StoreError::row(Table::Current, bytes, reason);
@@ -113,7 +113,7 @@ fn current(view: &dyn MetaView, found: &mut FileTotals, violations: &mut Vec<Vio
     Ok(())
 }
 
-fn attributes(view: &dyn MetaView, violations: &mut Vec<Violation>) -> Result<(), StoreError> {
+fn attributes(view: &dyn MetaView, violations: &mut Violations) -> Result<(), StoreError> {
     let mut cursor = view.scan(Table::Attributes, KeyRange::default(), ScanDirection::Forward)?;
     while let Some((bytes, _)) = cursor.row() {
         if view.get(Table::Current, bytes)?.is_none() {
@@ -124,7 +124,7 @@ fn attributes(view: &dyn MetaView, violations: &mut Vec<Violation>) -> Result<()
     Ok(())
 }
 
-fn uploads(view: &dyn MetaView, found: &mut FileTotals, violations: &mut Vec<Violation>) -> Result<(), StoreError> {
+fn uploads(view: &dyn MetaView, found: &mut FileTotals, violations: &mut Violations) -> Result<(), StoreError> {
     let mut open: BTreeMap<UploadId, BucketId> = BTreeMap::new();
     let mut without_bucket = BTreeSet::new();
     each::<MultipartKey>(view, MultipartKey::all(), |key, _| {
@@ -154,7 +154,7 @@ fn uploads(view: &dyn MetaView, found: &mut FileTotals, violations: &mut Vec<Vio
     })
 }
 
-fn inline(view: &dyn MetaView, tally: &mut Tally, violations: &mut Vec<Violation>) -> Result<(), StoreError> {
+fn inline(view: &dyn MetaView, tally: &mut Tally, violations: &mut Violations) -> Result<(), StoreError> {
     each::<HoldersKey>(view, HoldersKey::all(), |key, more| {
         let HoldersKey::Inline(id) = key else { return Ok(()) };
         match view.row(&InlineKey(id))? {

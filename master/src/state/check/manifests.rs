@@ -1,7 +1,7 @@
 //! Manifests, their holders, and the references they hold.
 
 use super::tally::{Counted, Tally};
-use super::{Violation, each};
+use super::{Violation, Violations, each};
 use crate::state::chunks;
 use crate::store::key::{
     Due, DueKey, FilePartsKey, FilePartsRow, HoldersKey, ManifestKey, ManifestRow, ReferenceKey, RowKey, SegmentKey,
@@ -22,7 +22,7 @@ struct ManifestTotals<'a> {
 }
 
 /// Checks all of them, and adds their counts and what they hold to the tally.
-pub(super) fn check(view: &dyn MetaView, tally: Tally, violations: &mut Vec<Violation>) -> Result<Tally, StoreError> {
+pub(super) fn check(view: &dyn MetaView, tally: Tally, violations: &mut Violations) -> Result<Tally, StoreError> {
     let mut found = ManifestTotals { view, tally, without_row: BTreeSet::new() };
     found.release_queue(violations)?;
     each::<ManifestKey>(view, Vec::new(), |ManifestKey(id), row| {
@@ -39,7 +39,7 @@ pub(super) fn check(view: &dyn MetaView, tally: Tally, violations: &mut Vec<Viol
 }
 
 impl ManifestTotals<'_> {
-    fn release_queue(&mut self, violations: &mut Vec<Violation>) -> Result<(), StoreError> {
+    fn release_queue(&mut self, violations: &mut Violations) -> Result<(), StoreError> {
         each::<DueKey>(self.view, DueKey::all(), |key, _| {
             let Due::Release(manifest) = key.what else { return Ok(()) };
             let is_wrong = if self.view.row(&ManifestKey(manifest))?.is_some() {
@@ -54,7 +54,7 @@ impl ManifestTotals<'_> {
     }
 
     /// Whether the entries of a manifest are what its row says.
-    fn entries(&self, id: ManifestId, row: &ManifestRow, violations: &mut Vec<Violation>) -> Result<(), StoreError> {
+    fn entries(&self, id: ManifestId, row: &ManifestRow, violations: &mut Violations) -> Result<(), StoreError> {
         let (mut hasher, mut tail, mut as_row_says) = (RootHasher::new(), Vec::new(), true);
         let mut walk = EntryWalk::at(self.view, id, row.clone(), 0)?;
         let whole = loop {
@@ -94,7 +94,7 @@ impl ManifestTotals<'_> {
     }
 
     /// Lengths of parts belong to a manifest of ranges, and come to its length.
-    fn parts(&self, violations: &mut Vec<Violation>) -> Result<(), StoreError> {
+    fn parts(&self, violations: &mut Violations) -> Result<(), StoreError> {
         each::<FilePartsKey>(self.view, FilePartsKey::all(), |key, FilePartsRow { lengths, .. }| {
             let whole: u64 = lengths.iter().sum();
             let manifest = self.view.row(&ManifestKey(key.0))?;
@@ -105,7 +105,7 @@ impl ManifestTotals<'_> {
         })
     }
 
-    fn uploads(&mut self, violations: &mut Vec<Violation>) -> Result<(), StoreError> {
+    fn uploads(&mut self, violations: &mut Violations) -> Result<(), StoreError> {
         let mut due = BTreeSet::new();
         each::<DueKey>(self.view, DueKey::all(), |key, _| {
             if let Due::Staging(upload) = key.what {
@@ -122,7 +122,7 @@ impl ManifestTotals<'_> {
         })
     }
 
-    fn segments(&mut self, violations: &mut Vec<Violation>) -> Result<(), StoreError> {
+    fn segments(&mut self, violations: &mut Violations) -> Result<(), StoreError> {
         each::<SegmentKey>(self.view, Vec::new(), |key, SegmentRow { entries, .. }| {
             self.count(&entries);
             if !self.without_row.contains(&key.manifest) && self.view.row(&ManifestKey(key.manifest))?.is_none() {
@@ -133,7 +133,7 @@ impl ManifestTotals<'_> {
     }
 
     /// The rows that count the holders of a manifest beyond the first.
-    fn shared(&mut self, violations: &mut Vec<Violation>) -> Result<(), StoreError> {
+    fn shared(&mut self, violations: &mut Violations) -> Result<(), StoreError> {
         each::<HoldersKey>(self.view, HoldersKey::all(), |key, more| {
             let HoldersKey::Manifest(manifest) = key else { return Ok(()) };
             match self.view.row(&ManifestKey(manifest))? {
@@ -144,7 +144,7 @@ impl ManifestTotals<'_> {
         })
     }
 
-    fn references(&mut self, violations: &mut Vec<Violation>) -> Result<(), StoreError> {
+    fn references(&mut self, violations: &mut Violations) -> Result<(), StoreError> {
         each::<ReferenceKey>(self.view, Vec::new(), |key, row| {
             self.tally.expect(Counted::Chunk(key.address), row.count);
             if row.count == 0 || key.slot != key.address.slot() {

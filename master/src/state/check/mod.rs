@@ -16,6 +16,7 @@ use crate::store::key::{
 use crate::store::{KeyRange, MetaView, ScanDirection, StoreError, Table};
 use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::{BucketId, ManifestId, SessionId, UploadId, WindowId};
+use cairn_common::limits::FINDINGS_MAX;
 use cairn_common::wire::master::Usage;
 use tally::Tally;
 
@@ -73,8 +74,8 @@ pub enum Violation {
         /// What manifests hold.
         counted: u64,
     },
-    /// Wrong counts beyond those that are named.
-    MoreCounts {
+    /// Violations beyond those that are named.
+    More {
         /// How many there are at least.
         at_least: usize,
     },
@@ -98,24 +99,44 @@ pub enum Violation {
     Window(WindowId),
 }
 
-/// All rules that do not hold. Empty, unless there is a bug or damage.
+/// The first violations that were found, and how many others there are at least.
+#[derive(Default)]
+struct Violations {
+    named: Vec<Violation>,
+    more: usize,
+}
+
+impl Violations {
+    /// One place in an audit's page is left for [`Violation::More`].
+    fn push(&mut self, violation: Violation) {
+        if self.named.len() + 1 < FINDINGS_MAX { self.named.push(violation) } else { self.more += 1 }
+    }
+
+    fn extend(&mut self, violations: impl IntoIterator<Item = Violation>) {
+        violations.into_iter().for_each(|violation| self.push(violation));
+    }
+}
+
+/// The rules that do not hold, at most [`FINDINGS_MAX`]. Empty, unless there is a bug or damage.
 pub fn check(view: &dyn MetaView) -> Result<Vec<Violation>, StoreError> {
-    let pass = |tally, violations: &mut Vec<Violation>| {
+    let pass = |tally, violations: &mut Violations| {
         let tally = files::check(view, tally, violations)?;
         manifests::check(view, tally, violations)
     };
-    let mut violations = Vec::new();
+    let mut violations = Violations::default();
     if let Some(closer) = pass(Tally::default(), &mut violations)?.closer_look() {
         // All else that it finds is known from the first pass.
-        pass(closer, &mut Vec::new())?.report(&mut violations);
+        pass(closer, &mut Violations::default())?.report(&mut violations);
     }
     sessions::check(view, &mut violations)?;
     totals(view, &mut violations)?;
     notify::check(view, &mut violations)?;
-    Ok(violations)
+    let Violations { mut named, more } = violations;
+    named.extend((more > 0).then_some(Violation::More { at_least: more }));
+    Ok(named)
 }
 
-fn totals(view: &dyn MetaView, violations: &mut Vec<Violation>) -> Result<(), StoreError> {
+fn totals(view: &dyn MetaView, violations: &mut Violations) -> Result<(), StoreError> {
     let stored = view.row(&TotalsKey)?.unwrap_or_default();
     let count = |table, prefix| count_rows(view, table, prefix);
     let mut releasing = 0;

@@ -1,7 +1,7 @@
 //! Notifications: that each is for a webhook that is there, and each webhook's place in the events of a bucket is known, for a bucket with a
 //! history, and for no other.
 
-use super::{Violation, each};
+use super::{Violation, Violations, each};
 use crate::store::key::{BucketKey, ClockKey, DeliveryKey, NotificationsKey, RowKey, WebhookKey};
 use crate::store::{MetaView, StoreError, Table};
 use cairn_common::event::EventPosition;
@@ -9,7 +9,7 @@ use cairn_common::ids::BucketId;
 use cairn_common::name::WebhookName;
 use std::collections::BTreeSet;
 
-pub(super) fn check(view: &dyn MetaView, violations: &mut Vec<Violation>) -> Result<(), StoreError> {
+pub(super) fn check(view: &dyn MetaView, violations: &mut Violations) -> Result<(), StoreError> {
     let mut wanted: BTreeSet<(WebhookName, BucketId)> = BTreeSet::new();
     each::<NotificationsKey>(view, NotificationsKey::all(), |key, rules| {
         wanted.extend(rules.into_iter().map(|rule| (rule.webhook, key.0)));

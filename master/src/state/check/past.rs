@@ -2,7 +2,7 @@
 //! looked at when something is due.
 
 use super::files::FileTotals;
-use super::{Violation, each};
+use super::{Violation, Violations, each};
 use crate::store::key::{
     BodyLocation, ChangeKey, CurrentKey, Due, DueKey, ForkKey, ForkOwnKey, HorizonKey, PastKey, PastRow, RowKey,
     SnapshotKey,
@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 pub(super) fn check(
     view: &dyn MetaView,
     found: &mut FileTotals,
-    violations: &mut Vec<Violation>,
+    violations: &mut Violations,
 ) -> Result<(), StoreError> {
     let mut before: Option<PastKey> = None;
     each::<PastKey>(view, PastKey::all(), |place, row| {
@@ -73,7 +73,7 @@ pub(super) fn check(
 fn forks(
     view: &dyn MetaView,
     found: &mut FileTotals,
-    violations: &mut Vec<Violation>,
+    violations: &mut Violations,
     known: &[BucketId],
 ) -> Result<(), StoreError> {
     let mut rows = BTreeMap::new();

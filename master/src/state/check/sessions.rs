@@ -1,12 +1,12 @@
 //! Sessions and windows.
 
-use super::{Violation, each};
+use super::{Violation, Violations, each};
 use crate::store::key::{AnswerKey, Due, DueKey, ProgressKey, RowKey, SessionKey, WindowKey, WindowStartKey};
 use crate::store::{MetaView, StoreError, Table};
 use cairn_common::ids::WindowId;
 use std::collections::BTreeMap;
 
-pub(super) fn check(view: &dyn MetaView, violations: &mut Vec<Violation>) -> Result<(), StoreError> {
+pub(super) fn check(view: &dyn MetaView, violations: &mut Violations) -> Result<(), StoreError> {
     each::<SessionKey>(view, SessionKey::all(), |SessionKey(session), _| {
         if view.row(&ProgressKey(session))?.is_none() {
             violations.push(Violation::Session(session));
@@ -24,7 +24,7 @@ pub(super) fn check(view: &dyn MetaView, violations: &mut Vec<Violation>) -> Res
 }
 
 /// Every window has three rows: its session's, the one by age, and the one that ends it.
-fn windows(view: &dyn MetaView, violations: &mut Vec<Violation>) -> Result<(), StoreError> {
+fn windows(view: &dyn MetaView, violations: &mut Violations) -> Result<(), StoreError> {
     let mut rows: BTreeMap<WindowId, [u8; 3]> = BTreeMap::new();
     each::<WindowKey>(view, WindowKey::all(), |key, _| {
         rows.entry(key.window).or_default()[0] += 1;

@@ -4,7 +4,7 @@
 //! a holder adds the hash of what it holds, and a stored count subtracts it as many times. Where all counts are right, the sum is zero.
 //! Wrong counts cancel each other only by a chance of about 2⁻⁶⁴. A second pass counts exactly, in partitions whose sum is not zero.
 
-use super::Violation;
+use super::{Violation, Violations};
 use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::ManifestId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -69,7 +69,7 @@ impl Tally {
     }
 
     /// Names the wrong counts of a second pass.
-    pub(super) fn report(&self, violations: &mut Vec<Violation>) {
+    pub(super) fn report(&self, violations: &mut Violations) {
         for (&what, &(stored, counted)) in &self.exact {
             if stored == counted.cast_signed() {
                 continue;
@@ -81,7 +81,6 @@ impl Tally {
                 (Counted::Chunk(address), stored) => Violation::References { address, stored, counted },
             });
         }
-        let at_least = self.wrong_partitions().count().saturating_sub(self.exact_in.len());
-        violations.extend((at_least > 0).then_some(Violation::MoreCounts { at_least }));
+        violations.more += self.wrong_partitions().count().saturating_sub(self.exact_in.len());
     }
 }

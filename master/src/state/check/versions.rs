@@ -1,7 +1,7 @@
 //! Earlier versions and marks of removal: that they are where they belong, and that the newest of a key is the current one.
 
 use super::files::FileTotals;
-use super::{Violation, each};
+use super::{Violation, Violations, each};
 use crate::store::key::{BodyLocation, CurrentRow};
 use crate::store::key::{
     BucketKey, BucketRow, CurrentKey, NoncurrentKey, NoncurrentRow, NullVersionKey, Record, RowKey,
@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 pub(super) fn check(
     view: &dyn MetaView,
     found: &mut FileTotals,
-    violations: &mut Vec<Violation>,
+    violations: &mut Violations,
 ) -> Result<(), StoreError> {
     let keeping = keeping(view)?;
     let mut before: Option<(BucketId, String)> = None;

@@ -61,8 +61,16 @@ fn wrong_counts_that_are_not_named_are_counted() {
         damage(&world, &ReferenceKey::of(address(n)), |row| row.count += 1);
     }
     let all = check(world.view()).unwrap();
-    let [named @ .., Violation::MoreCounts { at_least }] = &all[..] else { panic!("{all:?}") };
+    let [named @ .., Violation::More { at_least }] = &all[..] else { panic!("{all:?}") };
     assert!(named.len() >= 64 && (95..=100).contains(&(named.len() + at_least)), "{all:?}");
+}
+
+#[test]
+fn any_number_of_orphans_takes_bounded_memory() {
+    let world = World::new();
+    write(&world, |batch| (0..1500_u32).for_each(|n| batch.put(Table::Attributes, n.to_be_bytes(), Bytes::new())));
+    let all = check(world.view()).unwrap();
+    assert_eq!((all.len(), all.last()), (1000, Some(&Violation::More { at_least: 501 })));
 }
 
 #[test]
