@@ -1,8 +1,14 @@
 //! What a cluster does by itself: it heals, grows, shrinks, and gives space back.
 
+use cairn_client::PutOptions;
+use cairn_common::membership::VolumeState;
+use cairn_tests::cluster::{Cluster, Plan, Shape};
+use cairn_tests::content::TestBody;
 use cairn_tests::settings::{by_effort, report, seed};
 use cairn_tests::suites::replace::{self, Fate};
-use cairn_tests::suites::{healing, resize, room};
+use cairn_tests::suites::{block_on, client_with_bucket, eventually, healing, resize, room};
+use cairn_tests::workload::path;
+use std::time::Duration;
 
 #[test]
 fn a_chunkserver_that_lost_its_disk_under_load_has_everything_again() {
@@ -83,4 +89,28 @@ fn a_node_that_never_comes_back_is_forgotten_by_force() {
 #[test]
 fn a_drain_goes_on_after_a_crash() {
     replace::drain_with_a_crash().unwrap();
+}
+
+#[test]
+fn a_disk_drain_does_not_wait_for_the_next_round_when_an_upload_window_closes() {
+    let plan = Plan { replicas: Some(1), disks: 2, config: "repair-pause = 3600\n", ..Plan::new(Shape::Nodes(1)) };
+    let cluster = Cluster::start(plan).unwrap();
+    block_on(async {
+        let (writer, watcher) = (client_with_bucket(&cluster).await?, cluster.client().await?);
+        for seed in 0..40 {
+            let body = TestBody { seed, length: 100_000 };
+            writer.put(&path(&seed.to_string())?, body.source(), PutOptions::default()).await?;
+        }
+        assert!(cluster.cli(&["admin", "disk", "drain", "node-1", "disk-2"])?.status.success());
+        let is_retired = async || {
+            let nodes = watcher.status().await?.membership.nodes;
+            Ok(nodes.values().flat_map(|node| node.volumes.values()).any(|disk| disk.state == VolumeState::Retired))
+        };
+        assert!(!eventually(Duration::from_secs(5), is_retired).await?, "chunks of an open window were moved");
+        writer.close().await;
+        assert!(eventually(Duration::from_secs(60), is_retired).await?, "the drain stands still");
+        Ok(())
+    })
+    .unwrap();
+    cluster.wipe().unwrap();
 }

@@ -49,8 +49,8 @@ const IDLE_PARTS: u32 = 20;
 const REST_MAX: Duration = Duration::from_secs(60 * 60);
 /// The same while a disk is short of space: what was removed is to be free soon.
 const REST_WHEN_FULL_MAX: Duration = Duration::from_secs(3 * 60);
-/// Shortest pause between two polls of draining disks, while a node rests.
-const EMPTYING_PAUSE: Duration = Duration::from_secs(1);
+/// Pause between two passes over draining disks, while a node rests.
+const DRAIN_PAUSE: Duration = Duration::from_secs(5);
 /// Pause between two passes of the scrub, unless set.
 const SCRUB_PAUSE: Duration = Duration::from_secs(24 * 60 * 60);
 
@@ -152,15 +152,14 @@ impl Context {
     /// pass may move soon after, and an operator is waiting to pull the disk.
     async fn rest(&self, time: Duration) {
         let end = self.clock.monotonic() + time;
-        let pause = self.settings.pause.max(EMPTYING_PAUSE);
         loop {
             let left = end.saturating_sub(self.clock.monotonic());
             tokio::select! {
                 biased;
                 () = self.view.changed() => return,
-                () = self.clock.sleep(left.min(pause)) => {}
+                () = self.clock.sleep(left.min(DRAIN_PAUSE)) => {}
             }
-            if left <= pause {
+            if left <= DRAIN_PAUSE {
                 return;
             }
             self.drain_disks().await;
