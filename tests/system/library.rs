@@ -2,12 +2,13 @@
 
 use bytes::Bytes;
 use cairn_client::{Body, ClientConfig, ErrorKind, Store, StoreError};
+use cairn_common::seam::{Clock as _, SystemClock};
 use cairn_tests::cluster::{Cluster, Plan, Shape};
 use cairn_tests::content::TestBody;
 use cairn_tests::suites::block_on;
 use futures::TryStreamExt as _;
 use std::process::{Command, Output};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 fn one_node() -> Cluster {
     Cluster::start(Plan { replicas: Some(1), ..Plan::new(Shape::Nodes(1)) }).unwrap()
@@ -149,9 +150,9 @@ fn what_goes_wrong_can_be_told_apart() {
         // Nobody listens there any more.
         let address = cluster.processes()?.remove(0).addresses["node"].clone();
         cluster.kill("node-1", "KILL")?;
-        let begun = Instant::now();
+        let clock = SystemClock::new();
         let refused = Store::connect(ClientConfig::new([address.clone()])).await.unwrap_err();
-        assert!(begun.elapsed() < Duration::from_secs(3), "{:?}", begun.elapsed());
+        assert!(clock.monotonic() < Duration::from_secs(3), "{:?}", clock.monotonic());
         assert!(matches!(refused, StoreError::Unavailable { .. }) && refused.to_string().contains(&address), "{refused}");
         Ok(())
     })
