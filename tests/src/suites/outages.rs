@@ -235,6 +235,13 @@ pub fn moves_wait_while_they_are_paused() -> Result<()> {
         ensure!(cluster.cli(&["admin", "rebalance", "limit", "64"])?.status.success(), "admin rebalance limit");
         ensure!(cluster.cli(&["admin", "rebalance", "resume"])?.status.success(), "admin rebalance resume");
         audited(&cluster).await?;
+        // The moves may be over before the next heartbeat counts them.
+        let is_reported = async || {
+            let status = client.status().await?;
+            let heard = status.heartbeats.get(&node(&status, &new)?.id);
+            Ok(heard.is_some_and(|(_, heartbeat)| heartbeat.upkeep.complete >= status.membership.epoch()))
+        };
+        ensure!(eventually(PATIENCE, is_reported).await?, "the new node never reports that it has everything");
         let moved = fetched(&client.status().await?) - before;
         let share = moved as f64 / (2.0 * body.length as f64);
         println!("{moved} bytes moved, {:.1} % of all copies", 100.0 * share);
