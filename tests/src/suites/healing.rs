@@ -112,7 +112,8 @@ pub fn a_wiped_disk(bug: Option<&'static str>, seed: u64) -> Result<Counted> {
         wait(&mut dice, 2000, 3000).await;
         load.finish().await?;
         audited(&cluster).await?;
-        ensure!(upkeep(&client.status().await?, "chunkserver-2")?.fetched.chunks > 0, "it had nothing to fetch");
+        let has_fetched = async || Ok(upkeep(&client.status().await?, "chunkserver-2")?.fetched.chunks > 0);
+        ensure!(eventually(PATIENCE, has_fetched).await?, "it had nothing to fetch");
         check_everything(&client, &oracle, "").await?;
         client.close().await;
         cluster.wipe()?;
