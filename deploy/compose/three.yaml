@@ -1,4 +1,4 @@
-# Three nodes on one machine, to see what a cluster does when one of them goes:
+# Three nodes on one machine, to see what a cluster does when one of them fails:
 # CAIRN_ACCESS_KEY=NAME CAIRN_SECRET_KEY=SECRET docker compose -f three.yaml up -d
 # Each node serves S3 and the HTTP API: n1 at ports 9000 and 7080 of localhost, n2 at 9001 and 7081, n3 at 9002 and 7082.
 name: cairn-three

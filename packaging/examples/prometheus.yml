@@ -12,6 +12,6 @@ scrape_configs:
     static_configs:
       # Every node and gateway at the port of its HTTP API. Masters and chunkservers without one are at their node port, 7070.
       - targets: [127.0.0.1:7080]
-    # With TLS. The file is tls/ca.pem of the data folder of any node; leave it out if the system trusts the certificates.
+    # With TLS. The file is tls/ca.pem of the data directory of any node; leave it out if the system trusts the certificates.
     #scheme: https
     #tls_config: { ca_file: cairn-ca.pem }

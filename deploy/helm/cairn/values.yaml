@@ -8,7 +8,7 @@ image:
   pullSecrets: []
 
 # Nodes, each with all roles. From three on, the loss of any one stops nothing. Fewer than before: the last ones are drained and removed from
-# the cluster before their pods go.
+# the cluster before their pods are deleted.
 replicas: 3
 
 # The access key that a cluster begins with, and that new nodes join with: a secret with `access-key` and `secret-key`. Without a name
@@ -19,7 +19,7 @@ auth:
 buckets: []
 
 # A secret of type kubernetes.io/tls with `ca.crt`, as cert-manager makes it, for `*.RELEASE-nodes.NAMESPACE.svc` and the names by
-# which clients come. Empty: plain HTTP, which everyone on the cluster's network may read.
+# which clients connect. Empty: plain HTTP, which everyone on the cluster's network may read.
 tls:
   existingSecret: ""
 
@@ -32,7 +32,7 @@ service:
   type: ClusterIP
   annotations: {}
 
-# Seconds for which a pod that is to end still serves, while Kubernetes and load balancers send new requests to the others.
+# Seconds for which a terminating pod still serves, while Kubernetes and load balancers send new requests to the others.
 shutdownDelay: 10
 
 # A label of pods that says in which zone they run. Kubernetes 1.35 and later copy it from the node; where it is missing, each node is

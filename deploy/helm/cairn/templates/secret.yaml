@@ -7,7 +7,7 @@ metadata:
   name: {{ $name }}
   labels: {{- include "cairn.labels" . | nindent 4 }}
   annotations:
-    # The data stays when the release goes, and needs its key.
+    # The data stays when the release is uninstalled, and needs its key.
     helm.sh/resource-policy: keep
 data:
   access-key: {{ index $known "access-key" | default (randAlphaNum 20 | b64enc) }}

@@ -19,7 +19,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # Requests and disks have their time after the delay.
+      # After the delay, requests and disks get time to finish.
       terminationGracePeriodSeconds: {{ add .Values.shutdownDelay 90 }}
       securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
       {{- with .Values.image.pullSecrets }}
@@ -80,7 +80,7 @@ spec:
             - { name: node, containerPort: 7070 }
             - { name: api, containerPort: 7080 }
             - { name: s3, containerPort: 9000 }
-          # There is no liveness probe: a node that is broken ends by itself, and one that waits for other masters must not be killed.
+          # There is no liveness probe: a broken node exits, and one that waits for other masters must not be killed.
           readinessProbe:
             httpGet: { path: /readyz, port: api, scheme: {{ include "cairn.scheme" . | upper }} }
             periodSeconds: 5
