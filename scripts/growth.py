@@ -1,4 +1,4 @@
-"""The measurements of scripts/growth, which runs this: WHAT FOLDER NODES PLOT STEP..."""
+"""The measurements of scripts/growth, which runs this: WHAT DIR NODES PLOT STEP..."""
 
 import concurrent.futures
 import copy
@@ -128,7 +128,7 @@ class Cluster:
 
 
 class Body:
-    """Bytes that are nowhere yet, and take no memory."""
+    """Unique bytes, generated on demand so that they take no memory."""
 
     def __init__(self, length):
         self.left, self.piece = length, os.urandom(1 << 20)
@@ -141,7 +141,7 @@ class Body:
 
 
 class Table:
-    """Rows of figures, one for each step."""
+    """Rows of numbers, one for each step."""
 
     def __init__(self, name, steps):
         self.name, self.steps, self.rows = name, steps, {}
@@ -204,7 +204,7 @@ def fill(cluster, there, total):
 
 
 def count_listed(cluster):
-    """Files of a whole listing, which may be longer than memory has room for."""
+    """Counts the files of a whole listing, which may not fit in memory."""
     lines, end = 0, b""
 
     def take(piece):
@@ -291,7 +291,7 @@ def join_master(cluster):
 
 
 def nodes(folder, _, table):
-    # Small files are in the masters' rows; large ones lie on three nodes, of which the endpoint need not be one.
+    # Small files are in the masters' rows; large ones are stored on three nodes, of which the endpoint need not be one.
     work = [("4K", "4 KiB", ["put", "get", "head", "list", "delete"]), ("1M", "1 MiB", ["put", "get"])]
     for count in table.steps:
         print(f"{count} nodes", file=sys.stderr)
@@ -347,7 +347,7 @@ def clients(folder, count, table):
 
 
 def removed(folder, nodes, table):
-    """What goes on behind the scenes: history that ends, references that are let go, uploads that are ended."""
+    """Background work: expiring history, releasing references and aborting uploads."""
     for total in table.steps:
         print(f"{total} files, and a tenth as many open uploads", file=sys.stderr)
         cluster = Cluster(folder, nodes)
@@ -369,7 +369,7 @@ def removed(folder, nodes, table):
 
         run("admin", "collect", "set", "--read-grace", "0")
         ask("PUT", "buckets/growth")
-        # In a chunk of its own, so that there are references to let go.
+        # In a chunk of its own, so that there are references to release.
         ask("PUT", "objects/growth/" + name(0), os.urandom(40960))
         fill(cluster, 1, total)
         timed("removing all files", total, lambda: run("rm", "-r", "--yes", "--quiet", "cairn://growth/"))

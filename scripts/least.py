@@ -1,6 +1,6 @@
-"""What this machine cannot do without for a file of 64 MiB: CPU time of each pass over its bytes, and of a PUT and a GET that do nothing else.
+"""The minimum cost of a file of 64 MiB on this machine: CPU time of each pass over its bytes, and of a PUT and a GET that do nothing else.
 
-Called by scripts/budget with the number of copies and a folder. The servers' time alone counts, so the client's ends of its sockets are not in it.
+Called by scripts/budget with the replica count and a directory. Only the servers' time counts, so the client's ends of its sockets are excluded.
 """
 
 import hashlib
@@ -19,7 +19,7 @@ def cpu_ms(who=resource.RUSAGE_SELF, kernel=True):
 
 
 def passes(work, times=8):
-    """CPU ms for 64 MiB, the mean of some passes after one that does not count: memory that nobody touched before is dear."""
+    """CPU ms for 64 MiB, the mean of several passes after a warm-up pass: the first access to memory is expensive."""
     work()
     before = cpu_ms()
     for _ in range(times):

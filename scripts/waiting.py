@@ -1,6 +1,6 @@
 """Where the time of a PUT of 4 KiB goes while its client waits, by the times of the servers' system calls.
 
-Called by scripts/budget with a folder and the last line of `scripts/cluster up`, whose first node leads and has the endpoint.
+Called by scripts/budget with a directory and the last line of `scripts/cluster up`, whose first node is the leader and has the endpoint.
 """
 
 import json
