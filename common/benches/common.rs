@@ -1,4 +1,4 @@
-//! What every byte and every call goes through, by itself: cutting, hashing, placing, framing.
+//! What every byte and every call goes through, in isolation: cutting, hashing, placing, framing.
 //!
 //! `cargo bench -p cairn-common [-- FILTER]`
 
@@ -10,7 +10,7 @@ use cairn_common::wire::frame::{Frame, Kind, Service};
 use criterion::{BenchmarkId, Criterion, Throughput};
 
 const MIB: usize = 1 << 20;
-/// What a connection hands over at once.
+/// What a connection delivers in one read.
 const PIECE: usize = 128 << 10;
 
 fn main() {

@@ -6,7 +6,7 @@ use cairn_common::ring::{Member, Movement, Ring, RingSpec, SLOTS, movement};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Changes that must move less than this part of all copies are left out: of them chance is a large part.
+/// Changes that must move less than this part of all replicas are left out: of them chance is a large part.
 const LEAST: f64 = 0.005;
 
 /// A sequence of draws from a seed (SplitMix64).

@@ -19,7 +19,7 @@ use serde::de::DeserializeOwned;
 /// Frames between nodes, as they come off a connection.
 pub fn frames(data: &[u8]) {
     whole_frames(BytesMut::from(data));
-    // The same with length and checksum put right, which no fuzzer finds by itself.
+    // The same with length and checksum put right, which no fuzzer finds unaided.
     if data.len() >= HEADER_BYTES && data.len() - HEADER_BYTES <= FRAME_MAX_BYTES {
         let mut forged = BytesMut::from(data);
         let length = (data.len() - HEADER_BYTES) as u32;

@@ -127,7 +127,7 @@ pub enum LifecycleError {
     #[error("days are from 1 to {LIFECYCLE_DAYS_MAX}")]
     Days,
     /// A number of versions out of its range.
-    #[error("at most {LIFECYCLE_KEPT_MAX} earlier versions are kept")]
+    #[error("at most {LIFECYCLE_KEPT_MAX} noncurrent versions are kept")]
     Kept,
     /// A date that is no midnight.
     #[error("a date of a rule is midnight UTC")]

@@ -2,7 +2,7 @@
 
 /// Write quorum for a replica count R: W = ⌊R/2⌋ + 1. R is the *configured* count, never the number of live nodes (P1).
 pub fn write_quorum(replicas: u8) -> usize {
-    assert!(replicas > 0, "a bucket keeps at least one copy");
+    assert!(replicas > 0, "a bucket keeps at least one replica");
     usize::from(replicas) / 2 + 1
 }
 

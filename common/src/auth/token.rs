@@ -1,6 +1,6 @@
 //! Tokens that masters give clients for a chunkserver, and receipts that chunkservers give clients for the masters.
 //!
-//! A token is for one node and made under that node's key; it names no chunk hash as a right by itself (P5). None is bound to
+//! A token is for one node and made under that node's key; it names no chunk hash as a right on its own (P5). None is bound to
 //! an epoch: a ring change must not end every upload at once.
 
 use super::keys::{NodeKey, Secret};

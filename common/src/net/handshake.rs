@@ -122,7 +122,7 @@ pub enum HandshakeError {
 
 /// The caller cannot be authenticated now. This is no refusal: try another master, or try again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("it cannot check now who asks")]
+#[error("it cannot authenticate the caller now")]
 pub struct VerifierUnavailable;
 
 /// The secret of an identity; `None`: unknown.

@@ -414,7 +414,7 @@ mod tests {
             "{reason}"
         );
         assert!(took < 2 * FIRST_SEARCH_MS, "{took} ms");
-        // A server that starts beside its masters has nobody to tell.
+        // A server that starts beside its masters has no user to report to.
         assert!(call(&masters()).await.1 >= SEARCH_MS);
         later.is_there.store(true, Ordering::Relaxed);
         call(&user).await.0.unwrap();

@@ -127,7 +127,7 @@ pub fn seeded_bug(_name: &'static str) -> bool {
     false
 }
 
-/// Whether this build has the bugs in it: it must keep no data that anybody needs.
+/// Whether this build has the bugs in it: it must keep no data that matters.
 pub const HAS_SEEDED_BUGS: bool = cfg!(feature = "seeded-bugs");
 
 /// What is wrong with the wish for a seeded bug in this process's environment, if anything. Called once at start.

@@ -71,7 +71,7 @@ pub fn spawn_thread<T: Send + 'static>(
     name: &str,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> std::thread::JoinHandle<T> {
-    std::thread::Builder::new().name(name.to_owned()).spawn(work).expect("the system has room for another thread")
+    std::thread::Builder::new().name(name.to_owned()).spawn(work).expect("the system can start another thread")
 }
 
 #[cfg(test)]

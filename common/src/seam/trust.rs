@@ -56,8 +56,8 @@ pub(super) fn tls_config(trust: &TlsTrust) -> Result<ClientConfig, String> {
     Ok(builder.dangerous().with_custom_certificate_verifier(verifier).with_no_client_auth())
 }
 
-/// Trusts what some certificates have signed, and these certificates themselves: `openssl req -x509` makes one that is an authority and a
-/// server's at once, which webpki refuses to take for a server's. Its key's holder could sign any other.
+/// Trusts what some certificates have signed, and these certificates themselves: `openssl req -x509` makes one that is both an authority and a
+/// server's, which webpki refuses to take for a server's. Its key's holder could sign any other.
 #[derive(Debug)]
 struct Named {
     signed: Arc<WebPkiServerVerifier>,

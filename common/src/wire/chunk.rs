@@ -182,16 +182,16 @@ pub enum ChunkError {
     #[error("the chunk is not on this node")]
     Absent,
     /// The copy here does not match its hash; it has been put aside.
-    #[error("the copy on this node is damaged")]
+    #[error("the replica on this node is damaged")]
     Damaged,
     /// The bytes sent do not hash to the address.
     #[error("the bytes sent are not that chunk")]
     HashMismatch,
     /// The range is not within the chunk.
-    #[error("the range does not lie in the chunk")]
+    #[error("the range is not within the chunk")]
     BadRange,
     /// No volume has free space.
-    #[error("no volume of this node has room")]
+    #[error("no volume of this node has free space")]
     Full,
     /// The byte limit of the window is used up on this node.
     #[error("the write limit of the window is used up")]

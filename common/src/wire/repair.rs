@@ -125,7 +125,7 @@ pub struct UpkeepReport {
     pub collected: ChunkTotals,
     /// Bytes that compaction gave back, since the node started.
     pub compacted_bytes: u64,
-    /// A pass of collection stopped since then, because it would free too much at once; zero: none did.
+    /// A pass of collection stopped since then, because it would free too much in one pass; zero: none did.
     pub fused: Stamp,
     /// How the scrub is.
     pub scrub: Scrub,
@@ -160,7 +160,7 @@ pub struct LeaderDirectives {
 /// How chunks move to their new owners when the ring has changed, as an administrator wants it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Rebalance {
-    /// Nothing moves while this is so. What was lost is made up for all the same.
+    /// Nothing moves while this is so. Lost replicas are still restored.
     pub paused: bool,
     /// Bytes a second that each node fetches, to move or to repair; zero: as the node is configured.
     pub bytes_per_second: u64,

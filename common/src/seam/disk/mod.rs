@@ -197,7 +197,7 @@ fn at<T>(path: &Path, done: io::Result<T>) -> io::Result<T> {
     done.map_err(|error| match error.kind() {
         io::ErrorKind::PermissionDenied => {
             let (shown, user) = (path.display(), rustix::process::geteuid().as_raw());
-            let help = "the whole data folder has to belong to the user that the server runs as";
+            let help = "the whole data directory has to belong to the user that the server runs as";
             io::Error::new(error.kind(), format!("{shown}: permission denied to user {user}; {help} (chown -R)"))
         }
         _ => error,

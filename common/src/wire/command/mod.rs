@@ -353,7 +353,7 @@ pub enum Command {
     },
     /// Changes how chunks move when the ring has changed. Answer: [`CommandOutput::Nothing`].
     SetRebalance {
-        /// Nothing moves while this is so; what is lost is made up for all the same. `None`: as it was.
+        /// Nothing moves while this is so; lost replicas are still restored. `None`: as it was.
         paused: Option<bool>,
         /// Bytes a second that each node fetches; zero: as it is configured. `None`: as it was.
         bytes_per_second: Option<u64>,
@@ -515,7 +515,7 @@ pub enum Command {
         /// Which, at most [`RELEASED_FORGOTTEN_MAX`](crate::limits::RELEASED_FORGOTTEN_MAX).
         chunks: Vec<ChunkAddress>,
     },
-    /// Forgets a node that never comes back, also one in the ring: the others make up for its chunks. Answer: [`CommandOutput::Nothing`].
+    /// Forgets a node that never returns, also one in the ring: the others re-replicate its chunks. Answer: [`CommandOutput::Nothing`].
     ForgetNode {
         /// Which.
         node: NodeId,

@@ -221,7 +221,7 @@ pub enum Refusal {
         length: u64,
     },
     /// The range of a copied part is not within its source.
-    #[error("the range does not lie in the source of {length} bytes")]
+    #[error("the range is not within the source of {length} bytes")]
     InvalidRange {
         /// Length of the source, in bytes.
         length: u64,
@@ -267,7 +267,7 @@ pub enum Refusal {
     #[error("{} earlier rings are unfinished; wait until data has moved", crate::limits::EPOCHS_KEPT_MAX)]
     TooManyEpochs,
     /// Without this node there would be fewer nodes, or fewer zones, than the replica count needs.
-    #[error("without that node {left} nodes would be left in the ring, and {needed} copies are wanted")]
+    #[error("without that node {left} nodes would remain in the ring, but {needed} replicas are required")]
     TooFewNodes {
         /// Nodes that would be left.
         left: usize,
@@ -334,7 +334,7 @@ pub enum Refusal {
         mark: VersionId,
     },
     /// The version says only that the file was removed.
-    #[error("version {version} of {path} marks its removal; it has no bytes")]
+    #[error("version {version} of {path} is a delete marker; it has no bytes")]
     RemovalMark {
         /// Of which file.
         path: FilePath,
@@ -369,7 +369,7 @@ pub enum Refusal {
     #[error("the settings of bucket {0} were changed meanwhile")]
     BucketChanged(BucketName),
     /// What is asked for is older than what is kept of the bucket's past.
-    #[error("what was in bucket {0} then is not kept any more, and no snapshot was made of it")]
+    #[error("bucket {0} has no history and no snapshot for that time")]
     TooLongAgo(BucketName),
     /// The name is taken.
     #[error("bucket {bucket} has a snapshot {name} already")]
@@ -401,15 +401,13 @@ pub enum Refusal {
     )]
     NoHistory(BucketName),
     /// A reader of events is so far behind that some are no longer kept.
-    #[error(
-        "not all that happened in bucket {0} since then is kept any more: look at what there is now, and go on from there"
-    )]
+    #[error("some events of bucket {0} since then are no longer kept: list its current files, and continue from there")]
     EventsForgotten(BucketName),
     /// Notifications need a history to read events from.
     #[error("bucket {0} has notifications, which are read from its history: take them off before you switch it off")]
     HistoryNeeded(BucketName),
     /// No such webhook.
-    #[error("there is no webhook {0}; whoever runs the cluster can make one with `cairn admin webhook set {0} URL`")]
+    #[error("there is no webhook {0}; an administrator can create one with `cairn admin webhook set {0} URL`")]
     NoSuchWebhook(WebhookName),
     /// Buckets still have notifications for it.
     #[error("bucket {bucket} has notifications for webhook {webhook}: take them off first")]
@@ -428,7 +426,7 @@ pub enum Refusal {
         reason: Box<Refusal>,
     },
     /// The authorization is stale. This is never a session's stored answer: the command is authorized again under the same number.
-    #[error("who may do this was changed at that moment; try again")]
+    #[error("permissions changed during the request; try again")]
     RulesChanged,
     /// The owner of the bucket owns all that is in it.
     #[error("bucket {0} does not allow access control lists; `cairn bucket set {0} --acls on` does")]

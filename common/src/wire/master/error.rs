@@ -38,7 +38,7 @@ pub enum MasterError {
     #[error("internal error: {0}")]
     Bug(String),
     /// The only master's disk is full; nothing was done. Reads and removals still work.
-    #[error("the master's disk is nearly full: nothing new is stored until there is room on it")]
+    #[error("the master's disk is nearly full: nothing new is stored until it has free space")]
     NoRoom,
 }
 

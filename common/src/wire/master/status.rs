@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 pub struct AuditCursor {
     /// The next partition of the rows and their number, for masters of 0.1.0, which recount one at a time.
     pub lot: (u32, u32),
-    /// The slot to go on with.
+    /// The slot to continue with.
     pub slot: Slot,
     /// Behind this chunk of it.
     pub after: Option<ChunkAddress>,
@@ -31,7 +31,7 @@ impl AuditCursor {
 /// What an audit found in a range of slots.
 #[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct AuditPage {
-    /// Where to go on; `None`: all is done.
+    /// Where to continue; `None`: all is done.
     pub next: Option<AuditCursor>,
     /// What is wrong; at most [`FINDINGS_MAX`](crate::limits::FINDINGS_MAX).
     pub findings: Vec<AuditFinding>,
@@ -41,15 +41,15 @@ pub struct AuditPage {
     pub chunks: u64,
     /// Their bytes.
     pub bytes: u64,
-    /// Copies of them that are where they belong.
+    /// Replicas of them that are where they belong.
     pub copies: u64,
-    /// Copies that nothing refers to, and their bytes, by how long ago they were touched: less than an hour, a day, longer.
+    /// Replicas that nothing refers to, and their bytes, by how long ago they were touched: less than an hour, a day, longer.
     pub unreferenced: [(u64, u64); 3],
     /// Some of them, if they were asked for: at most [`FINDINGS_MAX`](crate::limits::FINDINGS_MAX).
     pub unreferenced_named: Vec<UnreferencedReplica>,
 }
 
-/// A copy that nothing refers to: of a file that was removed, of an upload that goes on or was given up, or, in a state that was
+/// A replica that nothing refers to: of a file that was removed, of an upload that is running or was aborted, or, in a state that was
 /// restored, of a file that came after the backup.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UnreferencedReplica {
@@ -68,13 +68,13 @@ pub struct UnreferencedReplica {
 pub enum AuditFinding {
     /// A counter or a row of the state is not what recomputing it gives. In words.
     State(String),
-    /// A node did not answer, or not in time, so nothing is known about (some of) its copies.
+    /// A node did not answer, or not in time, so nothing is known about (some of) its replicas.
     Silent(NodeId),
     /// Fewer of its owners have a chunk than should.
     Short {
         /// Which chunk.
         address: ChunkAddress,
-        /// Copies that are wanted.
+        /// The required replica count.
         wanted: u8,
         /// Owners that have it.
         holders: Vec<NodeId>,
@@ -104,7 +104,7 @@ impl Heartbeat {
     }
 }
 
-/// Where the masters' state is. Within a generation it only goes on.
+/// Where the masters' state is. Within a generation it only advances.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct StatePosition {
     /// In which generation.
@@ -132,7 +132,7 @@ pub struct VolumeReport {
     pub damaged: u64,
     /// Why it takes no more, if it does not.
     pub fault: Option<String>,
-    /// Whether the node knows that it is to be emptied, and stores nothing on it any more.
+    /// Whether the node knows that it is to be emptied, and no longer stores anything on it.
     pub draining: bool,
     /// Whether it takes so long to make anything durable that new chunks go to other disks.
     pub slow: bool,
@@ -140,12 +140,12 @@ pub struct VolumeReport {
     pub oldest_slot_ms: u64,
 }
 
-/// A stamp that somebody still needs: what was there then keeps its bytes.
+/// A stamp that is still needed: the files of that time keep their bytes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hold {
     /// Which.
     pub stamp: Stamp,
-    /// When it ends by itself.
+    /// When it expires.
     pub until: Stamp,
     /// What for, for people.
     pub purpose: String,
@@ -172,13 +172,13 @@ pub struct Status {
     pub term: u64,
     /// Index of the last applied log entry.
     pub applied: u64,
-    /// Who leads.
+    /// The leader.
     pub leader: Option<NodeId>,
     /// Log entries that the member of the masters' group lacks which is farthest behind.
     pub lag: u64,
     /// Lines about what needs attention.
     pub alarms: Vec<String>,
-    /// Whether collection is paused, when it was last told to go on whatever it frees, and how long references of what left its
+    /// Whether collection is paused, when it was last told to continue whatever it frees, and how long references of what left its
     /// place are kept, in milliseconds.
     pub collect: (bool, Stamp, u64),
     /// Stamps whose files keep their bytes, the oldest first.
@@ -216,7 +216,7 @@ impl Status {
 /// The masters' group, as its leader sees it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MastersStatus {
-    /// Who leads.
+    /// The leader.
     pub leader: NodeId,
     /// In which term.
     pub term: u64,
@@ -243,7 +243,7 @@ pub struct MasterMember {
     pub role: MasterRole,
     /// Index of the last entry that it is known to have on disk.
     pub matched: u64,
-    /// Whether the leader heard from it lately.
+    /// Whether the leader has had a message from it recently.
     pub active: bool,
 }
 
