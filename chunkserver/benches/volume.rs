@@ -1,6 +1,6 @@
 //! How fast one volume appends and reads, without the network: sixteen callers, each with one call on its way.
 //!
-//! `cargo bench -p cairn-chunkserver [-- FILTER]`, in the temporary folder (`TMPDIR`), which should be on the disk to be measured. Chunks
+//! `cargo bench -p cairn-chunkserver [-- FILTER]`, in the temporary directory (`TMPDIR`), which should be on the disk to be measured. Chunks
 //! are hashed before the clock starts.
 
 #![allow(clippy::disallowed_methods, reason = "a benchmark measures time")]

@@ -100,7 +100,7 @@ impl Outgoing {
                 biased;
                 sent = pieces.send(piece) => if sent.is_err() { break },
                 () = clock.sleep(Duration::from_millis(CHUNK_STALL_MS)) => {
-                    tracing::debug!(address = %self.address, "a reader takes nothing and is given up");
+                    tracing::debug!(address = %self.address, "a reader stalled; aborting the read");
                     break;
                 }
             }

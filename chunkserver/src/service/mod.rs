@@ -86,7 +86,7 @@ impl Service {
         if let ReadError::Disk(error) = &error
             && DiskErrorKind::condemns(error)
         {
-            tracing::warn!(%address, %error, "a copy cannot be read");
+            tracing::warn!(%address, %error, "a replica cannot be read");
             let store = Arc::clone(&self.store);
             tokio::spawn(async move { store.verify_reported(address).await });
         }

@@ -66,7 +66,7 @@ pub(super) async fn boot(
                 };
                 let path = disks.remove(index).config.path;
                 let declare = to_declare_new(&path);
-                let reason = format!("{refusal}; empty the folder to make it a new volume, then type: {declare}");
+                let reason = format!("{refusal}; empty the directory to make it a new volume, then type: {declare}");
                 faults.push(FailedDisk { path, volume: Some(volume), reason, retire: false });
                 if disks.is_empty() {
                     return Err(StartError::NoDisk(std::mem::take(faults)));

@@ -86,7 +86,7 @@ pub enum StartError {
     Short(FailedDisk),
     /// The masters do not admit the node.
     #[error(
-        "the masters do not admit this node: {0}. If it was removed or replaced, it cannot come back: empty its data directory and its disks, \
+        "the masters do not admit this node: {0}. If it was removed or replaced, it cannot rejoin: empty its data directory and its disks, \
          and join with a new token"
     )]
     Refused(MasterError),

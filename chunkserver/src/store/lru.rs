@@ -17,7 +17,7 @@ pub(super) struct Lru<K, V> {
 
 impl<K: Copy + Eq + Hash, V: Clone> Lru<K, V> {
     pub(super) fn new(max: usize) -> Lru<K, V> {
-        assert!(max > 0, "a cache without room");
+        assert!(max > 0, "a cache without capacity");
         Lru { max, entries: FastMap::default(), order: BTreeMap::new(), now: 0 }
     }
 

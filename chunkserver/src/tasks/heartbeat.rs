@@ -144,7 +144,7 @@ impl Heartbeats {
                 true
             }
             Err(error) if matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::Unknown) => {
-                tracing::debug!(%error, "a heartbeat was not heard");
+                tracing::debug!(%error, "a heartbeat was not acknowledged");
                 false
             }
             Err(error) => {

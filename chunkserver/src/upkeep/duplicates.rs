@@ -30,7 +30,7 @@ impl Context {
                     match self.store.remove_duplicates(address, horizon).await {
                         Ok(alone) => single &= alone,
                         Err(error) => {
-                            tracing::debug!(%address, %error, "a chunk lies twice on this node");
+                            tracing::debug!(%address, %error, "a chunk is stored twice on this node");
                             single = false;
                         }
                     }

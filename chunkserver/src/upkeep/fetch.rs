@@ -32,7 +32,9 @@ impl Context {
             match self.store.verify(chunk.address).await {
                 Ok(true) => return FetchOutcome::Stored,
                 Ok(false) => {}
-                Err(error) => tracing::debug!(address = %chunk.address, %error, "what is set aside was not read again"),
+                Err(error) => {
+                    tracing::debug!(address = %chunk.address, %error, "a quarantined replica was not verified again")
+                }
             }
         }
         let mut lost = true;
@@ -42,7 +44,7 @@ impl Context {
                 Ok(verified) => return self.store(verified).await,
                 Err(ChunkError::Absent | ChunkError::Damaged) => {}
                 Err(error) => {
-                    tracing::debug!(address = %chunk.address, %node, %error, "a copy was not fetched");
+                    tracing::debug!(address = %chunk.address, %node, %error, "a replica was not fetched");
                     lost = false;
                 }
             }

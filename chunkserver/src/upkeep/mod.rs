@@ -127,7 +127,7 @@ impl Context {
                     self.reclaim().await;
                     let pause = if round.left_something() { self.retry() } else { self.settings.pause };
                     if round.more_to_collect {
-                        // Comparing leads to work, and need not be made up for by rest.
+                        // Comparing leads to work, and needs no pause to compensate for it.
                         self.clock.sleep(self.retry()).await;
                         continue;
                     }
@@ -135,7 +135,7 @@ impl Context {
                 }
                 Err(round::RoundError::Epoch) => (Duration::ZERO, self.retry()),
                 Err(error) => {
-                    tracing::debug!(%error, "a round of upkeep was broken off");
+                    tracing::debug!(%error, "a round of upkeep was interrupted");
                     (Duration::ZERO, self.retry())
                 }
             };

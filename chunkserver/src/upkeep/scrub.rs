@@ -87,13 +87,13 @@ impl Context {
             // It was removed meanwhile, or it is bad.
             Ok(false) if matches!(self.store.is_set_aside(held.address).await, Ok(false)) => {}
             Ok(false) => {
-                tracing::warn!(address = %held.address, "the scrub found a bad copy");
+                tracing::warn!(address = %held.address, "the scrub found a bad replica");
                 metrics::counter!("cairn_scrub_bad_total").increment(1);
                 self.progress.change(|upkeep| upkeep.scrub.bad += 1);
                 self.view.kick();
             }
             Err(error) => {
-                tracing::warn!(address = %held.address, %error, "a copy cannot be read back");
+                tracing::warn!(address = %held.address, %error, "a replica cannot be scrubbed");
                 return false;
             }
         }

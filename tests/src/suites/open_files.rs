@@ -56,7 +56,7 @@ pub fn strangers_take_them_all(seed: u64, connections: usize) -> Result<Counted>
         check_everything(&client, &oracle, "").await?;
         let log = std::fs::read_to_string(cluster.folder().join("node-1").join("log"))?;
         ensure!(log.contains("ulimit -n"), "the log does not say what to do");
-        ensure!(!log.contains("set aside"), "a copy was set aside");
+        ensure!(!log.contains("quarantined"), "a replica was quarantined");
         ensure!(cluster.error_lines()?.is_empty(), "{:?}", cluster.error_lines()?);
         cluster.kill("node-1", "KILL")?;
         cluster.start_process("node-1")?;

@@ -47,7 +47,7 @@ pub struct StoredCopy {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PutError {
     /// No volume has free space.
-    #[error("no volume has room")]
+    #[error("no volume has free space")]
     Full,
     /// Every volume with free space failed; the last one's error.
     #[error("volume {volume}: {reason}")]
@@ -278,8 +278,8 @@ impl Store {
     pub async fn verify_reported(&self, address: ChunkAddress) {
         let Ok(_permit) = self.checks.try_acquire() else { return };
         match self.verify(address).await {
-            Ok(good) => tracing::info!(%address, good, "a copy was checked because a read of it went wrong"),
-            Err(error) => tracing::warn!(%address, %error, "a copy cannot be checked"),
+            Ok(good) => tracing::info!(%address, good, "a replica was checked because a read of it failed"),
+            Err(error) => tracing::warn!(%address, %error, "a replica cannot be checked"),
         }
     }
 

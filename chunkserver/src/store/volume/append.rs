@@ -145,7 +145,7 @@ impl Appender {
         match self.make_room(bytes, purpose).and_then(|()| self.begin()) {
             Ok(mut group) => match stage(&self.shared, &mut group, job) {
                 Ok(Staged::Done) => Some(group),
-                Ok(Staged::NeedsRoom(..)) => unreachable!("room for {bytes} bytes was made"),
+                Ok(Staged::NeedsRoom(..)) => unreachable!("space for {bytes} bytes was allocated"),
                 Err(error) => self.abandon(group, &error),
             },
             Err(error) => {

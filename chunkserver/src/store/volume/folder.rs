@@ -53,13 +53,13 @@ pub enum FolderError {
     #[error("{0} is in use by another process")]
     Locked(PathBuf),
     /// Its identity is damaged.
-    #[error("{0}/volume.identity is damaged: restore it from a copy, or empty the folder to make it a new volume")]
+    #[error("{0}/volume.identity is damaged: restore it from a copy, or empty the directory to make it a new volume")]
     IdentityDamaged(PathBuf),
     /// Its identity is of another release.
     #[error("{0}/volume.identity has format {1}, which this release does not know: use the newer release")]
     IdentityNewer(PathBuf, u8),
     /// There are packs, but no identity.
-    #[error("{0} holds packs but no volume.identity: restore it, or empty the folder to make it a new volume")]
+    #[error("{0} holds packs but no volume.identity: restore it, or empty the directory to make it a new volume")]
     IdentityLost(PathBuf),
     /// The disk failed.
     #[error("{0}: {1}")]

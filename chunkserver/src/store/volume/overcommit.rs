@@ -16,7 +16,7 @@ const FULL: Duration = Duration::from_secs(60);
 
 /// What a write or a sync of allocated space failed with, if it was for lack of space.
 #[derive(Debug, thiserror::Error)]
-#[error("space that was allocated is not there: {0}")]
+#[error("allocated space is not available: {0}")]
 struct NotThere(io::Error);
 
 /// Tells an error of a write into allocated space apart from others of its kind.

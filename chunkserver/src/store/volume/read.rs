@@ -22,7 +22,7 @@ pub enum ReadError {
     #[error("the chunk is not here")]
     Absent,
     /// The disk cannot read its bytes.
-    #[error("the copy cannot be read: {0}")]
+    #[error("the replica cannot be read: {0}")]
     Disk(#[from] io::Error),
     /// The index does not say where it is.
     #[error(transparent)]
@@ -185,7 +185,7 @@ pub(super) fn check(shared: &Shared, address: &ChunkAddress) -> Result<Checked, 
             Err(RecordError::Io(error)) if !DiskErrorKind::condemns(&error) => return Err(ReadError::Disk(error)),
             Err(_) if tries < LOOKUPS_MAX => {}
             Err(error) => {
-                tracing::warn!(volume = %shared.identity.volume, %address, %error, "a copy is bad");
+                tracing::warn!(volume = %shared.identity.volume, %address, %error, "a replica is bad");
                 let why = if matches!(error, RecordError::Io(_)) {
                     QuarantineReason::Unreadable
                 } else {

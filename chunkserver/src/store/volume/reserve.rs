@@ -23,7 +23,9 @@ pub(super) fn ensure(shared: &Shared) -> Result<bool, Shortage> {
         match make_index_room(shared) {
             Ok(()) => shared.set_index_room(index_room_for(shared)),
             // The index may still find space when it needs it.
-            Err(error) => tracing::debug!(volume = %shared.identity.volume, %error, "no room is kept for the index"),
+            Err(error) => {
+                tracing::debug!(volume = %shared.identity.volume, %error, "cannot reserve space for the index")
+            }
         }
     }
     let wanted = u64::from(shared.pack_bytes);
@@ -58,7 +60,7 @@ pub(super) fn lend_index_room(shared: &Shared) {
     if is_tight && shared.index_room_bytes() > 0 {
         shared.set_index_room(0);
         if let Err(error) = disk.remove(&shared.folder.index_room_path()) {
-            tracing::warn!(volume = %shared.identity.volume, %error, "the index's room cannot be given to it");
+            tracing::warn!(volume = %shared.identity.volume, %error, "cannot release the reserved space to the index");
         }
     }
 }

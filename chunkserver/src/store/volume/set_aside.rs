@@ -68,7 +68,7 @@ impl Volume {
             let (address, row) = (*address, ChunkRow { touched, verified_ms: now_ms, ..row });
             // A volume that no longer takes changes will not take this one either.
             if self.ask_blocking(|answer| VolumeOp::TakeBack { address, row, answer }).unwrap_or(false) {
-                tracing::info!(volume = %self.id(), %address, "a copy that was set aside is good, and serves again");
+                tracing::info!(volume = %self.id(), %address, "a quarantined replica is good, and is served again");
                 return Ok(true);
             }
         }

@@ -55,7 +55,7 @@ pub enum VolumeError {
     #[error(transparent)]
     Folder(#[from] FolderError),
     /// It was retired permanently.
-    #[error("it was retired ({0}): replace the disk, or empty the folder to make it a new volume")]
+    #[error("it was retired ({0}): replace the disk, or empty the directory to make it a new volume")]
     Retired(String),
     /// It is another volume than the one that was admitted.
     #[error("it is volume {found}, not {admitted}")]
@@ -137,7 +137,7 @@ fn begin(
     }
     if let Err(error) = reserve::make_room_to_start(folder) {
         // If it was needed, the next step says so.
-        tracing::warn!(%volume, %error, "no room was made to start in");
+        tracing::warn!(%volume, %error, "cannot free space for the start");
     }
     let mark = folder.clean_mark().map_err(VolumeError::Read)?;
     folder.take_clean_mark_away().map_err(VolumeError::Write)?;
