@@ -295,7 +295,7 @@ impl Client {
         tokio::select! {
             biased;
             () = self.inner.background.wait() => {}
-            () = clock.sleep(CLOSE_PATIENCE) => tracing::warn!("copies beyond the quorum were not finished"),
+            () = clock.sleep(CLOSE_PATIENCE) => tracing::warn!("replicas beyond the quorum were not finished"),
         }
         self.inner.stop.cancel();
         self.inner.sessions.end(&self.inner).await;

@@ -114,13 +114,13 @@ impl PutError {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum GetError {
     /// The range is outside the file.
-    #[error("the range does not lie in the file of {length} bytes")]
+    #[error("the range is not within the file of {length} bytes")]
     Unsatisfiable {
         /// Length of the file, in bytes.
         length: u64,
     },
     /// No good replica of a chunk could be read. What was yielded before is right; the rest is missing.
-    #[error("{path}: no good copy of chunk {address:?} at offset {offset} could be read{}", reasons(tried))]
+    #[error("{path}: no good replica of chunk {address:?} at offset {offset} could be read{}", reasons(tried))]
     ChunkUnreadable {
         /// Which file.
         path: FilePath,

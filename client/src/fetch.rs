@@ -109,7 +109,7 @@ async fn ask_all(
         match answer {
             Some((_, Ok(bytes))) => return Some(bytes),
             Some((node, Err(error))) => {
-                tracing::debug!(%node, chunk = ?wanted.address, %error, "a copy was not read");
+                tracing::debug!(%node, chunk = ?wanted.address, %error, "a replica was not read");
                 failures.insert(node, error);
             }
             None => {
@@ -143,7 +143,7 @@ async fn ask_one(inner: &Arc<ClientInner>, wanted: &ChunkRead, node: NodeId, tok
         }
         Err(ChunkError::Damaged) => {
             metrics::counter!("cairn_client_damaged_reads_total").increment(1);
-            tracing::warn!(%node, chunk = %address, "a copy does not match its hash; telling its node");
+            tracing::warn!(%node, chunk = %address, "a replica does not match its hash; reporting it to its node");
             // A report only makes the node verify its replica; whether it arrives does not matter to this read.
             inner.background.spawn(async move { service.report_bad(StatChunk { address, token }).await });
         }

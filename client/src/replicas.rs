@@ -292,7 +292,7 @@ impl QuorumWrite<'_> {
                 }
                 Some((node, Err(error))) => {
                     running -= 1;
-                    tracing::debug!(%node, chunk = ?self.address, %error, "a copy was not written");
+                    tracing::debug!(%node, chunk = ?self.address, %error, "a replica was not written");
                     failures.push((node, error));
                     start(1, &mut waiting, &mut running);
                 }

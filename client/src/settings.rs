@@ -533,7 +533,7 @@ fn written_by_one(path: &Path) -> Result<(), SettingsError> {
         // In a directory with the sticky bit, such as /tmp, no user can replace another's files.
         let is_open = found.mode() & others != 0 && !(found.is_dir() && found.mode() & 0o1000 != 0);
         if is_open || ![0, user].contains(&found.uid()) {
-            let message = "a credential_command stands there, and others may write to it";
+            let message = "a credential_command is set there, and others may write to it";
             let advice = format!("look whether the command is yours, then: chmod go-w {}", place.display());
             return Err(SettingsError::invalid(message).at(place).advise(advice));
         }

@@ -25,7 +25,7 @@ pub enum PointInTime {
 /// The text is not a point in time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "a moment is a time such as 2026-12-24T18:00:00Z, a day (its beginning in UTC), the number of a commit, or the name of a snapshot"
+    "a point in time is a time such as 2026-12-24T18:00:00Z, a day (its beginning in UTC), the number of a commit, or the name of a snapshot"
 )]
 pub struct ParsePointInTimeError;
 

@@ -85,7 +85,7 @@ impl Get {
         self
     }
 
-    /// All bytes at once, in memory. For files that may be large, read it as a stream. Cancel-safe.
+    /// All bytes in one buffer in memory. For files that may be large, read it as a stream. Cancel-safe.
     pub async fn bytes(self) -> Result<Bytes, StoreError> {
         self.await?.bytes().await
     }
