@@ -240,7 +240,9 @@ impl http_body::Body for ObservedBody {
                 this.line.bytes_out += frame.data_ref().map_or(0, Bytes::len) as u64;
                 this.line.whole = this.inner.is_end_stream();
             }
-            Poll::Ready(Some(Err(error))) => tracing::warn!(id = %this.line.log.id, %error, "an answer is broken off"),
+            Poll::Ready(Some(Err(error))) => {
+                tracing::warn!(id = %this.line.log.id, %error, "a response was interrupted")
+            }
             Poll::Ready(None) => this.line.whole = true,
             Poll::Pending => {}
         }

@@ -102,9 +102,9 @@ fn health(status: &Status) -> String {
     } else if missing > 0 && status.membership.rings.len() > 1 {
         format!("moving: {missing} chunks are on their way to new owners{eta}")
     } else if missing > 0 {
-        format!("healing: {missing} copies are being made again{eta}")
+        format!("healing: {missing} replicas are being restored{eta}")
     } else if removed_node_counts(status) {
-        "healing: the nodes look for copies that a removed node had".to_owned()
+        "healing: the nodes look for replicas that a removed node had".to_owned()
     } else if !status.alarms.is_empty() || silent_nodes(status).next().is_some() {
         "needs attention".to_owned()
     } else {
@@ -119,7 +119,7 @@ pub fn alarms(status: &Status) -> impl Iterator<Item = String> {
         let advice = match node.state {
             NodeState::Draining => "it is leaving, and its chunks are restored from other replicas".to_owned(),
             _ => format!(
-                "see whether it runs and reaches the masters, its log says why not. If it is gone for good: cairn admin node replace {name}"
+                "see whether it runs and reaches the masters, its log says why not. If it is permanently lost: cairn admin node replace {name}"
             ),
         };
         Some(format!("node {name} is silent for {seconds} s; {advice}"))

@@ -40,7 +40,7 @@ impl KeptRecord {
         if status.releasing > 0 {
             let until = format!("{} s after they left the history, and no backup needs them", grace_ms / 1000);
             let why = format!(
-                "{} files that somebody may still read (`cairn admin collect set --read-grace`)",
+                "{} files that a client may still read (`cairn admin collect set --read-grace`)",
                 status.releasing
             );
             all.push(record("readers", None, &until, &why));
@@ -50,7 +50,7 @@ impl KeptRecord {
         }
         if unreferenced > 0 {
             let until = if paused { "`cairn admin collect resume`" } else { "the next round of collection" };
-            all.push(record("collection", Some(unreferenced), until, "chunks that nothing refers to any more"));
+            all.push(record("collection", Some(unreferenced), until, "chunks that are no longer referenced"));
         }
         all
     }

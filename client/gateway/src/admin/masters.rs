@@ -12,7 +12,7 @@ pub struct MasterRecord {
     pub id: u32,
     /// `leader`, `voter`, `learner` or `waiting`.
     pub role: &'static str,
-    /// Whether the leader heard from it lately.
+    /// Whether the leader has had a message from it recently.
     pub active: bool,
     /// In which term the leader leads.
     pub term: u64,

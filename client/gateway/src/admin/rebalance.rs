@@ -109,7 +109,7 @@ pub struct MovementRecord {
 pub enum RingChange {
     /// It leaves.
     Drain,
-    /// It comes back.
+    /// It rejoins.
     Return,
     /// It gets another weight or zone; `None`: the one that it has.
     Set {

@@ -46,7 +46,7 @@ async fn run(context: Arc<GatewayContext>, source: BucketName, hurry: Arc<Notify
     let mut task = LogTask::new(&context, &source, &hurry);
     while task.look().await.is_err() && task.goes_on().await {}
     if task.logged.is_none() {
-        // It has no log, or nobody will know.
+        // It has no log, or that cannot be determined.
         return logs.waiting.forget(&source);
     }
     loop {

@@ -241,7 +241,7 @@ impl Listing {
             (false, None) => self.behind(&last.0),
         };
         if next == *markers || next.iter().all(|(_, value)| value.is_empty()) {
-            return Err(S3Failure::wrong(format!("the listing of {} does not go on", self.side.name)));
+            return Err(S3Failure::wrong(format!("the listing of {} does not advance", self.side.name)));
         }
         Ok(next)
     }

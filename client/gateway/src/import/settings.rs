@@ -183,7 +183,7 @@ impl Importer {
                 Some(SettingState::Copied)
             }
         };
-        let lost = SettingState::LeftOut("of its grants only those to everybody come along: give the others keys");
+        let lost = SettingState::LeftOut("only its public grants are copied: give the others keys");
         Ok(if there.lost_grants { Some(lost) } else { state })
     }
 

@@ -60,8 +60,8 @@ pub(crate) fn nobody() -> Problem {
     unauthorized("Send your access key and its secret: curl -u ACCESS:SECRET …")
 }
 
-/// Whether a browser says that a page of another site has it send the request. Browsers add a name and a secret that were typed once, whoever has
-/// them send something; they say so since 2023 in one header, before that and without TLS in another.
+/// Whether a browser says that a page of another site has it send the request. Browsers add a name and a secret that were typed once,
+/// whichever page triggers the request; they say so since 2023 in one header, before that and without TLS in another.
 fn is_from_other_site(headers: &HeaderMap) -> bool {
     let text = |name: &str| headers.get(name).map(|value| value.to_str().unwrap_or_default());
     match (text("sec-fetch-site"), text("origin")) {

@@ -24,7 +24,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 struct BucketDocument {
     name: String,
     created: String,
-    /// Copies of each chunk.
+    /// Replicas of each chunk.
     replicas: u8,
     /// Whether that is the cluster's number and follows it.
     replicas_follow_cluster: bool,
@@ -105,7 +105,7 @@ struct Documents {
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct NewBucketDocument {
-    /// Copies of each chunk; without it the cluster's number, whatever it becomes.
+    /// Replicas of each chunk; without it the cluster's number, whatever it becomes.
     replicas: Option<u8>,
     /// A bucket to show the files of, until it is changed.
     fork: Option<String>,
@@ -221,7 +221,8 @@ pub(crate) async fn put(call: Call, body: IncomingBody, name: BucketName) -> Out
     if let Some(wanted) = wanted.replicas.filter(|_| status == StatusCode::OK) {
         let there = client.bucket(&name).await?.replicas;
         if wanted != there {
-            let detail = format!("You have a bucket {name} already, with {there} copies; that cannot be changed yet.");
+            let detail =
+                format!("You have a bucket {name} already, with {there} replicas; that cannot be changed yet.");
             return Err(Problem::new(StatusCode::CONFLICT, "bucket-exists", "The bucket exists", detail));
         }
     }
@@ -231,7 +232,7 @@ pub(crate) async fn put(call: Call, body: IncomingBody, name: BucketName) -> Out
 /// Makes a bucket of another one. An existing bucket is never what was wanted.
 async fn fork(client: &Client, wanted: NewBucketDocument, name: &BucketName) -> Outcome<Response> {
     let NewBucketDocument { replicas: None, fork: Some(from), snapshot } = wanted else {
-        return Err(bad_request("A fork needs the bucket that it is made from, and has as many copies as that one."));
+        return Err(bad_request("A fork needs the bucket that it is made from, and has as many replicas as that one."));
     };
     let snapshot = snapshot.map(SnapshotName::new).transpose()?;
     client.fork_bucket(&BucketName::new(from)?, snapshot.as_ref(), name).await?;
@@ -289,7 +290,7 @@ async fn checked(call: &Call, name: &BucketName, log: AccessLogDocument) -> Outc
         return Ok(logged.logging);
     }
     Err(bad_request(format!(
-        "The bucket {} is not there, belongs to somebody else, or does not take the log: its policy must allow s3:PutObject for the service {} \
+        "The bucket {} does not exist, belongs to another tenant, or does not take the log: its policy must allow s3:PutObject for the service {} \
          with aws:SourceArn arn:aws:s3:::{name}.",
         logged.logging.target,
         logging::SERVICE

@@ -17,7 +17,7 @@ struct ChunkLocationsDocument<'a> {
     key: &'a str,
     size: u64,
     etag: String,
-    /// Copies of each chunk that the bucket asks for.
+    /// The bucket's replica count.
     replicas: u8,
     /// Whether the masters keep the body themselves, as they do with small files.
     inline: bool,

@@ -61,7 +61,7 @@ pub(super) async fn list(call: Call, bucket: BucketName) -> Outcome<Response> {
             Some(position) => position,
             None => {
                 let moment: PointInTime = text.parse().map_err(|problem: ParsePointInTimeError| {
-                    bad_request(format!("after is the `next` of a page, or a moment: {problem}."))
+                    bad_request(format!("after is the `next` of a page, or a point in time: {problem}."))
                 })?;
                 EventPosition::after(call.client.stamp_of(&bucket, &moment).await?)
             }

@@ -58,7 +58,7 @@ impl Link {
         if !names.any(|name| name == SIGNATURE) {
             return Ok(None);
         }
-        let malformed = || unauthorized("The link is not as it was made.");
+        let malformed = || unauthorized("The link was altered.");
         let (target, mut query) = resource::read(&parts.uri).map_err(|_| malformed())?;
         let (Resource::File(file), Some(mac)) = (target, query.take(SIGNATURE)) else { return Err(malformed()) };
         let allows = match parts.method {
@@ -77,7 +77,7 @@ impl Link {
 
     /// The credential of the link, if it made the link and that has not expired. The MAC is compared in constant time.
     pub(crate) async fn check(&self, context: &GatewayContext) -> Outcome<Arc<AccessKey>> {
-        let wrong = || unauthorized("The link is not as it was made, its key is gone, or its time is over.");
+        let wrong = || unauthorized("The link was altered, its key no longer exists, or it has expired.");
         let credential = match context.credentials.find(&self.access).await {
             Ok(credential) => credential,
             Err(CredentialError::Unknown | CredentialError::WrongSecret) => return Err(wrong()),
@@ -87,8 +87,8 @@ impl Link {
         if right && self.expires > context.clock.wall_ms() / 1000 { Ok(credential) } else { Err(wrong()) }
     }
 
-    /// Takes what belongs to the link out of the query. Answers how long a body may be. Nobody stores `X-Meta-` by a
-    /// link.
+    /// Takes what belongs to the link out of the query. Answers how long a body may be. A link cannot store
+    /// `X-Meta-` headers.
     pub(crate) fn apply(&self, query: &mut Query, headers: &HeaderMap) -> Outcome<Option<u64>> {
         for name in [KEY, EXPIRES, MOST, SIGNATURE] {
             query.take(name);

@@ -124,7 +124,7 @@ fn lines(call: Call, request: ListRequest, first: FilesPage, limit: Option<u32>)
         });
         Ok(Some((bytes, (call, state))))
     });
-    let pages = pages.inspect_err(|problem| tracing::warn!(%problem, "a listing is broken off"));
+    let pages = pages.inspect_err(|problem| tracing::warn!(%problem, "a listing was interrupted"));
     ([(header::CONTENT_TYPE, NDJSON)], Body::from_stream(pages)).into_response()
 }
 

@@ -140,15 +140,13 @@ pub(crate) fn conflict(detail: impl Into<String>) -> Problem {
 
 /// The caller has no admin rights.
 pub(crate) fn not_an_administrator() -> Problem {
-    let detail =
-        "Your access key may not administer the cluster. `cairn admin key create NAME --admin` makes one that may.";
+    let detail = "Your access key has no admin rights. `cairn admin key create NAME --admin` creates one that has.";
     Problem::new(StatusCode::FORBIDDEN, "forbidden", "Access denied", detail)
 }
 
 /// The version is locked.
 pub(crate) fn locked() -> Problem {
-    let detail =
-        "The version is locked (S3 Object Lock): it is not removed before its time is over and no hold is on it.";
+    let detail = "The version is locked (S3 Object Lock): it cannot be removed until its retention has expired and it has no legal hold.";
     Problem::new(StatusCode::FORBIDDEN, "locked", "The version is locked", detail)
 }
 
@@ -170,7 +168,7 @@ impl From<MalformedTags> for Problem {
 /// A condition in the request's headers does not hold.
 pub(crate) fn precondition_failed() -> Problem {
     let detail =
-        "What is there is not (or no longer) as the request's conditions want it. Read it again before you decide.";
+        "The current state does not (or no longer) meet the request's conditions. Read it again before you decide.";
     Problem::new(StatusCode::PRECONDITION_FAILED, "precondition-failed", "A precondition does not hold", detail)
 }
 
@@ -188,14 +186,9 @@ pub(crate) fn no_such_file(name: impl std::fmt::Display) -> Problem {
 
 /// The requested range is outside the file.
 pub(crate) fn unsatisfiable(length: u64) -> Problem {
-    let detail = format!("The file has {length} bytes; the range asked for starts behind its end.");
-    Problem::new(
-        StatusCode::RANGE_NOT_SATISFIABLE,
-        "range-not-satisfiable",
-        "The range does not lie in the file",
-        detail,
-    )
-    .with(header::CONTENT_RANGE, format!("bytes */{length}"))
+    let detail = format!("The file has {length} bytes; the requested range starts after its end.");
+    Problem::new(StatusCode::RANGE_NOT_SATISFIABLE, "range-not-satisfiable", "The range is not within the file", detail)
+        .with(header::CONTENT_RANGE, format!("bytes */{length}"))
 }
 
 pub(crate) fn unavailable(detail: impl Into<String>) -> Problem {
@@ -291,7 +284,8 @@ impl From<Refusal> for Problem {
                 Problem::new(status, "bucket-name-taken", "The name of the bucket is taken", detail)
             }
             Refusal::BucketNotEmpty(name) => {
-                let detail = format!("Bucket {name} holds files, earlier versions or open uploads. Remove them first.");
+                let detail =
+                    format!("Bucket {name} holds files, noncurrent versions or open uploads. Remove them first.");
                 Problem::new(status, "bucket-not-empty", "The bucket is not empty", detail)
             }
             Refusal::BucketHasForks { .. } => {
@@ -325,11 +319,11 @@ impl From<Refusal> for Problem {
             ),
             Refusal::TooLongAgo(_) => {
                 let detail = format!("{refusal}. GET /v1/buckets/BUCKET shows how far its history goes back.");
-                Problem::new(StatusCode::NOT_FOUND, "too-long-ago", "That time is not kept any more", detail)
+                Problem::new(StatusCode::NOT_FOUND, "too-long-ago", "That time is no longer kept", detail)
             }
             Refusal::EventsForgotten(_) => {
                 let detail = format!("{refusal}.");
-                Problem::new(StatusCode::GONE, "events-forgotten", "Not all events are kept any more", detail)
+                Problem::new(StatusCode::GONE, "events-forgotten", "Some events are no longer kept", detail)
             }
             Refusal::NoHistory(_) | Refusal::HistoryNeeded(_) => {
                 Problem::new(status, "history-needed", "Events are read from the history", format!("{refusal}."))
@@ -355,7 +349,7 @@ impl From<Refusal> for Problem {
             }
             Refusal::OneOfSeveral { index, reason } => match *reason {
                 Refusal::MustEncrypt(bucket) => bad_request(format!(
-                    "Bucket {bucket} encrypts, and the file does not: copy it by itself, with ?copy."
+                    "Bucket {bucket} encrypts, and the file does not: copy it separately, with ?copy."
                 )),
                 reason => reason.into(),
             }
@@ -411,7 +405,7 @@ impl From<PutError> for Problem {
             }
             PutError::Refused(problem) => {
                 if problem.downcast_ref::<DigestError>().is_none() {
-                    tracing::error!(%problem, "a body was refused by nobody we know");
+                    tracing::error!(%problem, "a body was refused by an unknown check");
                 }
                 let detail = format!(
                     "{problem}. Nothing was stored; the bytes were altered on their way, or the digest is of others."
@@ -420,7 +414,8 @@ impl From<PutError> for Problem {
             }
             PutError::ShortOfQuorum { .. } if problem.kind() == ErrorKind::NoSpace => {
                 tracing::warn!(%problem, "the chunkservers are full");
-                let detail = "There is no room for the file. Add disks or nodes, or remove files and set history_seconds of their bucket to 0.";
+                let detail = "There is no free space for the file. Add disks or nodes, or remove files and set \
+                history_seconds of their bucket to 0.";
                 Problem::new(StatusCode::INSUFFICIENT_STORAGE, "no-space", "The cluster is full", detail)
             }
             PutError::ShortOfQuorum { .. } => {
@@ -440,7 +435,7 @@ impl From<BodyError> for Problem {
                 Problem::new(StatusCode::REQUEST_TIMEOUT, "too-slow", "The body did not arrive in time", detail)
                     .with(header::CONNECTION, "close")
             }
-            BodyError::BrokenOff => bad_request("The body broke off before its end. Nothing was stored."),
+            BodyError::BrokenOff => bad_request("The body was interrupted before its end. Nothing was stored."),
             BodyError::Chunked(_) | BodyError::Form(_) => bad_request(format!("{problem}.")),
         }
     }
@@ -509,7 +504,7 @@ impl From<GetError> for Problem {
             | GetError::InlineDamaged { ref path }
             | GetError::ManifestDamaged { ref path, .. } => {
                 tracing::error!(%problem, "a file is damaged");
-                let detail = format!("No intact copy of all bytes of {path} was found. Restore it from elsewhere.");
+                let detail = format!("No intact replica of all bytes of {path} was found. Restore it from elsewhere.");
                 Problem::new(StatusCode::INTERNAL_SERVER_ERROR, "file-damaged", "The file is damaged", detail)
             }
             // Readers here always decrypt.

@@ -15,7 +15,7 @@ struct StatusDocument {
     cluster: String,
     generation: u32,
     epoch: u64,
-    /// Copies of buckets that ask for none.
+    /// Replica count of buckets that set none.
     replicas: u8,
     leader: Option<String>,
     buckets: u64,

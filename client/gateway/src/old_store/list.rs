@@ -213,7 +213,7 @@ impl OldBucket {
         if !prefix.starts_with(own) && !own.starts_with(prefix.as_str()) {
             return Ok(Side::default());
         }
-        // Whether a name is what a listing shows for all that lies in it.
+        // Whether a name is what a listing shows for all keys below it.
         let is_folded = |name: &str| {
             let rest = name.strip_prefix(prefix.as_str()).filter(|rest| !rest.is_empty());
             rest.zip(delimiter.as_deref()).is_some_and(|(rest, delimiter)| {
@@ -237,7 +237,7 @@ impl OldBucket {
         let is_truncated = page.text_of("IsTruncated").is_some_and(|text| text.trim() == "true");
         let end = entries.iter().map(Entry::name).max().map(str::to_owned).filter(|_| is_truncated);
         if is_truncated && end.as_deref().is_none_or(|end| behind.is_some_and(|behind| end <= behind)) {
-            return Err(self.away(&S3Failure::local("its listing does not go on")));
+            return Err(self.away(&S3Failure::local("its listing does not advance")));
         }
         // Some stores repeat the entry that a listing should start after.
         let is_new = |name: &str| behind.is_none_or(|behind| !name.starts_with(behind));

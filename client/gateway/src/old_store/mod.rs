@@ -159,7 +159,7 @@ fn of_writer(old: &OldBucket, problem: Error) -> OldStoreError {
     match problem {
         Error::Master(MasterError::Denied) => {
             let writer = &old.store.writer;
-            let reason = format!("the access key {writer}, which switched the bucket, may not do that any more");
+            let reason = format!("the access key {writer}, which switched the bucket, may no longer do that");
             OldStoreError::Storing(format!("{reason}: switch it again with another one"))
         }
         problem => problem.into(),

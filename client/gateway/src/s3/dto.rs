@@ -67,7 +67,7 @@ pub(crate) fn time_ms(ms: u64) -> Timestamp {
 /// A time, in milliseconds since 1970.
 pub(crate) fn milliseconds(time: Timestamp) -> S3Result<u64> {
     let nanos = time::OffsetDateTime::from(time).unix_timestamp_nanos();
-    let outside = || error(S3ErrorCode::InvalidArgument, "The time lies before 1970 or behind the year 9999");
+    let outside = || error(S3ErrorCode::InvalidArgument, "The time is before 1970 or after the year 9999");
     u64::try_from(nanos / 1_000_000).ok().filter(|ms| *ms <= TIME_MAX_MS).ok_or_else(outside)
 }
 

@@ -89,7 +89,7 @@ fn gateway_key(algorithm: &str, name: Option<&str>, bucket_key: bool) -> S3Resul
         }
         (KMS, _) if bucket_key => Err(unsupported("A bucket key")),
         (KMS, Some(name)) => KeyName::new(name).map(GatewayKey::Named).map_err(|problem| invalid(problem.to_string())),
-        // In AWS an account has a key for this. Here nobody would know where it is.
+        // In AWS an account has a key for this. Cairn has no such default key.
         (KMS, None) => {
             Err(unsupported("A key management service with a key of its own (aws:kms without the id of a key)"))
         }

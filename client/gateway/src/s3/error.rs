@@ -275,7 +275,7 @@ pub(crate) fn put(problem: PutError) -> S3Error {
         },
         PutError::ShortOfQuorum { .. } if problem.kind() == ErrorKind::NoSpace => {
             tracing::warn!(%problem, "the chunkservers are full");
-            custom("InsufficientStorage", StatusCode::INSUFFICIENT_STORAGE, "There is no room for the object")
+            custom("InsufficientStorage", StatusCode::INSUFFICIENT_STORAGE, "There is no free space for the object")
         }
         PutError::ShortOfQuorum { .. } => {
             tracing::warn!(%problem, "too few chunkservers took a chunk");
@@ -410,7 +410,7 @@ pub(crate) fn key(problem: KeyError) -> S3Error {
 
 /// The requested range is outside the object.
 pub(crate) fn unsatisfiable(length: u64) -> S3Error {
-    let mut error = error(S3ErrorCode::InvalidRange, "The requested range does not lie in the object");
+    let mut error = error(S3ErrorCode::InvalidRange, "The requested range is not within the object");
     let range = HeaderValue::from_str(&format!("bytes */{length}"));
     // These replace all headers of the answer, the type of its body too.
     let mut headers = HeaderMap::from_iter([(header::CONTENT_TYPE, HeaderValue::from_static("application/xml"))]);

@@ -196,7 +196,10 @@ fn read_authorization(headers: &HeaderMap, authorization: &str, options: &Gatewa
     }
     let field = |name: &str| {
         let mut values = fields.split(',').filter_map(|field| field.trim().strip_prefix(name)?.strip_prefix('='));
-        values.next().filter(|_| values.next().is_none()).ok_or_else(|| malformed(&format!("{name} is not there once")))
+        values
+            .next()
+            .filter(|_| values.next().is_none())
+            .ok_or_else(|| malformed(&format!("{name} must appear exactly once")))
     };
     let scope = CredentialScope::parse(field("Credential")?, options).map_err(|what| malformed(&what))?;
     let signature = field("Signature")?;

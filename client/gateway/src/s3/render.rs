@@ -217,7 +217,7 @@ fn message(code: &str) -> &'static str {
         "InvalidBucketName" => "The name of the bucket is not valid",
         "KeyTooLongError" => "The key is too long: a key has at most 1,024 bytes",
         "MethodNotAllowed" => "This method is not allowed for this resource",
-        "MalformedXML" => "The XML you provided is not well-formed or does not have the form that is wanted",
+        "MalformedXML" => "The XML you provided is not well-formed or does not have the required form",
         "MissingRequestBodyError" => "The request needs a body",
         "MissingContentLength" => "You must provide the length of the body",
         "IncompleteBody" => "The body does not have the length that was stated",

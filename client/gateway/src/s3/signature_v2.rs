@@ -30,7 +30,7 @@ pub(super) const SCHEME: &str = "AWS ";
 /// `s3:authType` of a request that is signed there.
 pub(super) const HEADER: &str = "REST-HEADER";
 
-/// Whether a parameter says that a URL is signed this way. `Expires` alone may be anybody's.
+/// Whether a parameter says that a URL is signed this way. `Expires` alone may be an unrelated parameter.
 pub(super) fn is_signature(name: &str) -> bool {
     name != "Expires" && PARAMETERS.contains(&name)
 }

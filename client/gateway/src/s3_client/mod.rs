@@ -355,7 +355,7 @@ fn steady(body: BodyStream, clock: Arc<SystemClock>, address: String, patience: 
             biased;
             piece = body.next() => piece.map(|piece| (piece, Some((body, clock, address)))),
             () = clock.sleep(patience) => {
-                Some((Err(CallError::Lost { address, reason: "the answer does not go on".to_owned() }), None))
+                Some((Err(CallError::Lost { address, reason: "the response stalled".to_owned() }), None))
             }
         }
     })

@@ -32,7 +32,7 @@ impl Element {
             match event {
                 Event::Start(start) => {
                     if open.len() > DEPTH_MAX {
-                        return Err("its elements lie too deep".to_owned());
+                        return Err("its elements are nested too deeply".to_owned());
                     }
                     open.push(Element::named(start.local_name().as_ref()));
                 }

@@ -114,7 +114,7 @@ impl http_body::Body for IncomingBody {
             }
             Poll::Ready(Some(Err(error))) => {
                 this.over = true;
-                tracing::debug!(%error, "a request body broke off");
+                tracing::debug!(%error, "a request body was interrupted");
                 Poll::Ready(Some(Err(BodyError::BrokenOff)))
             }
             Poll::Ready(None) => {

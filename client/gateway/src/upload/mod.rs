@@ -28,7 +28,7 @@ pub(crate) enum BodyError {
     #[error("the body did not arrive in time")]
     TooSlow,
     /// The connection ended before the body did.
-    #[error("the body broke off before its end")]
+    #[error("the body was interrupted before its end")]
     BrokenOff,
     /// The framing is wrong.
     #[error(transparent)]

@@ -31,7 +31,7 @@ impl ErrorPage {
         let ErrorPage { status, headers } = self;
         let says = match status {
             StatusCode::NOT_FOUND => "There is nothing at this address.",
-            StatusCode::FORBIDDEN => "This is not shown to everybody, or not there.",
+            StatusCode::FORBIDDEN => "This is not public, or does not exist.",
             StatusCode::SERVICE_UNAVAILABLE => "This cannot be shown now. Try again in a moment.",
             status if status.is_client_error() => "The request cannot be answered.",
             _ => "Something is wrong inside.",

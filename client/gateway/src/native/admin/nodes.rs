@@ -83,7 +83,7 @@ pub(super) async fn patch(call: &Call, body: IncomingBody, name: &str) -> Outcom
             call.client.set_node(node, weight, zone.clone()).await?;
             RingChange::Set { weight, zone }
         }
-        _ => return Err(bad_request("Send weight, zone or both; or state by itself.")),
+        _ => return Err(bad_request("Send weight, zone or both; or state alone.")),
     };
     if !dry_run {
         return get(call, name).await;

@@ -56,7 +56,7 @@ pub(super) async fn put(call: &Call, body: IncomingBody, name: &str) -> Outcome<
     let WebhookDocument { url, token, tenants } =
         document.ok_or_else(|| bad_request("Send {\"url\": \"https://…\"}."))?;
     if url.contains('#') {
-        return Err(bad_request("The url has a part behind #, which is sent to nobody."));
+        return Err(bad_request("The url has a fragment (after #), which is never sent."));
     }
     if tenants.iter().flatten().any(|tenant| *tenant == 0) {
         return Err(bad_request("Tenants are numbered from 1."));

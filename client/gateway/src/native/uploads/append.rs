@@ -104,7 +104,7 @@ impl ByteSource for Part<'_> {
         if more && self.left == 0 {
             self.of.ahead = Bytes::new();
             self.of.end = Some(BodyEnd::TooLong);
-            return Err(io::Error::other("more bytes came than there is room for"));
+            return Err(io::Error::other("more bytes arrived than the upload can take"));
         }
         if !more {
             return match self.of.end() {

@@ -268,7 +268,7 @@ async fn store(
 fn no_conditions(headers: &HeaderMap) -> Outcome<()> {
     match ConditionHeaders::HTTP.of_write(headers)?.is_empty() {
         true => Ok(()),
-        false => Err(bad_request("Conditions are stated when an upload is begun; they are judged when it ends.")),
+        false => Err(bad_request("Conditions are stated when an upload is begun; they are evaluated when it ends.")),
     }
 }
 
@@ -282,7 +282,7 @@ fn refused(problem: PutError, end: Option<&BodyEnd>, room: u64) -> Problem {
             Problem::new(status, "checksum-mismatch", "The bytes do not match their checksum", detail)
         }
         PutError::Master(MasterError::Refused(Refusal::InvalidPartOrder(_))) => {
-            let detail = "Somebody else appended at the same place. Ask with HEAD how far the upload is.";
+            let detail = "Another request appended at the same offset. Get the upload's offset with HEAD.";
             Problem::new(StatusCode::CONFLICT, "offset-mismatch", "The upload is elsewhere", detail)
         }
         problem => problem.into(),
@@ -295,8 +295,8 @@ fn elsewhere(offset: u64) -> Problem {
 }
 
 fn too_long(room: u64) -> Problem {
-    let detail = format!("The upload has room for {room} more bytes (5 GiB in a request with a checksum).");
-    Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "too-large", "More bytes came than there is room for", detail)
+    let detail = format!("The upload can take {room} more bytes (5 GiB in a request with a checksum).");
+    Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "too-large", "More bytes arrived than the upload can take", detail)
 }
 
 /// The answer about an upload that is a file: with its receipt.
