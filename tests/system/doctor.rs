@@ -156,7 +156,7 @@ fn a_disk_that_is_full_is_told_and_so_is_a_cluster_with_one_copy() {
     let config = "disk-capacity = 100663296\n";
     let cluster = Cluster::start(Plan { replicas: Some(1), config, ..Plan::new(Shape::Nodes(1)) }).unwrap();
     cluster.cli_json(&["mb", "abc"]).unwrap();
-    doctor(&cluster, &[]).has("copies", "warn", "one copy survives no disk");
+    doctor(&cluster, &[]).has("copies", "warn", "a single replica does not survive");
     let folder = new_folder().unwrap();
     let file = folder.join("f");
     std::fs::write(&file, TestBody { seed: 1, length: 160 << 20 }.bytes()).unwrap();

@@ -72,7 +72,7 @@ impl Remote {
         if remote.is_bucket() {
             return Ok(remote);
         }
-        Err(Failure::new(Exit::Usage, "a bucket is wanted here, not a file in one").at(text))
+        Err(Failure::new(Exit::Usage, "a bucket is required here, not a file in one").at(text))
     }
 
     /// Reads `cairn://[profile@]bucket[/key]` or `bucket[/key]`.

@@ -38,7 +38,7 @@ impl ChangeGuard {
             Ok(after) if after.ino() != self.before.ino() || after.dev() != self.before.dev() => Ok(()),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             Ok(_) => Err("it was changed while it was read".to_owned()),
-            Err(error) => Err(format!("it cannot be looked at any more: {error}")),
+            Err(error) => Err(format!("its metadata can no longer be read: {error}")),
         }
     }
 }

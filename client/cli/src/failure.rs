@@ -99,11 +99,13 @@ impl Failure {
     pub(crate) fn local(path: &Path, doing: &str, error: &io::Error) -> Failure {
         let (exit, advice) = match error.kind() {
             io::ErrorKind::NotFound => (Exit::NotFound, "check the path"),
-            io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => (Exit::NoSpace, "make room on this machine"),
-            io::ErrorKind::IsADirectory | io::ErrorKind::DirectoryNotEmpty => {
-                (Exit::Conflict, "a folder is in its place: move that out of the way")
+            io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
+                (Exit::NoSpace, "free some space on this machine")
             }
-            io::ErrorKind::PermissionDenied => (Exit::Other, "check who may read and write it"),
+            io::ErrorKind::IsADirectory | io::ErrorKind::DirectoryNotEmpty => {
+                (Exit::Conflict, "a directory is in its place: move that out of the way")
+            }
+            io::ErrorKind::PermissionDenied => (Exit::Other, "check its permissions"),
             _ => (Exit::Other, ""),
         };
         let failure = Failure::new(exit, format!("cannot {doing}: {error}")).at(path.display());
@@ -138,15 +140,15 @@ impl Failure {
 
     fn of_kind(kind: ErrorKind, message: String) -> Failure {
         let advice = match kind {
-            ErrorKind::NotFound => "see what is there: cairn ls",
-            ErrorKind::Conflict => "look at what is there now (cairn stat), then decide",
+            ErrorKind::NotFound => "list what exists: cairn ls",
+            ErrorKind::Conflict => "check the current state (cairn stat), then decide",
             ErrorKind::Denied => return Failure { is_about_key: true, ..Failure::new(Exit::of(kind), message) },
             ErrorKind::Unavailable => "nothing was changed; try again, and look at cairn admin status",
             ErrorKind::Unknown => "it may or may not have happened: look (cairn stat) and repeat it if needed",
             ErrorKind::NoSpace => {
                 "add a disk or a node, or remove files with cairn rm --now. cairn admin status says what else is kept, and until when"
             }
-            ErrorKind::Corrupt => "see which copies are left: cairn where",
+            ErrorKind::Corrupt => "see which replicas are left: cairn where",
             ErrorKind::Invalid => return Failure::new(Exit::of(kind), message),
             ErrorKind::Bug => "please report this",
         };
@@ -206,20 +208,18 @@ fn advice_on(refusal: &Refusal) -> Option<String> {
         }
         Refusal::BucketNotEmpty(bucket) => {
             return Some(format!(
-                "remove what is in it first: cairn rm -r --yes cairn://{bucket}; with --now also earlier versions and what was removed before"
+                "remove what is in it first: cairn rm -r --yes cairn://{bucket}; with --now also noncurrent versions and what was removed before"
             ));
         }
         Refusal::NoSuchBucket(bucket) => {
             return Some(format!("make it: cairn mb {bucket}, or see which there are: cairn ls"));
         }
         Refusal::BucketExists { same_tenant: true, .. } => "it is yours: `cairn mb -p` takes it as it is",
-        Refusal::BucketExists { same_tenant: false, .. } => "take another name: this one is somebody else's",
+        Refusal::BucketExists { same_tenant: false, .. } => "take another name: this one belongs to another tenant",
         Refusal::NoSuchSnapshot { bucket, .. } | Refusal::SnapshotExists { bucket, .. } => {
             return Some(format!("see which there are: cairn snap ls {bucket}"));
         }
-        Refusal::ConditionFailed { .. } | Refusal::Locked { .. } => {
-            "look at what is there now (cairn stat), then decide"
-        }
+        Refusal::ConditionFailed { .. } | Refusal::Locked { .. } => "check the current state (cairn stat), then decide",
         Refusal::QuotaBytes { .. } | Refusal::QuotaFiles { .. } => SEE_QUOTA,
         Refusal::NoSuchUpload(_) => "see which there are: cairn uploads ls",
         Refusal::NodeExists(name) => {
@@ -235,7 +235,7 @@ fn advice_on(refusal: &Refusal) -> Option<String> {
         Refusal::BadJoinToken => "make another: cairn admin join-token create",
         Refusal::NoSuchKey(_) | Refusal::KeyExists(_) => "see which there are: cairn admin key ls",
         Refusal::BucketChanged(_) | Refusal::RulesChanged => "repeat the command",
-        other if other.missing().is_some() => "see what is there: cairn ls",
+        other if other.missing().is_some() => "list what exists: cairn ls",
         _ => return None,
     };
     Some(advice.to_owned())
@@ -282,10 +282,10 @@ impl From<PutError> for Failure {
             PutError::Source(error) => Failure::new(Exit::Other, format!("cannot read: {error}")),
             PutError::Length { stated, found } => {
                 let message = format!("it had {stated} bytes, then {found}: it was changed while it was read");
-                Failure::new(Exit::Conflict, message).advise("nothing was stored; repeat when nobody writes to it")
+                Failure::new(Exit::Conflict, message).advise("nothing was stored; repeat when no process writes to it")
             }
             PutError::Refused(reason) => Failure::new(Exit::Conflict, reason.to_string())
-                .advise("nothing was stored; repeat when nobody writes to it"),
+                .advise("nothing was stored; repeat when no process writes to it"),
             error => Failure::of_kind(error.kind(), error.to_string()),
         }
     }
@@ -336,7 +336,7 @@ mod tests {
         let path = FilePath::new("photos", "a").unwrap();
         let failure = Failure::from(MasterError::Refused(Refusal::NoSuchFile(path))).at("cairn://photos/a");
         assert_eq!(failure.exit, Exit::NotFound);
-        assert_eq!(failure.to_string(), "cairn://photos/a: there is no file photos/a\n  see what is there: cairn ls");
+        assert_eq!(failure.to_string(), "cairn://photos/a: there is no file photos/a\n  list what exists: cairn ls");
         let bucket = BucketName::new("photos").unwrap();
         let failure = Failure::from(MasterError::Refused(Refusal::BucketNotEmpty(bucket)));
         assert!(failure.to_string().contains("cairn rm -r --yes cairn://photos"), "{failure}");

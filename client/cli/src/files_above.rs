@@ -49,7 +49,7 @@ impl FilesAbove {
 
 /// The failure for a key below a file.
 pub(crate) fn below(file: &Path) -> Failure {
-    let message = format!("it would lie below {}, which is a file", file.display());
+    let message = format!("it would be below {}, which is a file", file.display());
     Failure::new(Exit::Conflict, message).advise("fetch it alone and give it a name: cairn get ADDRESS NAME")
 }
 

@@ -254,16 +254,16 @@ fn make_folder(path: &Path, is_root: bool) -> Result<(), Failure> {
         Ok(()) => {
             // Its name must last as long as what is fsynced inside it.
             let synced = File::open(folder_of(path)).and_then(|folder| folder.sync_all());
-            return synced.map_err(|error| Failure::local(path, "make the folder", &error));
+            return synced.map_err(|error| Failure::local(path, "create the directory", &error));
         }
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
-        Err(error) => return Err(Failure::local(path, "make the folder", &error)),
+        Err(error) => return Err(Failure::local(path, "create the directory", &error)),
     }
     let metadata = std::fs::symlink_metadata(path).map_err(|error| Failure::local(path, "look at it", &error))?;
     if metadata.is_dir() {
         return Ok(());
     }
-    let what = if metadata.is_symlink() { "a symbolic link, which is not followed" } else { "not a folder" };
+    let what = if metadata.is_symlink() { "a symbolic link, which is not followed" } else { "not a directory" };
     Err(Failure::new(Exit::Conflict, format!("it is {what}")).at(path.display()).advise("move it out of the way"))
 }
 

@@ -129,7 +129,7 @@ fn unreachable(error: &CallError) -> Failure {
             "its certificate is out of date, or one of both clocks is wrong: compare them"
         }
         () if reason.contains("certificate") || reason.contains("UnknownIssuer") => {
-            "its certificate is by nobody who is trusted here: put that of its issuer into the file of CAIRN_CA_FILE or --ca-file. A server's own is \
+            "its certificate is not from a trusted issuer: put that of its issuer into the file of CAIRN_CA_FILE or --ca-file. A server's own is \
              by DIR/tls/ca.pem; a proxy in front may have another issuer, and the file may have several"
         }
         () if reason.contains("InvalidContentType") || reason.contains("corrupt message") => {

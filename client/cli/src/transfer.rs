@@ -166,7 +166,7 @@ where
                 in_a_row = if passes(exit) { in_a_row + 1 } else { 0 };
                 if in_a_row >= HOPELESS {
                     let (what, advice) = match exit {
-                        Exit::NoSpace => ("found no room", "repeat when there is some"),
+                        Exit::NoSpace => ("found no free space", "repeat when there is some"),
                         _ => ("could not reach the cluster", "repeat when it is back"),
                     };
                     let message = format!("{HOPELESS} items in a row {what}; the rest was not tried");

@@ -96,13 +96,13 @@ impl TreeWalk {
     fn read(&mut self, folder: &Folder) {
         match names_in(&folder.path) {
             Err(error) => {
-                let failure = Failure::local(&folder.path, "read the folder", &error);
+                let failure = Failure::local(&folder.path, "read the directory", &error);
                 self.pending.push(PendingEntry::Item(WalkEntry::Unread(folder.name.clone(), failure)));
             }
             Ok((identity, _)) if is_above(folder.above.as_ref(), identity) => {
                 // Its contents are found under their real path; repeating them below the link would be a mistake.
                 if self.filter.takes(&folder.name) {
-                    let failure = Failure::new(Exit::Other, "a symbolic link leads back to a folder above it");
+                    let failure = Failure::new(Exit::Other, "a symbolic link leads back to a directory above it");
                     let failure = failure.at(folder.path.display()).advise("leave links out with --links skip");
                     self.pending.push(PendingEntry::Item(WalkEntry::Unread(folder.name.clone(), failure)));
                 }
@@ -155,7 +155,7 @@ impl TreeWalk {
             _ if !is_text => not_text(name),
             Ok(DirEntryKind::File(length)) => WalkEntry::File(FoundFile { path, name, length }),
             Ok(DirEntryKind::Link) => WalkEntry::Skipped(path, "a symbolic link"),
-            Ok(DirEntryKind::Other) => WalkEntry::Skipped(path, "neither a file nor a folder"),
+            Ok(DirEntryKind::Other) => WalkEntry::Skipped(path, "neither a file nor a directory"),
             Err(error) => WalkEntry::Unread(name, Failure::local(&path, "look at it", &error)),
         };
         Some(PendingEntry::Item(found))
@@ -242,7 +242,7 @@ mod tests {
             "d/e/ y 3",
             "d/x 1",
             "empty/ 0",
-            "pipe skipped: neither a file nor a folder",
+            "pipe skipped: neither a file nor a directory",
             "failed: the name is not UTF-8, and keys are",
         ];
         assert_eq!(names(root.path(), Links::Follow).await, wanted);

@@ -106,8 +106,10 @@ impl DestinationMap {
         let (key, shown) = (key_at(destination, source, file.name.as_deref()), self.shown(&file.path));
         if key.is_empty() {
             if file.length != Some(0) {
-                let failure =
-                    Failure::new(Exit::Unsupported, "it marks the folder and has bytes, and a bucket has no such mark");
+                let failure = Failure::new(
+                    Exit::Unsupported,
+                    "it is a directory marker with content, and a bucket's root has no marker",
+                );
                 return Err(failure
                     .at(&shown)
                     .advise(format!("give it a name first: cairn mv {shown} {}", destination.with_key("NAME"))));
@@ -124,8 +126,8 @@ impl DestinationMap {
         if is_now && self.descends && to.bucket == source.bucket && to.key.as_str().starts_with(&source.prefix()) {
             // A file of the source that is not gone yet may be there.
             let failure =
-                Failure::new(Exit::Usage, format!("it would become {goal}, which lies in the source")).at(shown);
-            return Err(failure.advise("give the folder another name first"));
+                Failure::new(Exit::Usage, format!("it would become {goal}, which is inside the source")).at(shown);
+            return Err(failure.advise("give the directory another name first"));
         }
         let record = ActionRecord::from(self.verb, &shown, goal, file.length);
         Ok(PlannedCopy { from: file.path.clone(), to: Some(to), record })
@@ -156,7 +158,7 @@ fn refuse_into_itself(source: &Remote, destination: &Remote, recursive: bool) ->
     let same_bucket = source.profile == destination.profile && source.bucket == destination.bucket;
     let target = prefix_for_folder(destination, source.base_name(), source.slash);
     if recursive && same_bucket && target.starts_with(&source.prefix()) {
-        return Err(Failure::new(Exit::Usage, format!("it lies in the source {source}")).at(destination));
+        return Err(Failure::new(Exit::Usage, format!("it is inside the source {source}")).at(destination));
     }
     Ok(())
 }

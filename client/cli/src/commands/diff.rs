@@ -87,8 +87,7 @@ pub(crate) async fn run(session: &CommandContext, args: DiffArgs) -> Result<Tall
     match (&mut one, &args.at) {
         (Tree::Remote(remote, client), Some(when)) => *client = client.as_of(when.stamp(client, &remote.bucket).await?),
         (Tree::Local(_), Some(_)) => {
-            return Err(Failure::new(Exit::Usage, "of a local folder it is not known how it was")
-                .advise("name the address first"));
+            return Err(Failure::new(Exit::Usage, "a local directory has no history").advise("name the address first"));
         }
         (_, None) => {}
     }
@@ -96,7 +95,7 @@ pub(crate) async fn run(session: &CommandContext, args: DiffArgs) -> Result<Tall
         if let Tree::Local(path) = tree
             && !path.is_dir()
         {
-            return Err(Failure::new(Exit::Usage, "it is no folder").at(argument.display()));
+            return Err(Failure::new(Exit::Usage, "it is not a directory").at(argument.display()));
         }
     }
     compare(session, one, other, args.compared).await
@@ -111,7 +110,7 @@ pub(super) async fn compare(
 ) -> Result<Tally, Failure> {
     let client = match (&one, &other) {
         (_, Tree::Remote(_, client)) | (Tree::Remote(_, client), _) => client.clone(),
-        _ => return Err(Failure::new(Exit::Usage, "both sides are local").advise("diff -r compares folders")),
+        _ => return Err(Failure::new(Exit::Usage, "both sides are local").advise("diff -r compares directories")),
     };
     let CompareOptions { size_only, links, filter } = compared;
     let filter = filter.build()?;

@@ -238,11 +238,13 @@ impl Doctor<'_> {
                 let (state, found, advice) = match &volume.fault {
                     // Replacing a merely unmounted disk with an empty one would abandon its replicas.
                     Some(fault) if fault.contains("not mounted") => {
-                        (CheckState::Fail, fault.clone(), Some("mount it; what it holds may have no other copy"))
+                        (CheckState::Fail, fault.clone(), Some("mount it; what it holds may have no other replica"))
                     }
-                    Some(fault) => {
-                        (CheckState::Fail, fault.clone(), Some("replace the disk; copies are made again elsewhere"))
-                    }
+                    Some(fault) => (
+                        CheckState::Fail,
+                        fault.clone(),
+                        Some("replace the disk; its chunks are re-replicated elsewhere"),
+                    ),
                     None => room(volume.free_bytes, volume.capacity_bytes),
                 };
                 self.tell("disk", subject, (state, found), advice.map(str::to_owned))?;
@@ -270,16 +272,19 @@ fn copies((answering, there): (usize, usize), replicas: u8) -> ((CheckState, Str
             (CheckState::Fail, Some("too few for uploads: see above why the others do not answer"))
         }
         _ if answering < there.min(wanted) => {
-            (CheckState::Warn, Some("new files get fewer copies until the others answer: see above why they do not"))
+            (CheckState::Warn, Some("new files get fewer replicas until the others answer: see above why they do not"))
         }
         _ if there < wanted => {
             (CheckState::Warn, Some("add nodes: cairn admin join-token create, cairn server --join"))
         }
-        _ if wanted == 1 => (CheckState::Warn, Some("one copy survives no disk; with three nodes there will be three")),
+        _ if wanted == 1 => (
+            CheckState::Warn,
+            Some("a single replica does not survive a disk failure; with three nodes there will be three"),
+        ),
         _ => (CheckState::Ok, None),
     };
     let found = if answering == there { there.to_string() } else { format!("{answering} of {there}") };
-    ((state, format!("{found} chunkservers answer, for {wanted} copies")), advice)
+    ((state, format!("{found} chunkservers answer, for {wanted} replicas")), advice)
 }
 
 fn room(free: u64, capacity: u64) -> (CheckState, String, Option<&'static str>) {

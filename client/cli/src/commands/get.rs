@@ -73,7 +73,7 @@ pub(crate) async fn run(session: &CommandContext, mut args: GetArgs) -> Result<T
         Address::Local(path) => path,
         Address::Standard => return standard(session, args).await,
         Address::Remote(remote) => {
-            let failure = Failure::new(Exit::Usage, "a local path is wanted as destination").at(remote);
+            let failure = Failure::new(Exit::Usage, "the destination must be a local path").at(remote);
             return Err(failure.advise("cairn cp copies within Cairn"));
         }
     };

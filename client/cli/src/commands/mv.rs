@@ -141,7 +141,7 @@ async fn between(
     match removed[..] {
         [DeleteOutcome::Removed | DeleteOutcome::Marked(_)] => Ok(copied),
         _ => {
-            let failure = Failure::new(Exit::Conflict, "it was changed while it was moved; both files are there");
+            let failure = Failure::new(Exit::Conflict, "it was changed while it was moved; both files exist");
             Err(failure.advise(format!("look at both, the copy is cairn://{to}")))
         }
     }

@@ -54,11 +54,11 @@ impl Source {
         }
         if !metadata.is_dir() {
             // A pipe or a device has a length only when it has been read.
-            let failure = Failure::new(Exit::Usage, "it is neither a file nor a folder").at(path.display());
+            let failure = Failure::new(Exit::Usage, "it is neither a file nor a directory").at(path.display());
             return Err(failure.advise(format!("cat {} | cairn put - {destination}", path.display())));
         }
         if !recursive {
-            return Err(Failure::new(Exit::Usage, "it is a folder").at(path.display()).advise("to store it: -r"));
+            return Err(Failure::new(Exit::Usage, "it is a directory").at(path.display()).advise("to store it: -r"));
         }
         let prefix = match destination.slash && !contents {
             true => prefix_for_folder(destination, &local_name(&path)?, false),
@@ -116,7 +116,7 @@ impl Source {
             WalkEntry::Unread(_, failure) => Err(failure),
             WalkEntry::Skipped(path, why) => Ok(UploadItem::Skip(path, why)),
             WalkEntry::File(file) if is_partial(&file.path) => {
-                Ok(UploadItem::Skip(file.path, "a download that was broken off"))
+                Ok(UploadItem::Skip(file.path, "an interrupted download"))
             }
             WalkEntry::File(file) if prefix.is_empty() && file.name.is_empty() => {
                 Ok(UploadItem::Skip(file.path, NOTHING))

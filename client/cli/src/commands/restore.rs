@@ -164,11 +164,13 @@ impl<'a> Rollback<'a> {
     /// The file of exactly the address, which must have been there.
     async fn only_file(&self) -> Result<Tally, Failure> {
         if self.root.is_bucket() || self.root.slash {
-            return Err(Failure::new(Exit::Usage, "it is no file").at(&self.root).advise("for everything in it: -r"));
+            return Err(Failure::new(Exit::Usage, "it is not a file")
+                .at(&self.root)
+                .advise("for everything in it: -r"));
         }
         let pair = match self.file(&self.root.key).await? {
             Some(pair @ (Pair::Left(_) | Pair::Both(..))) => Ok(pair),
-            _ => Err(Failure::new(Exit::NotFound, "it was not there").at(&self.root).advise("for a folder: -r")),
+            _ => Err(Failure::new(Exit::NotFound, "it did not exist").at(&self.root).advise("for a directory: -r")),
         };
         each(self.session, stream::iter([pair]), |pair| self.bring(pair)).await
     }

@@ -161,12 +161,12 @@ async fn remove(
             DeleteOutcome::Absent if args.force || args.recursive => tally.count(ItemOutcome::Skipped),
             // What the history kept of it has gone.
             DeleteOutcome::Absent if args.now => {
-                session.out.note(&format!("{path} was not there; nothing of it is kept any more"));
+                session.out.note(&format!("{path} did not exist; its history is no longer kept"));
                 tally.count(ItemOutcome::Done(0));
             }
             DeleteOutcome::Absent => {
                 let failure = Failure::new(Exit::NotFound, "there is no such file").at(path);
-                tally.tell(session, failure.advise("for a folder: -r"))?;
+                tally.tell(session, failure.advise("for a directory: -r"))?;
             }
             DeleteOutcome::Locked => {
                 tally.tell(session, Failure::new(Exit::Denied, "it is locked").at(path))?;

@@ -154,9 +154,9 @@ pub(super) async fn must_be_folder(client: &Client, at: &Remote, instead: &str) 
         return Ok(());
     }
     match itself(client.clone(), at.clone()).await? {
-        Some(_) => Err(Failure::new(Exit::Usage, "it is a file, not a folder").at(at).advise(instead)),
+        Some(_) => Err(Failure::new(Exit::Usage, "it is a file, not a directory").at(at).advise(instead)),
         None => {
-            Err(Failure::new(Exit::NotFound, "there is nothing below it").at(at).advise("see what is there: cairn ls"))
+            Err(Failure::new(Exit::NotFound, "there is nothing below it").at(at).advise("list what exists: cairn ls"))
         }
     }
 }

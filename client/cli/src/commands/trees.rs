@@ -43,7 +43,7 @@ impl Tree {
                 let client = session.clients.of(&remote).await?;
                 Ok(Tree::Remote(remote, client))
             }
-            Address::Standard => Err(Failure::new(Exit::Usage, "-: a folder or an address is wanted")),
+            Address::Standard => Err(Failure::new(Exit::Usage, "-: a directory or an address is required")),
         }
     }
 

@@ -157,7 +157,7 @@ impl LocalComparison {
 }
 
 const ADVICE: &str =
-    "the stored file is what its hashes say; look which of both is wanted, then cairn put or cairn get";
+    "the stored file is what its hashes say; decide which of the two you want, then cairn put or cairn get";
 
 /// Where in the file the first byte is that is not the piece's, which belongs at `at`.
 fn first_difference(file: &File, at: u64, piece: &[u8]) -> io::Result<Option<u64>> {

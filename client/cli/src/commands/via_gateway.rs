@@ -105,7 +105,7 @@ impl Upload<'_> {
         let (place, piece) = self.relay.begin(&self.new, self.before.len()).await?;
         let place = ResumePoint { place, piece };
         if let Some(Err(error)) = kept.as_mut().map(|kept| kept.keep(&place)) {
-            tracing::debug!(%error, "where the upload goes on cannot be kept");
+            tracing::debug!(%error, "cannot save the upload's resume point");
         }
         Ok(place)
     }
@@ -158,7 +158,7 @@ impl Upload<'_> {
     fn is_unchanged(&self) -> Result<(), Failure> {
         let unchanged = ChangeGuard { path: self.path.to_owned(), before: self.before.clone() };
         unchanged.check().map_err(|reason| {
-            Failure::new(Exit::Conflict, reason).advise("nothing was stored; repeat when nobody writes to it")
+            Failure::new(Exit::Conflict, reason).advise("nothing was stored; repeat when no process writes to it")
         })
     }
 }

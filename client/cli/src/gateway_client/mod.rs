@@ -97,9 +97,8 @@ impl GatewayClient {
         let credential = settings.credential.load()?;
         if credential.is_some() && !keeps_secrets(endpoint) {
             let failure = Failure::new(Exit::Usage, format!("the access key's secret is not sent over {endpoint}"));
-            return Err(failure.advise(
-                "anybody on the way could read it: use the https:// address of the HTTP API, or --direct=always",
-            ));
+            return Err(failure
+                .advise("it could be read in transit: use the https:// address of the HTTP API, or --direct=always"));
         }
         let authorization = credential.map(|(access, secret)| format!("Bearer {access}.{secret}"));
         let endpoint = endpoint.trim_end_matches('/').to_owned();
@@ -144,7 +143,7 @@ impl GatewayClient {
         let answer = self.call(Method::POST, &target("uploads", &file.path), &headers, Bytes::new()).await?;
         let place = answer.headers().get(http::header::LOCATION).and_then(|place| place.to_str().ok());
         let place =
-            place.ok_or_else(|| Failure::new(Exit::Other, "the gateway did not say where the upload goes on"))?;
+            place.ok_or_else(|| Failure::new(Exit::Other, "the gateway did not return the upload's location"))?;
         let place = place.strip_prefix(self.endpoint.as_str()).unwrap_or(place);
         match place.starts_with('/') {
             true => Ok((place.to_owned(), piece)),
@@ -184,7 +183,7 @@ impl GatewayClient {
     pub(crate) async fn give_up(&self, place: &str) {
         let headers = named([tus()]);
         if let Err(failure) = self.call(Method::DELETE, place, &headers, Bytes::new()).await {
-            tracing::debug!(reason = failure.message, "an upload cannot be given up");
+            tracing::debug!(reason = failure.message, "an upload cannot be aborted");
         }
     }
 

@@ -61,11 +61,16 @@ impl Check {
                 biased;
                 piece = self.body.next() => piece.transpose(),
                 () = self.clock.sleep(PATIENCE) => {
-                    return Err(Failure::new(Exit::Network, "the HTTP API does not go on"));
+                    return Err(Failure::new(Exit::Network, "the response of the HTTP API stalled"));
                 }
             };
             let piece = piece.map_err(|error| Failure::new(Exit::Network, error.to_string()))?;
-            let cut = || Failure::new(Exit::Network, "the HTTP API broke off; what came is right, the rest is missing");
+            let cut = || {
+                Failure::new(
+                    Exit::Network,
+                    "the response of the HTTP API was interrupted; what arrived is correct, the rest is missing",
+                )
+            };
             self.buffer.extend_from_slice(&piece.ok_or_else(cut)?);
         }
         let take = left.min(self.buffer.len() as u64);

@@ -175,7 +175,7 @@ async fn piece(
         Some(error) => {
             Err(error.context(format!("piece {number} of it is not good; is the key that of this cluster?")))
         }
-        None => bail!("piece {number} of it is not there"),
+        None => bail!("piece {number} of it is missing"),
     }
 }
 

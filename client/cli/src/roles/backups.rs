@@ -44,7 +44,7 @@ const HOLD: Duration = Duration::from_secs(30 * 24 * 3600);
 /// Keeps backups while the master of this process leads.
 pub(super) struct BackupTask {
     pub(super) own: Arc<MasterServer>,
-    /// The masters, asked in the name of this node, which is one.
+    /// The masters, called on behalf of this node, which is one.
     pub(super) master: Arc<dyn Master>,
     pub(super) remote: Arc<RemoteMaster>,
     pub(super) node: NodeId,

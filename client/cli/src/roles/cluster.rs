@@ -55,7 +55,7 @@ pub(super) fn check_required(settings: &RoleSettings) -> anyhow::Result<()> {
     if settings.require_data && !RealDisk.exists(&data.join("node.json")).with_context(|| data.display().to_string())? {
         bail!(
             "{} holds no data of a node, and --require-data says that it must. If it is on a disk that is not mounted, mount it and \
-             start again. To begin with an empty folder, start once without --require-data",
+             start again. To begin with an empty directory, start once without --require-data",
             data.display()
         );
     }
@@ -72,7 +72,7 @@ pub(super) fn check_first_start(settings: &RoleSettings, data: &DataFolder) -> a
         let owner = owner_of(&RealDisk, disk);
         if let Some(cluster) = owner.with_context(|| format!("cannot see whether {} is a new disk", disk.display()))? {
             bail!(
-                "the disk {} belongs to {cluster}, and the data folder {shown}, which should say which node of it this is, does not. If \
+                "the disk {} belongs to {cluster}, and the data directory {shown}, which should say which node of it this is, does not. If \
                  {shown} is on a disk that is not mounted, mount it and start again; if it is lost, see `cairn master restore --help`. To \
                  begin anew without what is on the disk, empty {} first",
                 disk.display(),
@@ -107,7 +107,7 @@ pub(super) fn joined(data: &DataFolder) -> anyhow::Result<Option<Membership>> {
     if !RealDisk.exists(&path)? {
         return Ok(None);
     }
-    let help = || format!("{} cannot be read; let this node join anew, with an empty folder", path.display());
+    let help = || format!("{} cannot be read; let this node join anew, with an empty directory", path.display());
     Ok(Some(wire::decode(&RealDisk.read(&path).with_context(help)?).with_context(help)?))
 }
 
@@ -144,7 +144,7 @@ pub(super) fn parse_key(path: &Path) -> anyhow::Result<ClusterKey> {
     Ok(ClusterKey::new(Secret::new(key)))
 }
 
-/// Makes the state of a new cluster, and its first access key. A crash in between is made up for at the next start: the key is
+/// Makes the state of a new cluster, and its first access key. A crash in between is repaired at the next start: the key is
 /// written before the state that knows it.
 pub(super) async fn make_if_new(shared: &Shared, data: &DataFolder, own: &MasterServer) -> anyhow::Result<()> {
     if joined(data)?.is_some() || !own.is_new().await? {

@@ -48,7 +48,7 @@ const LOOKS: u32 = 50;
 const PAUSE: Duration = Duration::from_millis(200);
 
 fn in_use(path: &Path) -> String {
-    format!("{} is in use by another cairn process; stop that one first, or use another folder", path.display())
+    format!("{} is in use by another cairn process; stop that one first, or use another directory", path.display())
 }
 
 /// Refuses a file with a secret that any user of the machine may have read. What only its group could read is narrowed with the rest of the
@@ -83,7 +83,7 @@ impl DataFolder {
                 return Ok(data);
             }
             if look == 0 {
-                tracing::info!(folder = %path.display(), "waiting for another process to let go of the folder");
+                tracing::info!(folder = %path.display(), "waiting for another process to release the directory");
             }
             clock.sleep(PAUSE).await;
         }

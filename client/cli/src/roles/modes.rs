@@ -77,7 +77,7 @@ pub(super) fn can_be_narrowed(path: &Path) -> bool {
 pub(super) fn narrow(folder: &Path) {
     let mut open = Open::default();
     if let Err(error) = narrow_all(folder, &mut open) {
-        tracing::warn!(%error, folder = %folder.display(), "cannot see whether others may read what is in this folder");
+        tracing::warn!(%error, folder = %folder.display(), "cannot see whether others may read what is in this directory");
     }
     if let Some((path, reason)) = open.first {
         tracing::warn!(

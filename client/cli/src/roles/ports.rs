@@ -64,7 +64,7 @@ fn url_for_others(port: &Listener) -> anyhow::Result<String> {
     let (bound, url) = (port.local_addr()?, port.base_url()?);
     let address = reach::address(bound)?;
     if address != bound {
-        tracing::info!(%address, "others are told to reach this node here; if they cannot, give --advertise");
+        tracing::info!(%address, "this node advertises this address; if others cannot reach it, give --advertise");
     }
     Ok(url.replace(&bound.to_string(), &address.to_string()))
 }

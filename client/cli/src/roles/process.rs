@@ -72,7 +72,7 @@ fn end_on_signals(shutdown: Shutdown, health: Health, delay: Duration) -> anyhow
             _ = terminate.recv(), if name == "SIGTERM" => 143,
             _ = interrupt.recv() => 130,
         };
-        tracing::warn!("told to end again: ending at once");
+        tracing::warn!("received a second signal: exiting immediately");
         std::process::exit(code);
     });
     Ok(())

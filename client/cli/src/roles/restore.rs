@@ -76,7 +76,7 @@ pub(super) fn run(args: RestoreArgs) -> anyhow::Result<()> {
         "restored generation {} of cluster {} as node {} ({}), from stamp {}\n\
          Start this master, then the other nodes again. Then see `cairn admin audit --unreferenced`: it names every chunk that is \
          missing, and those that nothing refers to, of files that were written after the backup. Nothing is removed before \
-         `cairn admin collect resume`. Let further masters join with new tokens and empty folders",
+         `cairn admin collect resume`. Let further masters join with new tokens and empty directories",
         restored.generation.0, backup.header.cluster, restored.name, restored.node, backup.header.stamp
     );
     Ok(())

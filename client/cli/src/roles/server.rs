@@ -282,7 +282,7 @@ async fn run(
         // So that the supervisor restarts the process.
         anyhow::bail!(
             "the masters know another run of this node than this one. If they were restored from a backup, start this process again; if its \
-             data folder was copied, run one of both"
+             data directory was copied, run one of both"
         );
     }
     Ok(())
@@ -391,7 +391,7 @@ async fn start_with_masters(
     if let Some(own) = own
         && !wait_for_group(shared, own, identity.node, master.as_ref()).await
     {
-        tracing::warn!("the masters' group is not complete yet; see `cairn admin master ls`");
+        tracing::warn!("the Raft group is not complete yet; see `cairn admin master ls`");
     }
     Ok((chunkserver, boot))
 }

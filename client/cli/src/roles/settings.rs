@@ -84,7 +84,7 @@ impl RoleSettings {
     pub(super) fn new(roles: Roles, args: RoleArgs) -> anyhow::Result<RoleSettings> {
         // systemd names the directory that it keeps for a service (`StateDirectory=`).
         let data = args.data.or_else(|| variable("STATE_DIRECTORY").map(PathBuf::from));
-        let data = data.context("--data DIR is needed: the folder that keeps this node's identity and data")?;
+        let data = data.context("--data DIR is needed: the directory that keeps this node's identity and data")?;
         let name = args.name.unwrap_or_else(|| rustix::system::uname().nodename().to_string_lossy().into_owned());
         let disks = match args.disk {
             Some(disks) => disks,

@@ -154,7 +154,7 @@ pub(super) fn store_authority(data: &DataFolder, pem: &str) -> anyhow::Result<()
     if RealDisk.exists(&path)? && RealDisk.read(&path)? == pem.as_bytes() {
         return Ok(());
     }
-    RealDisk.create_dir_all(&data.file("tls")).context("cannot make the folder `tls`")?;
+    RealDisk.create_dir_all(&data.file("tls")).context("cannot create the directory `tls`")?;
     RealDisk.replace(&path, pem.as_bytes()).context("cannot write tls/ca.pem")?;
     std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o644)).context("cannot share tls/ca.pem")
 }
@@ -266,7 +266,7 @@ impl OwnCertificates {
         if missing_before.is_some_and(|before| missing.len() >= before) {
             return Ok(());
         }
-        RealDisk.create_dir_all(&data.file("tls")).context("cannot make the folder `tls`")?;
+        RealDisk.create_dir_all(&data.file("tls")).context("cannot create the directory `tls`")?;
         let bytes = serde_json::to_vec(&stored).context("a certificate")?;
         RealDisk.replace(&data.file("tls/node.json"), &bytes).context("cannot write tls/node.json")?;
         self.slot.set(&opened);

@@ -110,7 +110,7 @@ pub(super) async fn run(session: &CommandContext, args: AuditArgs) -> Result<Tal
         Some(error) => {
             let mut failure = Failure::from(error);
             failure.message = format!("the audit ended at slot {} with {findings}: {}", mark.slot.0, failure.message);
-            Err(failure.advise(format!("go on with `--from {}`", mark.slot.0)))
+            Err(failure.advise(format!("continue with `--from {}`", mark.slot.0)))
         }
     }
 }

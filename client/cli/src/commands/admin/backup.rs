@@ -55,7 +55,7 @@ impl OutputRecord for BackupRecord {
 pub(super) async fn run(session: &CommandContext, args: BackupArgs) -> Result<Tally, Failure> {
     let client = session.clients.current().await?;
     if args.file.is_dir() {
-        return Err(Failure::new(Exit::Usage, "it is a folder").at(args.file.display()));
+        return Err(Failure::new(Exit::Usage, "it is a directory").at(args.file.display()));
     }
     let mut tries = 0;
     let record = loop {

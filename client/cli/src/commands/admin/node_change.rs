@@ -69,7 +69,8 @@ impl OutputRecord for ReplacementRecord {
     fn cells(&self, _: bool) -> Vec<String> {
         let authority = self.authority.as_ref().map(|pem| format!("\n{}", pem.trim_end())).unwrap_or_default();
         vec![format!(
-            "# If the disks of {node} are good, do not type this: put them into the new machine, and start Cairn there with the same data folder.\n\
+            "# If the disks of {node} are good, do not type this: put them into the new machine, and start Cairn there with \
+             the same data directory.\n\
              # It is {node} again then. Otherwise, on one new machine:\n\
              cat > join-token <<'END'\n{token}{authority}\nEND\n{command} --data DIRECTORY\n\
              # {node} is forgotten when the new node has joined and the chunks are restored. --name can be another one.",

@@ -26,7 +26,8 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 /// Advice for when MinIO refuses the key.
-const MINIO_KEY: &str = "the key of the old store has to administer it; without --from-minio only buckets are copied";
+const MINIO_KEY: &str =
+    "the key of the old store needs admin rights there; without --from-minio only buckets are copied";
 
 /// Characters of a new access key, and of a new secret.
 const ACCESS_LENGTH: usize = 20;
@@ -209,7 +210,7 @@ impl KeyFile<'_> {
     fn open(path: &Path) -> Result<KeyFile<'_>, Failure> {
         let opened = OpenOptions::new().append(true).create(true).mode(0o600).open(path);
         let file = opened.map_err(|error| Failure::local(path, "open the file for new keys", &error))?;
-        if is_exposed(path).map_err(|error| Failure::local(path, "see who may read it", &error))? {
+        if is_exposed(path).map_err(|error| Failure::local(path, "check its permissions", &error))? {
             let failure = Failure::new(Exit::Usage, "others can read it, and secrets are to be written to it");
             return Err(failure.at(path.display()).advise(format!("chmod 600 {}", path.display())));
         }

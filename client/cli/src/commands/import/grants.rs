@@ -90,7 +90,7 @@ pub(super) fn granted<'a>(policies: impl IntoIterator<Item = (&'a str, &'a Value
                 left_out.insert(format!("policy {name} {what}"));
             };
             if statement.action.all().iter().any(|action| action.starts_with("admin:")) {
-                tell("lets administer the store: see cairn admin key create --admin");
+                tell("grants admin rights on the store: see cairn admin key create --admin");
             }
             if statement.effect != "Allow" {
                 let rights = statement.rights(|right| actions(right).any(|action| statement.names(action)));

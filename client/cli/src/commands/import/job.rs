@@ -118,7 +118,7 @@ pub(super) async fn status(session: &CommandContext, args: StatusArgs) -> Result
     for bucket in buckets {
         if let Some(store) = client.old_store(&bucket).await.at(&bucket)?.0.filter(OldStore::is_switched) {
             let next = format!("cairn import finish {bucket} --dry-run lists what is left");
-            session.out.note(&format!("cairn://{bucket} is switched, and goes on with {store}: {next}"));
+            session.out.note(&format!("cairn://{bucket} is switched, and continues with {store}: {next}"));
             tally.count(ItemOutcome::Skipped);
             tally.differs();
             continue;

@@ -176,7 +176,7 @@ impl Pass<'_> {
         let applied = importer.apply(&difference).await.map_err(|failure| failure.at(&from))?;
         let Applied { copied, removed, amended, lost_grants } = applied;
         if lost_grants {
-            out.note(&format!("{from}: of its ACL, only what it lets everybody read or write comes along"));
+            out.note(&format!("{from}: of its ACL, only public read and write grants are copied"));
         }
         if removed {
             removals.fetch_add(1, Ordering::Relaxed);

@@ -41,7 +41,7 @@ impl OutputRecord for ImportRecord {
         let objects = |count: u64, bytes| format!("{count}, {}", size(bytes, exact));
         let state = match (report.read_different, report.missing, report.versions_left_out) {
             (0, 0, 0) => "complete".to_owned(),
-            (0, 0, left) => format!("complete, but for {left} earlier versions of keys that had later ones here"),
+            (0, 0, left) => format!("complete, but for {left} noncurrent versions of keys that had later ones here"),
             (0, 1, _) if self.seconds.is_some() => "1 object to copy".to_owned(),
             (0, missing, _) if self.seconds.is_some() => format!("{missing} objects to copy"),
             (0, ..) => "not complete: repeat it".to_owned(),

@@ -127,18 +127,18 @@ fn check(source: &Tree, destination: &Tree) -> Result<(), Failure> {
             if metadata.is_dir() {
                 return Ok(());
             }
-            Err(Failure::new(Exit::Usage, "it is no folder").at(path.display()).advise("for one file: cairn put"))
+            Err(Failure::new(Exit::Usage, "it is not a directory").at(path.display()).advise("for one file: cairn put"))
         }
         (Tree::Remote(from, _), Tree::Remote(to, _)) => {
             let same_bucket = from.profile == to.profile && from.bucket == to.bucket;
             let (one, other) = (from.prefix(), to.prefix());
             if same_bucket && (one.starts_with(&other) || other.starts_with(&one)) {
-                return Err(Failure::new(Exit::Usage, format!("one of both lies in the other: {from}")).at(to));
+                return Err(Failure::new(Exit::Usage, format!("one side is inside the other: {from}")).at(to));
             }
             Ok(())
         }
         (Tree::Remote(..), Tree::Local(path)) if path.exists() && !path.is_dir() => {
-            Err(Failure::new(Exit::Usage, "it is no folder").at(path.display()).advise("for one file: cairn get"))
+            Err(Failure::new(Exit::Usage, "it is not a directory").at(path.display()).advise("for one file: cairn get"))
         }
         (Tree::Remote(..), Tree::Local(_)) => Ok(()),
     }
