@@ -180,7 +180,7 @@ fn noise(n: u64, length: usize) -> Vec<u8> {
 }
 
 fn path(kind: &str, n: u64) -> FilePath {
-    // Spread over folders, not in the order of the commits.
+    // Spread over directories, not in the order of the commits.
     let key = format!("{kind}/{:03}/file-{n:08}.bin", n.wrapping_mul(7919) % 1000);
     FilePath { bucket: bucket(), key: Key::new(key).expect("a good key") }
 }

@@ -113,7 +113,7 @@ pub(crate) fn next_step(membership: &Membership, group: &GroupView<'_>) -> Optio
     if !gone.is_empty() {
         return leave(&gone, &voters, group);
     }
-    // From an odd number to the next: two at once. From an even one, as a removal may leave it: one.
+    // From an odd number to the next: two in one step. From an even one, as a removal may leave it: one.
     let step = if voters.len() % 2 == 1 { 2 } else { 1 };
     if voters.len() > votes {
         return Some(GroupStep::Change(GroupChange::Demote(least_needed(&voters, group, step))));

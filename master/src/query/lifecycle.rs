@@ -1,4 +1,4 @@
-//! Where the rules of lifecycles have something to end: looked for by the leader, a stretch of keys at a time.
+//! Where the rules of lifecycles have something to end: looked for by the leader, a batch of keys at a time.
 
 use super::common_prefix::CommonPrefixes;
 use super::{QueryError, bucket, walk};
@@ -13,14 +13,14 @@ use cairn_common::name::{BucketName, Key};
 use cairn_common::wire::DecodeError;
 use std::ops::Bound;
 
-/// What was found in a stretch of a bucket.
+/// What was found in a batch of a bucket.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct LifecycleWork {
     /// Keys of which something has ended.
     pub keys: Vec<Key>,
-    /// Uploads that have ended; looked for in the first stretch.
+    /// Uploads that have ended; looked for in the first batch.
     pub uploads: Vec<(Key, UploadId)>,
-    /// The last key of the stretch; `None`: the bucket is at its end.
+    /// The last key of the batch; `None`: the bucket is at its end.
     pub next: Option<String>,
 }
 
@@ -103,7 +103,7 @@ fn next_key(view: &dyn MetaView, bucket: &BucketRow, from: Bound<&str>) -> Resul
             }
         }
     }
-    // Where the walk ended early there is a key to go on behind.
+    // Where the walk ended early there is a key to continue after.
     let current = files.here()?.map(|(key, _)| key).or_else(|| files.ended_early().map(str::to_owned));
     let history = decode_row::<NoncurrentKey>(&*view.scan(NoncurrentKey::TABLE, history, ScanDirection::Forward)?)?;
     Ok(match (current, history.map(|(place, _)| place.key)) {

@@ -36,7 +36,7 @@ pub trait StateMachine: Send + 'static {
     /// stamp `base + i`. On return readers see them. An empty list only moves the index.
     ///
     /// # Errors
-    /// Storage that failed. The process must end: applying again would begin from a state nobody knows.
+    /// Storage that failed. The process must end: applying again would begin from an unknown state.
     fn apply(
         &mut self,
         index: u64,

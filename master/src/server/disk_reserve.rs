@@ -106,7 +106,7 @@ impl ReservedDisk {
                 self.disk.remove(&self.reserve())?;
             }
             (SpaceLevel::Low | SpaceLevel::Exhausted, SpaceLevel::Enough) => {
-                tracing::info!(folder = %self.folder.display(), free, "there is room on the disk of this master");
+                tracing::info!(folder = %self.folder.display(), free, "there is free space on the disk of this master");
             }
             _ => {}
         }
@@ -187,7 +187,7 @@ impl MasterServer {
     pub(crate) fn room_alarm(&self) -> Option<String> {
         let is_short = self.disk.room() < SpaceLevel::Enough;
         is_short.then(|| {
-            "the disk of the leading master is nearly full: nothing new is stored until there is room".to_owned()
+            "the disk of the leading master is nearly full: nothing new is stored until it has free space".to_owned()
         })
     }
 
@@ -208,7 +208,7 @@ pub(crate) async fn run(server: Weak<MasterServer>, stop: Arc<Notify>) {
         let room = match server.scans.run(move || disk.look()).await {
             Ok(room) => room,
             Err(error) => {
-                tracing::warn!(%error, "cannot see how much room there is on the disk of this master");
+                tracing::warn!(%error, "cannot determine the free space on the disk of this master");
                 continue;
             }
         };

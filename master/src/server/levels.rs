@@ -162,7 +162,7 @@ impl MasterServer {
         });
         let told = join_all(told).await;
         if !hold && !told.into_iter().all(|heard| heard) {
-            let reason = "a master did not answer, and may go on holding it: try again";
+            let reason = "a master did not answer, and may still hold the upgrade: try again";
             return Err(MasterError::Unavailable(reason.to_owned()));
         }
         Ok(())

@@ -1,4 +1,4 @@
-//! How the leader goes through the buckets that have a lifecycle: all of their keys, a stretch at a time, again and again. Where it
+//! How the leader goes through the buckets that have a lifecycle: all of their keys, a batch at a time, again and again. Where it
 //! is, it alone knows; a new leader begins anew, which costs looking and changes nothing.
 
 use crate::query::{self, LifecycleWork};
@@ -12,7 +12,7 @@ use cairn_common::wire::master::MasterError;
 use std::collections::VecDeque;
 use std::time::Duration;
 
-/// Keys of a stretch.
+/// Keys of a batch.
 const STRETCH: usize = 1000;
 /// Stretches at one look.
 const STRETCHES: usize = 4;
@@ -31,7 +31,7 @@ pub(crate) struct LifecycleWalk {
 }
 
 impl LifecycleWalk {
-    /// Goes on a little.
+    /// Advances by one step.
     pub(crate) async fn go_on(&mut self, server: &MasterServer) -> Result<(), MasterError> {
         if self.buckets.is_empty() {
             let now = server.clock.monotonic();
@@ -59,7 +59,7 @@ impl LifecycleWalk {
         Ok(())
     }
 
-    /// Ends what has ended in a stretch of a bucket; answers behind which key to go on, if there is more.
+    /// Ends what has ended in a batch of a bucket; returns the key to continue after, if there is more.
     async fn stretch(&self, server: &MasterServer, bucket: BucketName) -> Result<Option<Option<String>>, MasterError> {
         let day = server.lifecycle_day;
         let at = EvaluationTime { now: Stamp::from_ms(server.clock.wall_ms()), day };

@@ -33,7 +33,7 @@ fn explain(there: Vec<String>, silent: Vec<String>) -> Option<String> {
         format!(
             "only {count} of {all} masters can be reached, and {needed} are needed to read or write anything. Running: {}. Missing: {}. Start cairn \
              on the machines of those that are missing (`systemctl start cairn`); if it does not stay up, `journalctl -u cairn` says why. If too many \
-             are lost for good, see `cairn master restore --help`",
+             are permanently lost, see `cairn master restore --help`",
             there.join(", "),
             silent.join(", ")
         )

@@ -153,7 +153,7 @@ pub enum StartError {
     Disk(#[from] std::io::Error),
     /// It belongs to another cluster than its identity says.
     #[error(
-        "the state in {folder} is of cluster {found}, this node is of {expected}: the folder was put together from two"
+        "the state in {folder} is of cluster {found}, this node is of {expected}: the directory was put together from two"
     )]
     OtherCluster {
         /// Where.
@@ -166,8 +166,8 @@ pub enum StartError {
     /// Other masters know that this one had more.
     #[error(
         "the log in {folder} ends with entry {} of term {}, and other masters know that this one had entry {} and was in term {}: an \
-         old copy was put in its place. Bring the right folder back; or take this master out with `cairn admin master remove`, and let a node \
-         with an empty data folder and a new join token take its place",
+         old copy was put in its place. Bring the right directory back; or take this master out with `cairn admin master remove`, and let a node \
+         with an empty data directory and a new join token take its place",
         .has.0, .has.1, .had.0, .had.1
     )]
     StaleCopy {
@@ -180,9 +180,9 @@ pub enum StartError {
     },
     /// Another process runs with the same identity.
     #[error(
-        "another process runs as node {called}, says {witness}: a data folder was copied, or is used in two places. Run one of \
-         both. For one more master, start one with an empty data folder and a new join token; if nobody knows where the other \
-         process is, take this node out with `cairn admin master remove` and let a new one take its place"
+        "another process runs as node {called}, says {witness}: a data directory was copied, or is used in two places. Run one of \
+         both. For one more master, start one with an empty data directory and a new join token; if you cannot find the \
+         other process, take this node out with `cairn admin master remove` and let a new one take its place"
     )]
     DuplicateProcess {
         /// As which.
@@ -195,7 +195,7 @@ pub enum StartError {
     /// The clock cannot be right, or this master was off for very long.
     #[error(
         "this machine's clock is {days} days ahead of the last command, and there is no other master to ask. If the clock is wrong, \
-         set it right: sessions, locks and lifecycles would end at once, for good. If it is right, start this master with \
+         set it right: sessions, locks and lifecycles would expire immediately and permanently. If it is right, start this master with \
          --believe-clock"
     )]
     Clock {

@@ -109,6 +109,6 @@ pub(super) fn start_group(
 
 /// A log or a state in doubt must no longer be written or read.
 pub(super) fn end_process(reason: String) {
-    tracing::error!(reason, "this master cannot go on and ends its process");
+    tracing::error!(reason, "this master cannot continue and ends its process");
     std::process::abort();
 }

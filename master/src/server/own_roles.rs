@@ -29,7 +29,7 @@ impl MasterServer {
         if self.has_roles(roles) {
             return;
         }
-        tracing::info!("the cluster does not know yet all that this node does, and is told");
+        tracing::info!("the cluster does not know all roles of this node yet; reporting them");
         let (server, stop) = (Arc::downgrade(self), Arc::clone(&self.stop));
         let told = tokio::spawn(async move {
             while let Some(server) = periodic::next_tick(&server, &stop, PAUSE).await {
@@ -42,7 +42,7 @@ impl MasterServer {
             biased;
             _ = told => {}
             () = self.clock.sleep(PATIENCE) => tracing::warn!(
-                "the masters have not taken note of all that this node does: see `cairn admin master ls`. If one of them runs an earlier \
+                "the masters have not recorded all roles of this node: see `cairn admin master ls`. If one of them runs an earlier \
                  release, restart this node when that one has been replaced"
             ),
         }

@@ -134,7 +134,7 @@ impl MasterServer {
     pub(crate) fn receive_raft(self: &Arc<Self>, from: NodeId, messages: Vec<Message>) {
         for message in messages {
             if message.from != u64::from(from.0) {
-                tracing::warn!(from = self.called(from), "a Raft message in the name of another node");
+                tracing::warn!(from = self.called(from), "a Raft message on behalf of another node");
                 continue;
             }
             // Many a second come for a dead master at whose address this one is now.

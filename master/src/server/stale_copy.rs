@@ -72,8 +72,8 @@ impl MasterServer {
         if status.leading && known.generation == generation && known.applied > status.applied {
             let node = self.called(node);
             self.end_process(format!(
-                "the state of this master is at entry {}, and {node} has heard of entry {}: an old copy was put in its place. Bring \
-                 the right folder back. If it is lost, stop all chunkservers before you start this master and them again: then the \
+                "the state of this master is at entry {}, and {node} knows of entry {}: an old copy was put in its place. Bring \
+                 the right directory back. If it is lost, stop all chunkservers before you start this master and them again: then the \
                  copy counts, and what was written after it is gone",
                 status.applied, known.applied
             ));

@@ -130,8 +130,8 @@ fn act_on(server: &MasterServer, verdict: DigestCheck) {
         ))),
         DigestCheck::Outvoted(place, nodes) => server.end_process(format!(
             "the state of this master is not that of the others: at entry {} (stamp {}), {} agree on another digest. Take \
-             it out with `cairn admin master remove`, and let a node with an empty folder and a new join token take its place; \
-             keep its folder for finding out why",
+             it out with `cairn admin master remove`, and let a node with an empty directory and a new join token take its place; \
+             keep its directory for finding out why",
             place.index,
             place.stamp,
             called(nodes)

@@ -161,9 +161,9 @@ fn check_not_wiped(disk: &dyn Disk, folder: &Path) -> Result<(), StoreError> {
         return Ok(());
     }
     Err(StoreError::Damaged(format!(
-        "{} holds nothing, and {} says that this node was a member of the masters' group. If it is on a disk that is not mounted, \
+        "{} holds nothing, and {} says that this node was a member of the Raft group. If it is on a disk that is not mounted, \
          mount it. Else the state is lost here: take this master out with `cairn admin master remove`, and let a node with an \
-         empty data folder and a new join token take its place",
+         empty data directory and a new join token take its place",
         folder.display(),
         witness.display()
     )))

@@ -34,7 +34,7 @@ pub(crate) async fn run(server: Weak<MasterServer>, stop: Arc<Notify>) {
             continue;
         }
         if let Err(error) = adjust_group(&server).await {
-            tracing::debug!(%error, "the members of the masters' group are not changed yet");
+            tracing::debug!(%error, "the members of the Raft group are not changed yet");
         }
         looks = looks.wrapping_add(1);
         if !looks.is_multiple_of(LOOKS) {
@@ -81,7 +81,7 @@ async fn adjust_group(server: &MasterServer) -> Result<(), MasterError> {
         Some(GroupStep::Change(change)) => {
             let (what, nodes) = change.parts();
             let nodes: Vec<String> = nodes.iter().map(|node| server.called(*node)).collect();
-            tracing::info!(change = what, ?nodes, "changing the members of the masters' group");
+            tracing::info!(change = what, ?nodes, "changing the members of the Raft group");
             server.change_members(change.to_raft()).await
         }
         Some(GroupStep::TransferLeader(to)) => {

@@ -8,7 +8,7 @@
 //! - A command that comes twice in one session is executed once (`session.rs`).
 //! - A command is done by the rights that are in force when it is applied (`authorization.rs`).
 //! - A chunk gets a reference only on receipts from a write quorum (`chunks.rs`); references are held by manifests, manifests by
-//!   versions, parts and other manifests, and what lost its last holder is let go later, in small steps (`release_queue.rs`).
+//!   versions, parts and other manifests, and what lost its last holder is released later, in small steps (`release_queue.rs`).
 //! - Counters change in the commands that change what they count.
 //!
 //! What must hold between the rows is written down a second time in [`check()`], which recomputes all of it.
@@ -64,7 +64,7 @@ use tx::{Abort, ApplyResult, Tx};
 pub struct Applied {
     /// The outcome of each command, in their order.
     pub outcomes: Vec<CommandResult>,
-    /// All changes, to be written at once.
+    /// All changes, to be written atomically.
     pub batch: WriteBatch,
     /// The stamp of the last command.
     pub stamp: Stamp,
@@ -84,7 +84,7 @@ impl Machine {
     }
 
     /// Applies a log entry: command `i` has the stamp `base.next(i)`. The state itself is not touched: write
-    /// [`Applied::batch`]. An error is the store's, never part of the outcome: do not go on behind it.
+    /// [`Applied::batch`]. An error is the store's, never part of the outcome: do not continue after it.
     ///
     /// # Panics
     /// If there are no commands, or `base` does not lie behind the stamp of the last command in `view`.
@@ -116,7 +116,7 @@ impl Machine {
     }
 }
 
-/// Applies one command by itself. For tests and tools; the log applies whole entries.
+/// Applies a single command. For tests and tools; the log applies whole entries.
 pub fn apply(view: &dyn MetaView, stamp: Stamp, command: &Envelope) -> Result<(CommandResult, WriteBatch), StoreError> {
     let applied = Machine::new().apply_entry(view, stamp, std::slice::from_ref(command))?;
     let outcome = applied.outcomes.into_iter().next().expect("one command has one outcome");
@@ -124,7 +124,7 @@ pub fn apply(view: &dyn MetaView, stamp: Stamp, command: &Envelope) -> Result<(C
 }
 
 /// What a command would come to at `stamp`, without its changes. `members`: the membership, if it is known. Of a new version the chunks may be
-/// missing, in a [`NewChunks`](cairn_common::wire::command::NewChunks) without any: then everything else about it is judged.
+/// missing, in a [`NewChunks`](cairn_common::wire::command::NewChunks) without any: then everything else about it is evaluated.
 pub fn dry_run(
     view: &dyn MetaView,
     members: Option<&Arc<MembershipIndex>>,
@@ -153,7 +153,7 @@ fn execute(tx: &mut Tx<'_>, envelope: &Envelope) -> Result<CommandResult, StoreE
     Ok(Err(refusal))
 }
 
-/// Executes a command of somebody, and notes which names it has changed where that counts.
+/// Executes a caller's command, and notes which names it has changed where that counts.
 fn dispatch_noted(tx: &mut Tx<'_>, command: &Command) -> ApplyResult<CommandOutput> {
     let mut output = dispatch(tx, command)?;
     old_store::note(tx, command, &mut output)?;

@@ -165,7 +165,7 @@ fn shorten_grace(tx: &mut Tx<'_>, key: &DueKey, holds: &[HeldStamp]) -> Result<S
         tx.delete(key);
         return Ok(StepProgress::Done);
     };
-    // More rows than are read at once may share a stamp: where none of them moves, the others do not either.
+    // More rows than are read in one batch may share a stamp: where none of them moves, the others do not either.
     tx.put(key, &if moved || last.due > from { last.due } else { from.next(1) });
     Ok(StepProgress::Yield)
 }

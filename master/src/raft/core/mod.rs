@@ -202,9 +202,9 @@ impl<L: LogStore> Core<L> {
             return Ok(());
         }
         Err(format!(
-            "its log ends with entry {last}, and another process has acknowledged entry {} as this node: a data folder was copied, or was \
+            "its log ends with entry {last}, and another process has acknowledged entry {} as this node: a data directory was copied, or was \
              emptied. Run the process that has the log. If it is lost, take this node out with `cairn admin master remove`, and let one with an \
-             empty data folder and a new join token take its place",
+             empty data directory and a new join token take its place",
             message.commit
         ))
     }

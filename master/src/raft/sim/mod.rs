@@ -391,7 +391,7 @@ impl Simulation {
         match self.dice.below(6) {
             0 | 1 => self.join(),
             2 => self.toggle(id),
-            // Two at once, which is another kind of change.
+            // Two in one step, which is another kind of change.
             3 => {
                 self.toggle(id);
                 self.dice.one_of(&self.ids()).into_iter().for_each(|other| self.toggle(other));

@@ -1,11 +1,11 @@
 //! The audit: whether every referenced chunk is with its owners, and what else lies there.
 //!
-//! Answered for a stretch at a time, which ends after a while wherever it is, so that an audit of any size, with disks of any speed,
-//! needs bounded memory here, shows that it goes on, and can be broken off. It is online: what is written or moved while it runs
+//! Answered for one batch at a time, which ends after a while wherever it is, so that an audit of any size, with disks of any speed,
+//! needs bounded memory here, shows its progress, and can be interrupted. It is online: what is written or moved while it runs
 //! may be seen half done, so a finding is worth a second look once nothing moves. It changes nothing.
 //!
-//! A node that does not answer in time is a finding of its own, and no copy of its counts: nothing is known of them. It is not
-//! waited for again in that stretch.
+//! A node that does not answer in time is a finding of its own, and none of its replicas counts: nothing is known of them. It is not
+//! waited for again in that batch.
 
 use crate::query::{self, ChunkOwners};
 use crate::server::MasterServer;
@@ -35,12 +35,12 @@ const READ_BACK_AT_ONCE: usize = 4;
 const SLOTS_AT_ONCE: usize = 16;
 /// How often a node that is at another ring is asked again.
 const EPOCH_TRIES: u32 = 3;
-/// Chunks of a stretch after which it ends early.
+/// Chunks of a batch after which it ends early.
 const STRETCH_CHUNKS: u64 = 20_000;
 
 /// Ways to chunkservers.
 type Links = BTreeMap<NodeId, RemoteChunkserver>;
-/// A chunk, how many copies of it are wanted, and what its owners have.
+/// A chunk, its required replica count, and what its owners have.
 type Looked = (ReferencedChunk, u8, Vec<(NodeId, ReplicaState)>);
 /// Who holds what in a slot.
 type SlotHolders = BTreeMap<(ChunkAddress, NodeId), HeldChunk>;
@@ -48,7 +48,7 @@ type SlotHolders = BTreeMap<(ChunkAddress, NodeId), HeldChunk>;
 /// A page of what should be in a slot, and who should have it.
 type SlotReferences = (ReferencePage, Vec<Option<ChunkOwners>>);
 
-/// What is found in a slot before it is judged.
+/// What is found in a slot before it is evaluated.
 struct SlotView {
     slot: Slot,
     holders: SlotHolders,
@@ -62,7 +62,7 @@ struct SlotView {
 pub(super) struct AuditOptions {
     /// Every copy is read back.
     pub(super) deep: bool,
-    /// Copies that nothing refers to are named.
+    /// Replicas that nothing refers to are named.
     pub(super) unreferenced: bool,
 }
 
@@ -127,7 +127,7 @@ impl AuditRun<'_> {
             || audited.findings.len().max(audited.unreferenced_named.len()) >= FINDINGS_MAX
     }
 
-    /// Goes on from a mark until it is over; one page of chunks at least, so that an audit comes to its end.
+    /// Continues from a cursor until the batch ends; one page of chunks at least, so that an audit comes to its end.
     async fn go_on(mut self, from: AuditCursor) -> Result<AuditPage, MasterError> {
         let (mut first, mut after) = (usize::from(from.slot.0), from.after);
         let mut next = None;
@@ -244,7 +244,7 @@ impl AuditRun<'_> {
         }
     }
 
-    /// Has owners read their copies back, of a few chunks at once.
+    /// Has owners verify their replicas, a few chunks concurrently.
     async fn read_back(&self, chunks: Vec<Looked>) -> Vec<Looked> {
         let of_chunk = |(chunk, wanted, copies): Looked| async move {
             let read = copies.into_iter().map(|(node, copy)| async move {
@@ -327,7 +327,7 @@ impl AuditRun<'_> {
         }
     }
 
-    /// Nodes that did not answer are not waited for again. What was waited for them does not count: a stretch that had spent its
+    /// Nodes that did not answer are not waited for again. What was waited for them does not count: a batch that had spent its
     /// time on them would look at a single slot.
     fn gives_up(&mut self, nodes: Vec<NodeId>) {
         if !nodes.is_empty() {

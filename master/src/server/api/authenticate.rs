@@ -27,7 +27,7 @@ impl MasterServer {
                 }
                 _ => Err(MasterError::Denied),
             },
-            // Only gateways speak in the name of others.
+            // Only gateways act on behalf of others.
             (_, Some(_)) => Err(MasterError::Denied),
         }
     }

@@ -4,7 +4,7 @@
 //!
 //! 1. **Begin.** The leader makes the next key. From here on every master knows both, and takes what was made with either.
 //! 2. **Spread.** Every node fetches its part of the next key, and the certificate of the authority that follows from it. Clients keep the
-//!    certificates that they have: the present authority goes on making those of nodes.
+//!    certificates that they have: the present authority continues to issue those of nodes.
 //! 3. **End.** When every node has its part, and tokens by the old key have run out, an administrator has it forgotten. What is stored was sealed
 //!    under the next key before.
 
@@ -90,7 +90,7 @@ impl MasterServer {
         if age_ms < KEY_OVERLAP_MS && !now {
             let hours = (KEY_OVERLAP_MS - age_ms).div_ceil(3_600_000);
             return Err(refused(format!(
-                "downloads and uploads that began before the next key was there may go on for {hours} more hours. To have them fail, give --now"
+                "downloads and uploads that began before the next key existed may continue for {hours} more hours. To have them fail, give --now"
             )));
         }
         let dry_run = authorization.dry_run;
@@ -100,7 +100,7 @@ impl MasterServer {
         let end = Command::ChangeSecret(Box::new(SecretChange::EndKeyRotation));
         let done = self.execute_for(authorization, end).await?;
         if !dry_run {
-            tracing::info!("the cluster's old key is worth nothing any more");
+            tracing::info!("the cluster's old key is no longer valid");
         }
         Ok(MasterReply::Done(done))
     }

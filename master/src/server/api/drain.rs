@@ -53,7 +53,7 @@ impl MasterServer {
         let was_needed = known.roles.chunkserver && known.state == NodeState::Draining;
         if was_needed && !force && (!emptied || members.membership.rings.len() > 1) {
             let reason = "the node may hold chunks that others still have to fetch: wait until `cairn admin status` says that it is \
-                          drained, or give --force if it will never come back";
+                          drained, or give --force if it will never return";
             return Err(Refusal::Invalid(reason.to_owned()).into());
         }
         self.execute_for(authorization, Command::RemoveNode { node }).await.map(MasterReply::Done)

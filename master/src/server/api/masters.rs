@@ -83,7 +83,7 @@ impl MasterServer {
         let before = self.masters()?;
         if !self.group_members().conf.voters.contains(&u64::from(to.0)) {
             let to = self.called(to);
-            return Err(Refusal::Invalid(format!("node {to} does not vote in the masters' group")).into());
+            return Err(Refusal::Invalid(format!("node {to} does not vote in the Raft group")).into());
         }
         if to != self.node && !authorization.dry_run {
             self.transfer_leader(to)?;

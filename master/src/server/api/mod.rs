@@ -286,7 +286,7 @@ impl MasterServer {
             MasterRequest::SetOldStore { bucket, store } => self.set_old_store(who, authorization, bucket, store).await,
             MasterRequest::ChangedNames { bucket, names } => {
                 if names.len() > CHANGED_NAMES_MAX {
-                    return Err(MasterError::BadRequest("too many names at once".to_owned()));
+                    return Err(MasterError::BadRequest("too many names in one request".to_owned()));
                 }
                 Ok(MasterReply::ChangedNames(self.read(|view| query::changed_names(view, &bucket, &names))?))
             }

@@ -48,7 +48,7 @@ impl MasterServer {
             let webhook = self.read(|view| query::webhook(view, name))?;
             if !sends && !webhook.is_some_and(|webhook| names_tenant(&webhook.url, info.tenant)) {
                 let reason = format!(
-                    "webhook {name} is not for tenant {}; whoever runs the cluster can name it with `cairn admin webhook set --tenant`",
+                    "webhook {name} is not for tenant {}; an administrator can name it with `cairn admin webhook set --tenant`",
                     info.tenant.0
                 );
                 return Err(Refusal::Invalid(reason).into());

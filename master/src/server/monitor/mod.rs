@@ -123,10 +123,10 @@ pub(crate) async fn run(server: Weak<MasterServer>, stop: Arc<Notify>) {
             tracing::debug!(%error, "misplaced chunks are not looked at now");
         }
         if let Err(error) = released.go_on(&server).await {
-            tracing::debug!(%error, "what was let go long ago is not forgotten yet");
+            tracing::debug!(%error, "chunks released long ago are not forgotten yet");
         }
         if let Err(error) = room.go_on(&server).await {
-            tracing::debug!(%error, "no room is made now");
+            tracing::debug!(%error, "cannot free space now");
         }
     }
 }
@@ -158,7 +158,7 @@ async fn look(server: &MasterServer) -> Result<(), MasterError> {
     if let Some(node) = forget {
         tracing::info!(
             node = server.called(node),
-            "a node was replaced, and its chunks are made up for: it is forgotten"
+            "a node was replaced, and its chunks are re-replicated: it is forgotten"
         );
         server.execute(Command::RemoveNode { node }).await?;
     }
@@ -251,12 +251,13 @@ impl MasterServer {
         })?;
         if let Some(name) = unheard {
             let reason =
-                format!("this master leads since a moment ago and has not heard of {name} yet: try again soon");
+                format!("this master has just become the leader and has no heartbeat from {name} yet: try again soon");
             return Err(MasterError::Unavailable(reason));
         }
         if !room.is_enough() {
             let DrainSpace { held, free } = room;
-            let reason = format!("the node holds {held} bytes, and the others can take {free} more: add room first");
+            let reason =
+                format!("the node holds {held} bytes, and the others can take {free} more: add capacity first");
             return Err(Refusal::Invalid(reason).into());
         }
         Ok(())

@@ -85,7 +85,7 @@ impl RoomKeeper {
         let copies = u64::from(server.members()?.membership.replicas.max(1));
         let look = move |view: &dyn MetaView| query::history_to_give_up(view, bucket, floor, missing / copies);
         if let Some((to, bytes)) = server.read_on_pool(look).await? {
-            tracing::info!(%bucket, bytes, "the disks are nearly full: history is given up");
+            tracing::info!(%bucket, bytes, "the disks are nearly full: history is shortened");
             server.execute(Command::ShortenHistory { bucket, to }).await?;
             let until = now + Duration::from_millis(GIVEN_UP_GRACE_MS) + COLLECTED_WITHIN;
             self.coming.push_back((until, bytes * copies));

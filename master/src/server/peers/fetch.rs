@@ -24,7 +24,7 @@ pub(crate) enum FetchError {
     #[error(transparent)]
     Call(#[from] CallError),
     /// It has dropped the snapshot.
-    #[error("the other master does not keep the snapshot any more")]
+    #[error("the other master no longer keeps the snapshot")]
     Gone,
     /// It was altered in transit.
     #[error("the hash over the snapshot is wrong: it was altered on the way")]

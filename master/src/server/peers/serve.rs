@@ -1,7 +1,7 @@
 //! Giving the state away.
 //!
 //! A snapshot is a consistent picture of the store, walked over once by a thread of its own. Pages are handed out in order; the last
-//! one is kept, so that it can be asked for again when its answer was lost. A snapshot that nobody asks for is dropped.
+//! one is kept, so that it can be asked for again when its answer was lost. A snapshot that no member requests is dropped.
 
 use super::message::{PeerReply, SnapshotTag, rows_of};
 use crate::raft::{ConfState, SnapshotSource, TakenSnapshot};
@@ -22,9 +22,9 @@ const KEPT_MAX: usize = 4;
 const IDLE: Duration = Duration::from_secs(60);
 /// After this long it is dropped in any case: it keeps RocksDB from freeing what was deleted since.
 const ABANDONED: Duration = Duration::from_secs(10 * 60);
-/// One that was begun, and nobody asked about for this long, is not being fetched any more.
+/// One that was begun, and not requested for this long, is no longer being fetched.
 const STALLED: Duration = Duration::from_secs(10);
-/// A snapshot younger than this is given to the next member that needs one as well, if nobody has begun on it.
+/// A snapshot younger than this is given to the next member that needs one as well, if no member has begun to fetch it.
 const FRESH: Duration = Duration::from_secs(10);
 
 /// What is given away now.
@@ -89,7 +89,7 @@ impl SnapshotServer {
         reply
     }
 
-    /// Takes a snapshot that is given to nobody else.
+    /// Takes a snapshot that is given to no other caller.
     pub(crate) fn begin(&self) -> Result<SnapshotTag, StoreError> {
         let mut kept = self.kept();
         let now = self.clock.monotonic();
@@ -118,7 +118,7 @@ impl SnapshotServer {
     }
 }
 
-/// Drops what is not needed any more, and says whether there is room for another. While a member that was given a snapshot
+/// Drops what is no longer needed, and returns whether another one fits. While a member that was given a snapshot
 /// catches up, the log behind it is kept, so those of administrators go first.
 fn make_room(kept: &mut BTreeMap<u64, Kept>, now: Duration) -> bool {
     kept.retain(|_, snapshot| now.saturating_sub(snapshot.asked) < IDLE);
@@ -137,7 +137,7 @@ fn next_id(kept: &BTreeMap<u64, Kept>, now: Duration) -> u64 {
 
 type FetchStart = Result<(crate::store::Position, ConfState), StoreError>;
 
-/// Walks over the state; ends when nobody takes its pages any more.
+/// Walks over the state; ends when the receiver of its pages is gone.
 fn give(store: &RocksStore, started: &SyncSender<FetchStart>, pages: &SyncSender<PeerReply>) {
     let view = match store.snapshot() {
         Ok(view) => view,
@@ -154,7 +154,7 @@ fn give(store: &RocksStore, started: &SyncSender<FetchStart>, pages: &SyncSender
     let walked = export(view.as_ref(), PAGE_BYTES, |batch| {
         digest = batch.digest(&digest);
         let page = PeerReply::Page { rows: rows_of(&batch) };
-        pages.send(page).map_err(|_| StoreError::Failed("nobody takes the snapshot".to_owned()))
+        pages.send(page).map_err(|_| StoreError::Failed("the snapshot's receiver is gone".to_owned()))
     });
     match walked {
         Ok(()) => {

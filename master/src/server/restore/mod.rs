@@ -47,11 +47,11 @@ pub enum RestoreError {
     #[error(transparent)]
     Store(#[from] StoreError),
     /// There is something already.
-    #[error("{0} holds a master\'s state already; restore into an empty folder, or move that one away")]
+    #[error("{0} holds a master\'s state already; restore into an empty directory, or move that one away")]
     NotEmpty(String),
     /// The node joined after the backup was made.
     #[error(
-        "the backup does not know the node whose identity this folder holds: it joined later. Restore into an empty folder"
+        "the backup does not know the node whose identity this directory holds: it joined later. Restore into an empty directory"
     )]
     UnknownNode(NodeId),
     /// No node has the name that was given.

@@ -291,8 +291,8 @@ impl MasterServer {
         let since = Stamp::from_ms(self.clock.wall_ms()).minus_ms(LOST_EVENTS_TOLD_MS);
         for (webhook, bucket) in self.read(|view| query::lost_events(view, since)).unwrap_or_default() {
             alarms.push(format!(
-                "webhook {webhook} was not told of everything in bucket {bucket}: it was down for longer than the bucket's history. What is \
-                 there can be seen with `cairn ls`"
+                "webhook {webhook} missed events of bucket {bucket}: it was down for longer than the bucket's history. List \
+                 the current files with `cairn ls`"
             ));
         }
         alarms

@@ -145,7 +145,7 @@ fn uploads(view: &dyn MetaView, found: &mut FileTotals, violations: &mut Violati
         }
         Ok(())
     })?;
-    // A staged upload may outlive its bucket: then nobody counts it.
+    // A staged upload may outlive its bucket: then no bucket counts it.
     each::<StagingKey>(view, StagingKey::all(), |_, row| {
         if let Some(usage) = found.usage.get_mut(&row.bucket) {
             usage.pending_bytes += row.hasher.length();

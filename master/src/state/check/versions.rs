@@ -1,4 +1,4 @@
-//! Earlier versions and marks of removal: that they are where they belong, and that the newest of a key is the current one.
+//! Noncurrent versions and delete markers: that they are where they belong, and that the newest of a key is the current one.
 
 use super::files::FileTotals;
 use super::{Violation, Violations, each};
@@ -11,7 +11,7 @@ use cairn_common::ids::BucketId;
 use cairn_common::version::Versioning;
 use std::collections::BTreeMap;
 
-/// Counts earlier versions and what they hold.
+/// Counts noncurrent versions and what they hold.
 pub(super) fn check(
     view: &dyn MetaView,
     found: &mut FileTotals,

@@ -114,7 +114,7 @@ fn written(engine: &Engine<GuardedFs>) -> Result<u64, LogError> {
 }
 
 const HELP: &str = "Nothing was changed. If other masters vote, take this one out with `cairn admin master remove`, and let a node \
-                    with an empty data folder and a new join token take its place. If it is the only one, bring the right files \
+                    with an empty data directory and a new join token take its place. If it is the only one, bring the right files \
                     back, or else a backup with `cairn master restore`";
 
 fn lacks(folder: &Path, written: u64, synced: u64) -> String {

@@ -64,7 +64,7 @@ fn disk(node: &Node, report: &VolumeReport) -> Option<String> {
              with `cairn admin disk drain {name} {label}`"
         )),
         None if report.free_bytes < report.capacity_bytes / 100 * NEARLY_FULL_PERCENT => Some(format!(
-            "disk {label} of {name} is nearly full: it can take {} MiB more. What has no room there goes to other disks and nodes",
+            "disk {label} of {name} is nearly full: it can take {} MiB more. What does not fit there is written to other disks and nodes",
             report.free_bytes >> 20
         )),
         None => None,
@@ -77,8 +77,8 @@ fn left_silent(node: &Node, is_silent: bool) -> String {
     let take_back = format!("take it back in with `cairn admin node drain {name} --undo`");
     match is_silent {
         true => format!(
-            "node {name} is silent and has left the ring: the others make up for its chunks. Start it and {take_back}; or, if it will never come \
-             back, replace it with `cairn admin node replace {name}`, or forget it with `cairn admin node rm {name} --force`"
+            "node {name} is silent and has left the ring: the others re-replicate its chunks. Start it and {take_back}; or, \
+             if it will never return, replace it with `cairn admin node replace {name}`, or forget it with `cairn admin node rm {name} --force`"
         ),
         false => format!(
             "node {name} was silent, has left the ring, and is back: it serves what it has and gets nothing new. To use it again, \
@@ -141,7 +141,7 @@ fn shared_zones(membership: &Membership) -> Option<String> {
     let zones = ring.zone_count();
     (zones > 1 && zones < copies.min(ring.members.len())).then(|| {
         format!(
-            "some of the {copies} copies share a zone, for the nodes are in {zones}: add a node in another one, or say where nodes \
+            "some of the {copies} replicas share a zone, for the nodes are in {zones}: add a node in another one, or say where nodes \
              really are with `cairn admin node set NAME --zone ZONE`"
         )
     })

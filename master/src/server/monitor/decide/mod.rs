@@ -106,20 +106,20 @@ fn dead(membership: &Membership, facts: &ClusterFacts<'_>, limits: SilenceLimits
     let up = |node: &&&Node| facts.silence(node.id) < limits.down_after;
     let others = live.iter().filter(up).count();
     let gone = live.iter().filter(|node| facts.silence(node.id) >= limits.dead_after);
-    // The one before must be made up for first.
+    // The previous node's chunks must be re-replicated first.
     let moving = membership.rings.len() > 1
         && membership.nodes.values().any(|node| {
             node.state == NodeState::Draining && facts.silence(node.id) >= limits.down_after && node.roles.chunkserver
         });
     for node in gone {
         let obstacle = if others < usize::from(membership.replicas) {
-            Some(format!("{} copies are wanted and only {others} nodes are up", membership.replicas))
+            Some(format!("{} replicas are required and only {others} nodes are up", membership.replicas))
         } else if others * 3 < live.len() * 2 {
             Some(format!("only {others} of {} nodes are up", live.len()))
         } else if !DrainSpace::without(membership, facts, limits, node).is_enough() {
-            Some("the other nodes have no room for what it held".to_owned())
+            Some("the other nodes lack the free space for what it held".to_owned())
         } else if moving || decision.drain.is_some() {
-            Some("another node is being made up for first".to_owned())
+            Some("another node's chunks are being re-replicated first".to_owned())
         } else if membership.rings.len() > EPOCHS_KEPT_MAX {
             Some("too many earlier changes of the ring are unfinished".to_owned())
         } else {
@@ -128,7 +128,7 @@ fn dead(membership: &Membership, facts: &ClusterFacts<'_>, limits: SilenceLimits
         match obstacle {
             None => decision.drain = Some(node.id),
             Some(reason) => decision.alarms.push(format!(
-                "node {} is silent and stays in the ring: {reason}. Its chunks have a copy less; start it, or add a node",
+                "node {} is silent and stays in the ring: {reason}. Its chunks have one replica fewer; start it, or add a node",
                 node.name
             )),
         }

@@ -126,14 +126,14 @@ fn a_node_that_is_silent_for_long_leaves_the_ring_if_the_others_can_do_without_i
 fn with_too_few_nodes_left_it_stays_and_someone_is_told() {
     let three = Scene::new(&[0, 0, 600], 3, 1);
     assert_eq!(three.decide().drain, None);
-    assert!(three.alarm().contains("node-3") && three.alarm().contains("3 copies are wanted"), "{}", three.alarm());
+    assert!(three.alarm().contains("node-3") && three.alarm().contains("3 replicas are required"), "{}", three.alarm());
     let half = Scene::new(&[0, 0, 0, 600, 600, 20], 2, 1);
     assert_eq!(half.decide().drain, None);
     assert!(half.alarm().contains("only 3 of 6 nodes are up"), "{}", half.alarm());
     let mut full = Scene::new(&[0, 0, 0, 600], 3, 1);
     full.heartbeats.values_mut().for_each(|(_, heartbeat)| heartbeat.volumes[0].free_bytes = 13);
     assert_eq!(full.decide().drain, None);
-    assert!(full.alarm().contains("no room"), "{}", full.alarm());
+    assert!(full.alarm().contains("lack the free space"), "{}", full.alarm());
 }
 
 #[test]
@@ -274,7 +274,7 @@ fn copies_that_share_a_zone_are_told() {
     let mut members = scene.membership.rings[0].members.clone();
     members[2].zone = members[1].zone.clone();
     scene.membership.rings = vec![RingSpec::new(Epoch(1), members.clone())];
-    assert!(scene.alarm().contains("3 copies share a zone, for the nodes are in 2"), "{}", scene.alarm());
+    assert!(scene.alarm().contains("3 replicas share a zone, for the nodes are in 2"), "{}", scene.alarm());
     scene.membership.replicas = 2;
     assert_eq!(scene.alarm(), "");
     scene.membership.replicas = 3;
