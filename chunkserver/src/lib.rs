@@ -18,6 +18,6 @@ mod window_quota;
 
 pub use service::Service;
 pub use start::{
-    Chunkserver, ChunkserverConfig, ChunkserverSeams, DiskConfig, FailedDisk, Identity, StartError, owner_of,
+    Chunkserver, ChunkserverConfig, ChunkserverIdentity, ChunkserverSeams, DiskConfig, FailedDisk, StartError, owner_of,
 };
 pub use upkeep::UpkeepSettings;

@@ -1,6 +1,6 @@
 //! What tests of the upper layers share: a clock that stands still, a small master, and a node on simulated disks.
 
-use crate::start::{Chunkserver, ChunkserverConfig, ChunkserverSeams, DiskConfig, Identity, StartError};
+use crate::start::{Chunkserver, ChunkserverConfig, ChunkserverIdentity, ChunkserverSeams, DiskConfig, StartError};
 use crate::store::index::MemoryIndexes;
 use crate::store::volume::{FolderError, VolumeFolder};
 use crate::upkeep::UpkeepSettings;
@@ -234,7 +234,7 @@ pub(crate) struct TestNode {
     pub(crate) indexes: Arc<MemoryIndexes>,
     pub(crate) clock: TestClock,
     pub(crate) config: ChunkserverConfig,
-    pub(crate) identity: Identity,
+    pub(crate) identity: ChunkserverIdentity,
     /// Whether its work is done by threads of its own, as it is in a process, or by the waiting caller.
     pub(crate) threads: PoolMode,
 }
@@ -251,7 +251,7 @@ impl TestNode {
             index_lag_bytes: None,
             upkeep: UpkeepSettings::default(),
         };
-        let identity = Identity {
+        let identity = ChunkserverIdentity {
             cluster: ClusterId([1; 16]),
             generation: Generation(1),
             node: NODE,

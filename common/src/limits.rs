@@ -295,7 +295,7 @@ pub const PACK_FILES_OPEN_MAX: usize = 128;
 /// Chunks whose location and outboard a volume caches, so that further reads skip the lookup.
 pub const LOCATIONS_CACHED_MAX: usize = 2048;
 /// Quarantined records that a volume remembers having read, so that it does not read them for every request.
-pub const SET_ASIDE_KNOWN_MAX: usize = 8192;
+pub const QUARANTINED_KNOWN_MAX: usize = 8192;
 /// Upload windows whose written bytes a chunkserver counts at a time.
 pub const WINDOWS_COUNTED_MAX: usize = 1 << 16;
 /// Memory of chunk bodies that are on their way into a chunkserver.

@@ -6,7 +6,7 @@
 use crate::ids::TenantId;
 use crate::limits::LOG_PREFIX_MAX_BYTES;
 use crate::name::BucketName;
-use crate::policy::Fact;
+use crate::policy::ConditionKey;
 use serde::{Deserialize, Serialize};
 
 /// The service principal that stores the logs, as policies name it.
@@ -58,8 +58,8 @@ impl BucketLogging {
 }
 
 /// What policies can test about the delivery of a log about `source`, a bucket of `owner`.
-pub fn facts(source: &BucketName, owner: TenantId) -> Vec<(Fact, String)> {
-    vec![(Fact::SourceArn, format!("arn:aws:s3:::{source}")), (Fact::SourceAccount, account(owner))]
+pub fn facts(source: &BucketName, owner: TenantId) -> Vec<(ConditionKey, String)> {
+    vec![(ConditionKey::SourceArn, format!("arn:aws:s3:::{source}")), (ConditionKey::SourceAccount, account(owner))]
 }
 
 /// The number of a tenant as that of an account: 12 digits.

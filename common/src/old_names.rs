@@ -75,6 +75,11 @@ pub(crate) mod net_handshake {
     pub type Vouched = crate::net::handshake::SecretLookup;
 }
 
+pub(crate) mod policy {
+    #[deprecated(note = "use ConditionKey")]
+    pub type Fact = crate::policy::ConditionKey;
+}
+
 pub(crate) mod seam {
     #[deprecated(note = "use DiskErrorKind")]
     pub type DiskTrouble = crate::seam::DiskErrorKind;

@@ -1,7 +1,7 @@
 //! The boot handshake with the masters, and starting the volumes between its two halves.
 
 use super::disks::{Candidate, FailedDisk, forget_declared, set_apart, to_declare_new};
-use super::{ChunkserverConfig, ChunkserverSeams, Identity, StartError};
+use super::{ChunkserverConfig, ChunkserverIdentity, ChunkserverSeams, StartError};
 use crate::store::volume::{Admission, Volume, VolumeSeams, VolumeSettings};
 use crate::tasks::Signals;
 use cairn_common::error::ErrorKind;
@@ -23,7 +23,7 @@ pub(super) struct Booted {
 /// Asks for a new run with these disks. A disk that is not mounted, or that the masters do not want, is taken out, and they are asked
 /// again.
 pub(super) async fn boot(
-    identity: &Identity,
+    identity: &ChunkserverIdentity,
     config: &ChunkserverConfig,
     seams: &ChunkserverSeams,
     master: &dyn Master,
@@ -100,7 +100,7 @@ fn admit(
 /// Starts the volumes, each on a thread of the pool. One that fails is a fault; when this returns, the boot count is on every
 /// other.
 pub(super) async fn bring_up(
-    identity: &Identity,
+    identity: &ChunkserverIdentity,
     config: &ChunkserverConfig,
     seams: &ChunkserverSeams,
     signals: &Signals,
@@ -146,7 +146,7 @@ pub(super) async fn bring_up(
 
 /// Tells the masters that the boot count is on these disks and the node serves.
 pub(super) async fn serve(
-    identity: &Identity,
+    identity: &ChunkserverIdentity,
     seams: &ChunkserverSeams,
     master: &dyn Master,
     boot: BootCount,

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 /// The node's identity, assigned when it joined.
 #[derive(Clone, Debug)]
-pub struct Identity {
+pub struct ChunkserverIdentity {
     /// Its cluster.
     pub cluster: ClusterId,
     /// The generation of it.

@@ -6,7 +6,7 @@
 //! a local list would have to be trusted over them, and data directories of earlier releases have none. A retired disk does not
 //! count as missing, so one that failed in service is replaced without a declaration.
 
-use super::{ChunkserverConfig, ChunkserverSeams, DiskConfig, Identity, StartError};
+use super::{ChunkserverConfig, ChunkserverIdentity, ChunkserverSeams, DiskConfig, StartError};
 use crate::store::volume::{FolderError, FolderState, VolumeFolder, VolumeIdentity};
 use cairn_common::ids::VolumeId;
 use cairn_common::membership::Volume;
@@ -116,7 +116,7 @@ pub fn owner_of(disk: &dyn Disk, folder: &Path) -> io::Result<Option<String>> {
 
 /// Locks every disk and reads its identity.
 pub(super) async fn probe_disks(
-    identity: &Identity,
+    identity: &ChunkserverIdentity,
     config: &ChunkserverConfig,
     seams: &ChunkserverSeams,
 ) -> Result<(Vec<Candidate>, Vec<FailedDisk>), StartError> {
@@ -170,7 +170,11 @@ fn look(disk: Arc<dyn Disk>, path: PathBuf) -> Result<(VolumeFolder, FolderState
     Ok((folder, state, declared_new))
 }
 
-fn check_belonging(identity: &Identity, disk: &DiskConfig, volume: &VolumeIdentity) -> Result<(), StartError> {
+fn check_belonging(
+    identity: &ChunkserverIdentity,
+    disk: &DiskConfig,
+    volume: &VolumeIdentity,
+) -> Result<(), StartError> {
     let path = disk.path.clone();
     if volume.cluster != identity.cluster {
         return Err(StartError::OtherCluster { path, found: volume.cluster, ours: identity.cluster });

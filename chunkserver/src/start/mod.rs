@@ -9,7 +9,7 @@ pub(crate) mod boot;
 mod config;
 mod disks;
 
-pub use config::{ChunkserverConfig, ChunkserverSeams, DiskConfig, Identity};
+pub use config::{ChunkserverConfig, ChunkserverIdentity, ChunkserverSeams, DiskConfig};
 pub use disks::{FailedDisk, owner_of};
 
 use crate::api::{ChunkFrames, NodeVerifier, chunk_routes};
@@ -94,7 +94,7 @@ pub enum StartError {
 
 /// A chunkserver that serves.
 pub struct Chunkserver {
-    identity: Identity,
+    identity: ChunkserverIdentity,
     boot: BootCount,
     service: Arc<Service>,
     verifier: NodeVerifier,
@@ -111,7 +111,7 @@ impl Chunkserver {
     /// masters that the node serves. Waits for the masters as long as it takes. Dropping the future aborts the start; what it did
     /// by then is harmless.
     pub async fn start(
-        identity: Identity,
+        identity: ChunkserverIdentity,
         config: ChunkserverConfig,
         seams: ChunkserverSeams,
         master: Arc<dyn Master>,
@@ -123,7 +123,7 @@ impl Chunkserver {
 
     /// The same with these connections to the other chunkservers.
     pub(crate) async fn start_among(
-        identity: Identity,
+        identity: ChunkserverIdentity,
         config: ChunkserverConfig,
         seams: ChunkserverSeams,
         master: Arc<dyn Master>,

@@ -103,18 +103,18 @@ async fn disks_of_other_clusters_and_nodes_keep_the_node_from_starting_and_are_n
         matches!(error, StartError::OtherCluster { .. })
             && error.to_string().contains("/disk-1 belongs to cluster 0101")
     );
-    node.identity = Identity { node: NodeId(4), ..ours.clone() };
+    node.identity = ChunkserverIdentity { node: NodeId(4), ..ours.clone() };
     let error = node.start(&master).await.err().unwrap();
     assert!(
         matches!(error, StartError::OtherNode { .. }) && error.to_string().contains("put it back there"),
         "{error}"
     );
-    node.identity = Identity { generation: Generation(0), ..ours.clone() };
+    node.identity = ChunkserverIdentity { generation: Generation(0), ..ours.clone() };
     assert!(matches!(node.start(&master).await.err().unwrap(), StartError::LaterGeneration { .. }));
     assert_eq!(node.disk.read(Path::new("/disk-1/volume.identity")).unwrap(), before);
     assert!(node.disk.exists(Path::new("/disk-1/clean")).unwrap());
     let key = cluster_key().node_key(Generation(2), ours.node);
-    node.identity = Identity { generation: Generation(2), key, ..ours };
+    node.identity = ChunkserverIdentity { generation: Generation(2), key, ..ours };
     node.start(&master).await.unwrap();
     assert_eq!(identity_on(&node, TWO[0]).generation, Generation(2), "a restored cluster goes on with its disks");
 }

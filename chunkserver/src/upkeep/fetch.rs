@@ -26,7 +26,7 @@ pub(super) enum FetchOutcome {
 impl Context {
     /// Fetches one chunk from the first of `nodes` that has a good replica.
     pub(super) async fn fetch(&self, chunk: ReferencedChunk, nodes: Vec<(NodeId, ReadToken)>) -> FetchOutcome {
-        if matches!(self.store.is_set_aside(chunk.address).await, Ok(true)) {
+        if matches!(self.store.is_quarantined(chunk.address).await, Ok(true)) {
             // It may be good after all, and then it need not come from anywhere.
             self.scrubbing.spend(u64::from(chunk.length)).await;
             match self.store.verify(chunk.address).await {

@@ -85,7 +85,7 @@ impl Context {
         match self.store.verify(held.address).await {
             Ok(true) => self.progress.change(|upkeep| upkeep.scrub.good.add(held.length)),
             // It was removed meanwhile, or it is bad.
-            Ok(false) if matches!(self.store.is_set_aside(held.address).await, Ok(false)) => {}
+            Ok(false) if matches!(self.store.is_quarantined(held.address).await, Ok(false)) => {}
             Ok(false) => {
                 tracing::warn!(address = %held.address, "the scrub found a bad replica");
                 metrics::counter!("cairn_scrub_bad_total").increment(1);

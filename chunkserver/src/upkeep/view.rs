@@ -15,12 +15,12 @@ use tokio::sync::Notify;
 #[derive(Debug)]
 pub(crate) struct ClusterView {
     node: NodeId,
-    known: Mutex<Known>,
+    known: Mutex<ViewState>,
     changed: Notify,
 }
 
 #[derive(Debug, Default)]
-struct Known {
+struct ViewState {
     membership: Option<Arc<Membership>>,
     ring: Option<Arc<Ring>>,
     orders: LeaderDirectives,
@@ -107,7 +107,7 @@ impl ClusterView {
         owners.into_iter().any(|owners| !owners.is_empty() && owners.iter().all(is_there))
     }
 
-    fn known(&self) -> MutexGuard<'_, Known> {
+    fn known(&self) -> MutexGuard<'_, ViewState> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

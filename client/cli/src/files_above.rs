@@ -17,7 +17,7 @@ pub(crate) struct FilesAbove {
 
 /// What the files above mean for a path.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Place {
+pub(crate) enum PathStatus {
     /// It can be there.
     Free,
     /// It is a directory marker, and a file has that name.
@@ -33,17 +33,17 @@ impl FilesAbove {
     }
 
     /// Checks whether `path` is usable, and records it if it is a file. `is_mark`: it is a directory marker.
-    pub(crate) fn place(&mut self, path: &Path, is_mark: bool) -> Place {
+    pub(crate) fn place(&mut self, path: &Path, is_mark: bool) -> PathStatus {
         self.met.retain(|file| path.as_os_str().as_bytes().starts_with(file.as_os_str().as_bytes()));
         match self.itself.iter().chain(&self.met).find(|file| path.starts_with(file)) {
-            Some(file) if path != file => return Place::Below(file.clone()),
-            Some(_) if is_mark => return Place::Marked,
+            Some(file) if path != file => return PathStatus::Below(file.clone()),
+            Some(_) if is_mark => return PathStatus::Marked,
             _ => {}
         }
         if !is_mark {
             self.met.push(path.to_owned());
         }
-        Place::Free
+        PathStatus::Free
     }
 }
 
@@ -61,11 +61,11 @@ mod tests {
     fn what_would_lie_below_a_file_is_found_however_much_comes_between() {
         let mut above = FilesAbove::default();
         let mut place = |name: &str| above.place(Path::new(name), name.ends_with('/'));
-        let below = |file: &str| Place::Below(file.into());
-        assert_eq!(["d/", "foo", "foo-bar", "foo-bar.d", "foo.txt"].map(&mut place), [const { Place::Free }; 5]);
-        assert_eq!(place("foo/"), Place::Marked);
+        let below = |file: &str| PathStatus::Below(file.into());
+        assert_eq!(["d/", "foo", "foo-bar", "foo-bar.d", "foo.txt"].map(&mut place), [const { PathStatus::Free }; 5]);
+        assert_eq!(place("foo/"), PathStatus::Marked);
         assert_eq!([place("foo/a"), place("foo/b/"), place("foo/b/c")], [below("foo"), below("foo"), below("foo")]);
-        assert_eq!([place("foo0"), place("fop/foo")], [Place::Free, Place::Free]);
+        assert_eq!([place("foo0"), place("fop/foo")], [PathStatus::Free, PathStatus::Free]);
         assert!(above.met.len() <= 1);
     }
 
@@ -73,7 +73,7 @@ mod tests {
     fn the_file_of_the_address_counts_to_the_end() {
         let mut above = FilesAbove::default();
         above.add_itself(Path::new("out/m"));
-        assert_eq!(above.place(Path::new("out/a"), false), Place::Free);
-        assert_eq!(above.place(Path::new("out/m/x"), false), Place::Below("out/m".into()));
+        assert_eq!(above.place(Path::new("out/a"), false), PathStatus::Free);
+        assert_eq!(above.place(Path::new("out/m/x"), false), PathStatus::Below("out/m".into()));
     }
 }

@@ -4,7 +4,7 @@
 
 use crate::address::Remote;
 use crate::failure::{AtPath as _, Failure};
-use crate::files_above::{self, FilesAbove, Place};
+use crate::files_above::{self, FilesAbove, PathStatus};
 use crate::filter::Filter;
 use crate::listing;
 use crate::local::is_partial;
@@ -139,9 +139,9 @@ pub(crate) fn on_disk(files: TreeStream) -> TreeStream {
             entry => return Some(entry),
         };
         match above.place(Path::new(&file.name), file.is_mark()) {
-            Place::Free => Some(TreeEntry::File(file)),
-            Place::Marked => None,
-            Place::Below(above) => {
+            PathStatus::Free => Some(TreeEntry::File(file)),
+            PathStatus::Marked => None,
+            PathStatus::Below(above) => {
                 let from =
                     if let FileLocation::Remote(path, _) = &file.place { path.to_string() } else { String::new() };
                 Some(TreeEntry::Unread(file.name, files_above::below(&above).at(from)))

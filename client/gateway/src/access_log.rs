@@ -8,7 +8,7 @@
 
 use crate::bucket_log::{self, FinishedRequest, RequestNotes};
 use crate::context::GatewayContext;
-use crate::shares::{Place, Sharer};
+use crate::shares::{SharePermit, Sharer};
 use crate::upload::Arrived;
 use axum::body::Body;
 use axum::extract::Request;
@@ -57,7 +57,7 @@ pub(crate) struct RequestLog {
     arrived: Arc<Arrived>,
     facts: Mutex<RequestFields>,
     /// Its place among the requests of its access key.
-    place: OnceLock<Place>,
+    place: OnceLock<SharePermit>,
     /// For the access log of its bucket; `None`: no bucket has one.
     notes: Option<Box<RequestNotes>>,
 }
@@ -82,7 +82,7 @@ impl RequestLog {
     }
 
     /// Keeps that permit until the response has ended.
-    pub(crate) fn keep(&self, place: Place) {
+    pub(crate) fn keep(&self, place: SharePermit) {
         let _ = self.place.set(place);
     }
 
@@ -222,7 +222,7 @@ impl Drop for AccessLogLine {
 struct ObservedBody {
     inner: Body,
     line: AccessLogLine,
-    _place: Option<Place>,
+    _place: Option<SharePermit>,
 }
 
 impl http_body::Body for ObservedBody {

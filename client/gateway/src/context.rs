@@ -62,7 +62,7 @@ pub(crate) struct GatewayContext {
 
 /// The caller, and the context of its request.
 #[derive(Clone)]
-pub(crate) struct Identity {
+pub(crate) struct RequestIdentity {
     /// On whose behalf the cluster is called, with what is known about the request.
     asking: RequestContext,
     /// What the request was signed with.
@@ -71,18 +71,18 @@ pub(crate) struct Identity {
     by_acl: Option<Arc<AtomicBool>>,
 }
 
-impl Identity {
+impl RequestIdentity {
     /// The holder of an access key whose signature or secret was checked, or the anonymous caller of a request without credentials. The
     /// masters show an anonymous caller only what a bucket makes public.
-    pub(crate) fn new(key: Option<Arc<AccessKey>>, asking: RequestContext) -> Identity {
+    pub(crate) fn new(key: Option<Arc<AccessKey>>, asking: RequestContext) -> RequestIdentity {
         let key = key.unwrap_or_else(|| Arc::new(AccessKey::none()));
         let access = key.principal.access().map(str::to_owned);
-        Identity { asking: RequestContext { access, ..asking }, key, by_acl: None }
+        RequestIdentity { asking: RequestContext { access, ..asking }, key, by_acl: None }
     }
 
     /// The same identity, recording what the bucket's access log needs for this request.
-    pub(crate) fn noted_by(self, notes: Option<&RequestNotes>) -> Identity {
-        Identity { by_acl: notes.map(RequestNotes::by_acl), ..self }
+    pub(crate) fn noted_by(self, notes: Option<&RequestNotes>) -> RequestIdentity {
+        RequestIdentity { by_acl: notes.map(RequestNotes::by_acl), ..self }
     }
 
     /// The access key that the request came with, if it came with one.
@@ -152,7 +152,7 @@ impl GatewayContext {
     }
 
     /// The client, acting on behalf of the caller.
-    pub(crate) fn client_of(&self, identity: &Identity) -> Client {
+    pub(crate) fn client_of(&self, identity: &RequestIdentity) -> Client {
         let client = self.client.acting_as(Actor::Asking(Box::new(identity.asking.clone())));
         match &identity.by_acl {
             Some(noted) => client.noting_acls(Arc::clone(noted)),
@@ -188,7 +188,7 @@ impl GatewayContext {
     /// owner, if the masters were queried.
     pub(crate) async fn authorize(
         &self,
-        identity: &Identity,
+        identity: &RequestIdentity,
         action: Action,
         (bucket, name): (&BucketName, Option<&str>),
     ) -> Result<Option<TenantId>, cairn_client::Error> {

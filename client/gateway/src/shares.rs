@@ -29,17 +29,17 @@ pub(crate) struct Shares {
     own: Mutex<BTreeMap<Sharer, Arc<Semaphore>>>,
 }
 
-/// A place, until it is dropped.
-pub(crate) struct Place {
+/// Counts against its share until it is dropped.
+pub(crate) struct SharePermit {
     shares: Arc<Shares>,
     sharer: Sharer,
     own: Option<OwnedSemaphorePermit>,
     all: Option<OwnedSemaphorePermit>,
 }
 
-impl std::fmt::Debug for Place {
+impl std::fmt::Debug for SharePermit {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Place").field("sharer", &self.sharer).finish_non_exhaustive()
+        f.debug_struct("SharePermit").field("sharer", &self.sharer).finish_non_exhaustive()
     }
 }
 
@@ -51,7 +51,7 @@ impl Shares {
     }
 
     /// Waits for a place. Cancel-safe.
-    pub(crate) async fn acquire(self: &Arc<Shares>, sharer: Sharer) -> Place {
+    pub(crate) async fn acquire(self: &Arc<Shares>, sharer: Sharer) -> SharePermit {
         let (mut place, own) = self.begin(sharer);
         // These semaphores are never closed. A client that waits for its own share withholds no permit from others.
         place.own = own.acquire_owned().await.ok();
@@ -60,21 +60,21 @@ impl Shares {
     }
 
     /// A place, if there is one now.
-    pub(crate) fn try_acquire(self: &Arc<Shares>, sharer: Sharer) -> Option<Place> {
+    pub(crate) fn try_acquire(self: &Arc<Shares>, sharer: Sharer) -> Option<SharePermit> {
         let (mut place, own) = self.begin(sharer);
         place.own = Some(own.try_acquire_owned().ok()?);
         place.all = Some(Arc::clone(&self.all).try_acquire_owned().ok()?);
         Some(place)
     }
 
-    fn begin(self: &Arc<Shares>, sharer: Sharer) -> (Place, Arc<Semaphore>) {
+    fn begin(self: &Arc<Shares>, sharer: Sharer) -> (SharePermit, Arc<Semaphore>) {
         let mut all = self.own.lock().unwrap_or_else(PoisonError::into_inner);
         let own = Arc::clone(all.entry(sharer.clone()).or_insert_with(|| Arc::new(Semaphore::new(self.most))));
-        (Place { shares: Arc::clone(self), sharer, own: None, all: None }, own)
+        (SharePermit { shares: Arc::clone(self), sharer, own: None, all: None }, own)
     }
 }
 
-impl Drop for Place {
+impl Drop for SharePermit {
     fn drop(&mut self) {
         drop((self.all.take(), self.own.take()));
         let mut own = self.shares.own.lock().unwrap_or_else(PoisonError::into_inner);
@@ -97,7 +97,7 @@ mod tests {
     #[tokio::test]
     async fn one_client_leaves_places_for_others_and_nothing_is_kept_of_those_that_went() {
         let shares = Shares::new(8);
-        let mut held: Vec<Place> = Vec::new();
+        let mut held: Vec<SharePermit> = Vec::new();
         while let Some(place) = shares.try_acquire(key("greedy")) {
             held.push(place);
         }

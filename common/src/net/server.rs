@@ -3,7 +3,7 @@
 use super::handshake::{self, HandshakeError, Verifier};
 use super::pipe;
 use crate::limits::{ANONYMOUS_FRAME_MAX_BYTES, FRAME_IDLE_MS, FRAME_MAX_BYTES, FRAME_REQUESTS_MAX, HEADER_TIMEOUT_MS};
-use crate::policy::Fact;
+use crate::policy::ConditionKey;
 use crate::seam::{BoxedIo, Clock, Random};
 use crate::wire::frame::{Frame, Kind, Service};
 use crate::wire::master::Caller;
@@ -34,8 +34,8 @@ impl Peer {
     }
 
     /// What policies can test about it.
-    pub fn facts(self) -> Vec<(Fact, String)> {
-        vec![(Fact::SourceIp, self.address.to_string()), (Fact::SecureTransport, self.tls.to_string())]
+    pub fn facts(self) -> Vec<(ConditionKey, String)> {
+        vec![(ConditionKey::SourceIp, self.address.to_string()), (ConditionKey::SecureTransport, self.tls.to_string())]
     }
 }
 

@@ -10,9 +10,9 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-/// Something about a request. Variants are only ever appended: they travel by number.
+/// A property of a request that a policy can test. Variants are only ever appended: they travel by number.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Fact {
+pub enum ConditionKey {
     /// `aws:SourceIp`: the address of the peer of the connection.
     SourceIp,
     /// `aws:SecureTransport`: whether it came over TLS.
@@ -43,15 +43,15 @@ pub enum Fact {
     SourceAccount,
 }
 
-impl Fact {
+impl ConditionKey {
     /// Whether it is one of the requested object: a request for several has it several times.
     pub(super) fn is_of_object(&self) -> bool {
-        matches!(self, Fact::VersionId | Fact::ExistingTag(_) | Fact::RequestTag(_))
+        matches!(self, ConditionKey::VersionId | ConditionKey::ExistingTag(_) | ConditionKey::RequestTag(_))
     }
 
     /// Whether it is the same whatever is requested.
     pub(super) fn is_of_asker(&self) -> bool {
-        use Fact::{
+        use ConditionKey::{
             AuthType, Referer, SecureTransport, SignatureVersion, SourceAccount, SourceArn, SourceIp, UserAgent,
         };
         let is_of_service = matches!(self, SourceArn | SourceAccount);
@@ -62,7 +62,7 @@ impl Fact {
 /// What is known about a request, and how much evaluating it may still cost.
 #[derive(Debug)]
 pub struct Context {
-    facts: BTreeMap<Fact, String>,
+    facts: BTreeMap<ConditionKey, String>,
     /// Whether the requested objects are not all known yet, so that it is evaluated again.
     pub is_early: bool,
     pub(super) steps: Steps,
@@ -70,7 +70,7 @@ pub struct Context {
 
 impl Context {
     /// These facts are known, and nothing was evaluated yet.
-    pub fn new(facts: impl IntoIterator<Item = (Fact, String)>) -> Context {
+    pub fn new(facts: impl IntoIterator<Item = (ConditionKey, String)>) -> Context {
         Context { facts: facts.into_iter().collect(), is_early: false, steps: Steps::new(POLICY_STEPS_MAX) }
     }
 
@@ -80,7 +80,7 @@ impl Context {
     }
 
     /// This is known as well.
-    pub fn learn(&mut self, facts: impl IntoIterator<Item = (Fact, String)>) {
+    pub fn learn(&mut self, facts: impl IntoIterator<Item = (ConditionKey, String)>) {
         self.facts.extend(facts);
     }
 
@@ -108,31 +108,31 @@ pub const HEADERS: &[&str] = &[
     "x-amz-website-redirect-location",
 ];
 
-impl Fact {
+impl ConditionKey {
     /// The fact of a condition key; `None`: none that is known. Keys are case-insensitive, tag names are not.
-    pub(super) fn parse(key: &str) -> Option<Fact> {
+    pub(super) fn parse(key: &str) -> Option<ConditionKey> {
         let label = |start: &str| {
             let head = key.get(..start.len())?;
             head.eq_ignore_ascii_case(start).then(|| key[start.len()..].to_owned()).filter(|label| !label.is_empty())
         };
         let lower = key.to_ascii_lowercase();
         Some(match lower.as_str() {
-            "aws:sourceip" => Fact::SourceIp,
-            "aws:securetransport" => Fact::SecureTransport,
-            "aws:referer" => Fact::Referer,
-            "aws:useragent" => Fact::UserAgent,
-            "aws:sourcearn" => Fact::SourceArn,
-            "aws:sourceaccount" => Fact::SourceAccount,
-            "s3:prefix" => Fact::Prefix,
-            "s3:delimiter" => Fact::Delimiter,
-            "s3:versionid" => Fact::VersionId,
-            "s3:authtype" => Fact::AuthType,
-            "s3:signatureversion" => Fact::SignatureVersion,
+            "aws:sourceip" => ConditionKey::SourceIp,
+            "aws:securetransport" => ConditionKey::SecureTransport,
+            "aws:referer" => ConditionKey::Referer,
+            "aws:useragent" => ConditionKey::UserAgent,
+            "aws:sourcearn" => ConditionKey::SourceArn,
+            "aws:sourceaccount" => ConditionKey::SourceAccount,
+            "s3:prefix" => ConditionKey::Prefix,
+            "s3:delimiter" => ConditionKey::Delimiter,
+            "s3:versionid" => ConditionKey::VersionId,
+            "s3:authtype" => ConditionKey::AuthType,
+            "s3:signatureversion" => ConditionKey::SignatureVersion,
             _ => {
                 let header = lower.strip_prefix("s3:").filter(|name| HEADERS.contains(name));
-                let header = header.map(|name| Fact::Header(name.to_owned()));
-                let existing = || label("s3:ExistingObjectTag/").map(Fact::ExistingTag);
-                let given = || label("s3:RequestObjectTag/").map(Fact::RequestTag);
+                let header = header.map(|name| ConditionKey::Header(name.to_owned()));
+                let existing = || label("s3:ExistingObjectTag/").map(ConditionKey::ExistingTag);
+                let given = || label("s3:RequestObjectTag/").map(ConditionKey::RequestTag);
                 return header.or_else(existing).or_else(given);
             }
         })
@@ -208,7 +208,7 @@ pub(super) enum Test {
 /// A condition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Condition {
-    pub(super) fact: Fact,
+    pub(super) fact: ConditionKey,
     pub(super) test: Test,
     /// It holds where the test does not.
     pub(super) negated: bool,

@@ -21,10 +21,11 @@ mod principal;
 #[cfg(test)]
 mod tests;
 
+pub use crate::old_names::policy::*;
 pub use acl::{AccessLists, Acl, AclGrant, AclPermission, Grantee, ObjectOwnership, ParseAclError};
 pub use action::{Action, Level};
 pub use authorize::{Decision, Resource, Rules, Scope, authorize};
-pub use condition::{AddressBlock, Context, Fact, HEADERS};
+pub use condition::{AddressBlock, ConditionKey, Context, HEADERS};
 pub use principal::Principal;
 
 use crate::ids::TenantId;
@@ -205,7 +206,7 @@ impl Policy {
     /// Whether it has conditions on object tags.
     pub fn asks_for_tags(&self) -> bool {
         let all = self.statements.iter().flat_map(|statement| &statement.conditions);
-        all.into_iter().any(|condition| matches!(condition.fact, Fact::ExistingTag(_)))
+        all.into_iter().any(|condition| matches!(condition.fact, ConditionKey::ExistingTag(_)))
     }
 }
 

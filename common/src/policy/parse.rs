@@ -1,6 +1,6 @@
 //! Policies as text: read whole, or refused.
 
-use super::condition::{AddressBlock, Compare, Condition, Fact, Test};
+use super::condition::{AddressBlock, Compare, Condition, ConditionKey, Test};
 use super::pattern::{self, Steps};
 use super::{Action, Actions, Level, Named, PolicyError, Principals, Resources, Statement};
 use crate::ids::TenantId;
@@ -278,7 +278,7 @@ fn named(name: &str) -> Option<Named> {
 
 fn condition(operator: &str, key: &str, values: Vec<String>) -> Result<Condition, PolicyError> {
     let wrong = PolicyError::Condition;
-    let fact = Fact::parse(key).ok_or(wrong)?;
+    let fact = ConditionKey::parse(key).ok_or(wrong)?;
     let (operator, if_exists) = match operator.strip_suffix("IfExists") {
         Some(operator) if operator != "Null" => (operator, true),
         Some(_) => return Err(wrong),
@@ -290,24 +290,24 @@ fn condition(operator: &str, key: &str, values: Vec<String>) -> Result<Condition
     // However an account is written, it is the same.
     let same = |value: String| owner(&value).or_else(|| tenant(&value)).map_or(value, logging::account);
     let values: Vec<String> = match fact {
-        Fact::SourceAccount => values.into_iter().map(same).collect(),
+        ConditionKey::SourceAccount => values.into_iter().map(same).collect(),
         _ => values,
     };
     let truths =
         || -> Option<Vec<bool>> { values.iter().map(|value| value.to_ascii_lowercase().parse().ok()).collect() };
-    let is_text = !matches!(fact, Fact::SourceIp | Fact::SecureTransport);
+    let is_text = !matches!(fact, ConditionKey::SourceIp | ConditionKey::SecureTransport);
     let (test, negated) = match operator {
         "Null" => match truths().ok_or(wrong)?.as_slice() {
             [truth] => (Test::Unknown(*truth), false),
             _ => return Err(wrong),
         },
-        "Bool" if fact == Fact::SecureTransport => (Test::Truth(truths().ok_or(wrong)?), false),
-        "IpAddress" | "NotIpAddress" if fact == Fact::SourceIp => {
+        "Bool" if fact == ConditionKey::SecureTransport => (Test::Truth(truths().ok_or(wrong)?), false),
+        "IpAddress" | "NotIpAddress" if fact == ConditionKey::SourceIp => {
             let blocks: Option<Vec<AddressBlock>> = values.iter().map(|value| AddressBlock::parse(value)).collect();
             (Test::Address(blocks.ok_or(wrong)?), operator == "NotIpAddress")
         }
-        "ArnEquals" | "ArnLike" if fact == Fact::SourceArn => (Test::Text(Compare::Arn, values), false),
-        "ArnNotEquals" | "ArnNotLike" if fact == Fact::SourceArn => (Test::Text(Compare::Arn, values), true),
+        "ArnEquals" | "ArnLike" if fact == ConditionKey::SourceArn => (Test::Text(Compare::Arn, values), false),
+        "ArnNotEquals" | "ArnNotLike" if fact == ConditionKey::SourceArn => (Test::Text(Compare::Arn, values), true),
         "StringEquals" if is_text => (Test::Text(Compare::Exactly, values), false),
         "StringNotEquals" if is_text => (Test::Text(Compare::Exactly, values), true),
         "StringEqualsIgnoreCase" if is_text => (Test::Text(Compare::AnyCase, values), false),

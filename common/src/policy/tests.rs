@@ -265,10 +265,10 @@ fn statements_are_about_their_actions_and_resources() {
 #[test]
 fn conditions_hold_or_do_not() {
     let known = [
-        (Fact::SourceIp, "10.1.2.3"),
-        (Fact::SecureTransport, "false"),
-        (Fact::Referer, "http://www.example.com/a"),
-        (Fact::ExistingTag("Security".to_owned()), "public"),
+        (ConditionKey::SourceIp, "10.1.2.3"),
+        (ConditionKey::SecureTransport, "false"),
+        (ConditionKey::Referer, "http://www.example.com/a"),
+        (ConditionKey::ExistingTag("Security".to_owned()), "public"),
     ];
     let known = Context::new(known.map(|(fact, value)| (fact, value.to_owned())));
     for (condition, holds) in [
@@ -388,7 +388,7 @@ fn what_costs_too_much_to_judge_is_denied_soon() {
         policy(&format!(r#"{statement}, "Condition": {{"StringLike": {{"aws:UserAgent": {patterns}}}}}"#)).unwrap()
     };
     let long = |what: &str| what.repeat(9_000);
-    let asks = |agent: String| Context::new([(Fact::UserAgent, agent)]);
+    let asks = |agent: String| Context::new([(ConditionKey::UserAgent, agent)]);
     let judge = |patterns: &[String], context: &Context| {
         judge_with(&allow(patterns), &nobody(), Action::GetObject, Some("k"), context)
     };
@@ -433,12 +433,12 @@ proptest! {
         action in prop::sample::select(vec![Action::GetObject, Action::PutObject]),
         name in prop::sample::select(vec!["a", "ab", "b"]),
         facts in prop::collection::btree_map(
-            prop::sample::select(vec![Fact::SecureTransport, Fact::Referer]),
+            prop::sample::select(vec![ConditionKey::SecureTransport, ConditionKey::Referer]),
             prop::sample::select(vec!["true", "r"]),
             0..3,
         ),
     ) {
-        let facts: BTreeMap<Fact, &str> = facts;
+        let facts: BTreeMap<ConditionKey, &str> = facts;
         let context = Context::new(facts.into_iter().map(|(fact, value)| (fact, value.to_owned())));
         let decide = |list: &[String]| {
             let whole = parse(&format!(r#"{{"Statement": [{}]}}"#, list.join(", "))).unwrap();

@@ -46,9 +46,9 @@ const _: () = assert!(PAUSE.as_millis() * 4 < ALIVE.as_millis(), "a running proc
 
 /// The accepted run of each other member. As many entries as there are masters.
 #[derive(Default)]
-pub(crate) struct ProcessFence(Mutex<BTreeMap<NodeId, Known>>);
+pub(crate) struct ProcessFence(Mutex<BTreeMap<NodeId, NodeProcess>>);
 
-struct Known {
+struct NodeProcess {
     run: u64,
     /// When, on this machine's monotonic clock.
     heard: Duration,
@@ -58,7 +58,7 @@ struct Known {
     sign: MemberReport,
 }
 
-impl Known {
+impl NodeProcess {
     /// Whether `run` is the accepted one, or would be if it sent a message.
     fn admits(&self, run: u64, now: Duration) -> bool {
         let is_silent = now.saturating_sub(self.heard) >= ALIVE;
@@ -70,7 +70,8 @@ impl ProcessFence {
     /// Whether `run`, of which there is a sign of life, is accepted as `node`.
     pub(crate) fn admit(&self, node: NodeId, run: u64, now: Duration) -> bool {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let known = all.entry(node).or_insert(Known { run, heard: now, before: None, sign: MemberReport::default() });
+        let known =
+            all.entry(node).or_insert(NodeProcess { run, heard: now, before: None, sign: MemberReport::default() });
         if !known.admits(run, now) {
             return false;
         }

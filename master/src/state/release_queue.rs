@@ -100,7 +100,7 @@ fn step(tx: &mut Tx<'_>, key: &DueKey, left: Stamp, holds: &[HeldStamp]) -> Resu
             {
                 let until = if tx.all_have_level(3)? { until } else { tx.stamp().plus_ms(READ_GRACE_MS) };
                 requeue(tx, key, left, until);
-            } else if let_go(tx, manifest, left)? {
+            } else if release_manifest(tx, manifest, left)? {
                 tx.delete(key);
                 tx.totals(|totals| totals.releasing = totals.releasing.saturating_sub(1))?;
             } else {
@@ -183,10 +183,10 @@ fn requeue(tx: &mut Tx<'_>, key: &DueKey, left: Stamp, due: Stamp) {
 
 /// Releases part of a manifest: first its row, so that no new read starts; then one segment per call. Returns whether
 /// nothing is left.
-fn let_go(tx: &mut Tx<'_>, id: ManifestId, left: Stamp) -> Result<bool, StoreError> {
+fn release_manifest(tx: &mut Tx<'_>, id: ManifestId, left: Stamp) -> Result<bool, StoreError> {
     // An aborted upload has segments and never had a row.
     if let Some(row) = tx.get(&ManifestKey(id))? {
-        let_go_of(tx, &row.embedded, left)?;
+        release_entries(tx, &row.embedded, left)?;
         tx.delete(&ManifestKey(id));
         if row.composite {
             tx.delete(&FilePartsKey(id));
@@ -196,12 +196,12 @@ fn let_go(tx: &mut Tx<'_>, id: ManifestId, left: Stamp) -> Result<bool, StoreErr
     let of_manifest = SegmentKey { manifest: id, start: 0 }.encode().into_vec();
     let range = KeyRange { end: successor(&of_manifest[..8]), start: of_manifest };
     let Some((key, segment)) = tx.list::<SegmentKey>(range, 1)?.pop() else { return Ok(true) };
-    let_go_of(tx, &segment.entries, left)?;
+    release_entries(tx, &segment.entries, left)?;
     tx.delete(&key);
     Ok(false)
 }
 
-fn let_go_of(tx: &mut Tx<'_>, entries: &[Entry], left: Stamp) -> Result<(), StoreError> {
+fn release_entries(tx: &mut Tx<'_>, entries: &[Entry], left: Stamp) -> Result<(), StoreError> {
     for address in chunks::runs(entries) {
         chunks::drop_reference(tx, address)?;
     }

@@ -59,7 +59,7 @@ pub enum Table {
     /// How often manifests refer to each chunk, by slot.
     References = 5,
     /// Noncurrent versions and delete markers.
-    History = 6,
+    Noncurrent = 6,
     /// Sessions, their answers and windows: written by every command, kept for minutes.
     Sessions = 7,
     /// All else: buckets, counters, uploads, the release queue, membership, access keys.
@@ -79,7 +79,7 @@ impl Table {
         Table::Manifests,
         Table::Segments,
         Table::References,
-        Table::History,
+        Table::Noncurrent,
         Table::Sessions,
         Table::System,
         Table::Past,
@@ -94,7 +94,7 @@ impl Table {
             Table::Manifests => "manifests",
             Table::Segments => "segments",
             Table::References => "references",
-            Table::History => "history",
+            Table::Noncurrent => "history",
             Table::Sessions => "sessions",
             Table::System => "system",
             Table::Past => "past",

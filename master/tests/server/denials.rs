@@ -9,7 +9,7 @@ use cairn_common::ids::{NodeId, Stamp, TenantId};
 use cairn_common::name::{BucketName, FilePath, Key, WebhookName};
 use cairn_common::net::{FrameHandler as _, Peer};
 use cairn_common::notify::{NotificationRule, with_tenants};
-use cairn_common::policy::Fact;
+use cairn_common::policy::ConditionKey;
 use cairn_common::version::{VersionId, VersionSelector, Versioning};
 use cairn_common::wire::command::{BatchItem, Command, CommandOutput, CopyFile, Grant, MultipartRef, Refusal, Rights};
 use cairn_common::wire::frame::Service;
@@ -274,7 +274,7 @@ async fn where_a_connection_comes_from_counts_at_every_door() {
     // On a connection of its own, and through a gateway, whose own connection says nothing.
     let both = async |from: Peer| {
         let mut may = Vec::new();
-        let facts: Vec<(Fact, String)> = from.facts();
+        let facts: Vec<(ConditionKey, String)> = from.facts();
         let asking = RequestContext { access: Some(access.clone()), action: None, owner: None, facts };
         let gateway = (Caller::Node(NodeId(1)), Some(Actor::Asking(Box::new(asking))), peer("192.0.2.1", true));
         for (caller, actor, connection) in [(worker.clone(), None, from), gateway] {

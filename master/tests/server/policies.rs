@@ -5,7 +5,7 @@ use cairn_common::bucket::{BucketChange, BucketSettings, Tags};
 use cairn_common::file::Condition;
 use cairn_common::ids::{NodeId, TenantId};
 use cairn_common::name::{BucketName, FilePath};
-use cairn_common::policy::{Action, Fact};
+use cairn_common::policy::{Action, ConditionKey};
 use cairn_common::version::VersionSelector;
 use cairn_common::wire::command::{Command, Grant, Rights};
 use cairn_common::wire::master::{
@@ -48,7 +48,7 @@ async fn a_policy_adds_to_what_grants_allow_and_takes_from_everybody() {
         condition: Condition::default(),
         range: GetRange::All,
     };
-    let nobody = async |facts: Vec<(Fact, String)>, owner| {
+    let nobody = async |facts: Vec<(ConditionKey, String)>, owner| {
         let asking = RequestContext { access: None, action: Some(Action::GetObject), owner, facts };
         let call = MasterCall { actor: Some(Actor::Asking(Box::new(asking))), request: open.clone() };
         server.call(&gateway, call).await.map(drop)
@@ -87,8 +87,8 @@ async fn a_policy_adds_to_what_grants_allow_and_takes_from_everybody() {
         found.push(nobody(Vec::new(), None).await.is_ok());
         assert_eq!(found, wanted, "{statements:?}");
     }
-    assert_eq!(nobody(vec![(Fact::Referer, "r".to_owned())], None).await, Ok(()));
-    let of_another = nobody(vec![(Fact::Referer, "r".to_owned())], Some(TenantId(2))).await;
+    assert_eq!(nobody(vec![(ConditionKey::Referer, "r".to_owned())], None).await, Ok(()));
+    let of_another = nobody(vec![(ConditionKey::Referer, "r".to_owned())], Some(TenantId(2))).await;
     assert_eq!(of_another, Err(MasterError::Denied), "not its owner");
 
     // No policy locks out who administers the tenant; others it does.

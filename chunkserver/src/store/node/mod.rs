@@ -308,11 +308,11 @@ impl Store {
     }
 
     /// Whether a bad record of the chunk is quarantined on any volume.
-    pub async fn is_set_aside(&self, address: ChunkAddress) -> Result<bool, IndexError> {
+    pub async fn is_quarantined(&self, address: ChunkAddress) -> Result<bool, IndexError> {
         let volumes = self.volumes.clone();
         let look = move || {
             for volume in volumes.iter().filter(|volume| volume.is_serving()) {
-                if volume.has_set_aside(&address)? {
+                if volume.has_quarantined(&address)? {
                     return Ok(true);
                 }
             }

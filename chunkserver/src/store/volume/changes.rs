@@ -106,7 +106,7 @@ impl Changes {
     }
 
     /// The record of the chunk at `position` is bad. It is quarantined, unless the chunk has a newer record.
-    pub(super) fn set_aside(
+    pub(super) fn quarantine(
         &mut self,
         address: ChunkAddress,
         position: Position,
@@ -120,7 +120,7 @@ impl Changes {
             }
             _ => {}
         }
-        if !self.is_set_aside(&address, position)? {
+        if !self.is_quarantined(&address, position)? {
             self.pack(position.pack).bad += 1;
         }
         self.bad.insert((address, position), Some(bad));
@@ -129,14 +129,14 @@ impl Changes {
 
     /// The record at `row.position` was quarantined, and is good. `false`: it was removed or replaced meanwhile.
     pub(super) fn take_back(&mut self, address: ChunkAddress, row: ChunkRow) -> Result<bool, IndexError> {
-        let is_there = self.is_set_aside(&address, row.position)?;
+        let is_there = self.is_quarantined(&address, row.position)?;
         if is_there {
             self.found(address, row)?;
         }
         Ok(is_there)
     }
 
-    fn is_set_aside(&self, address: &ChunkAddress, position: Position) -> Result<bool, IndexError> {
+    fn is_quarantined(&self, address: &ChunkAddress, position: Position) -> Result<bool, IndexError> {
         match self.bad.get(&(*address, position)) {
             Some(known) => Ok(known.is_some()),
             None => Ok(self.index.bad(Some(address))?.iter().any(|(_, at, _)| *at == position)),
@@ -287,7 +287,7 @@ mod tests {
             let (index, mut packs) = (MemoryIndex::default(), PackRows::new());
             apply(&index, &mut packs, |changes| changes.found(address(b"a"), row(at(1, 0), 5)).unwrap());
             for _ in 0..2 {
-                apply(&index, &mut packs, |changes| assert!(changes.set_aside(address(b"a"), at(1, 0), bad).unwrap()));
+                apply(&index, &mut packs, |changes| assert!(changes.quarantine(address(b"a"), at(1, 0), bad).unwrap()));
             }
             assert_eq!(index.get(&address(b"a")), Ok(None));
             assert_eq!(packs[&PackNumber(1)], PackRow { bad: 1, ..PackRow::default() });
@@ -303,7 +303,7 @@ mod tests {
         let (index, mut packs) = (MemoryIndex::default(), PackRows::new());
         apply(&index, &mut packs, |changes| changes.found(address(b"a"), row(at(2, 0), 5)).unwrap());
         let bad = QuarantinedRow { length: 100, why: QuarantineReason::Damaged };
-        apply(&index, &mut packs, |changes| assert!(!changes.set_aside(address(b"a"), at(1, 0), bad).unwrap()));
+        apply(&index, &mut packs, |changes| assert!(!changes.quarantine(address(b"a"), at(1, 0), bad).unwrap()));
         assert_eq!(packs.get(&PackNumber(1)), None);
         assert!(index.get(&address(b"a")).unwrap().is_some());
     }
@@ -314,7 +314,7 @@ mod tests {
         let mut changes = Changes::new(Arc::new(index), Arc::new(packs));
         changes.found(address(b"a"), row(at(1, 0), 5)).unwrap();
         changes
-            .set_aside(address(b"a"), at(1, 0), QuarantinedRow { length: 100, why: QuarantineReason::Torn })
+            .quarantine(address(b"a"), at(1, 0), QuarantinedRow { length: 100, why: QuarantineReason::Torn })
             .unwrap();
         changes.found(address(b"a"), row(at(1, 512), 6)).unwrap();
         assert_eq!(changes.row(&address(b"a")).unwrap().unwrap().position, at(1, 512));

@@ -114,18 +114,18 @@ impl Moving<'_> {
         match read::check(shared, &header.address)? {
             Checked::Good(row, record) if row.position == at => {
                 let chunk = VerifiedChunk::check(record.header.address, record.body);
-                let Ok(chunk) = chunk else { return self.set_aside(header, at) };
+                let Ok(chunk) = chunk else { return self.quarantine(header, at) };
                 self.copied_bytes += u64::from(header.record_bytes());
                 let (bytes, verified_ms) = (chunk.length() as usize, shared.clock.wall_ms());
                 self.send(bytes, |answer| VolumeOp::Move { chunk, from: at, verified_ms, answer })?;
                 Ok(true)
             }
-            Checked::Bad(row, _) if row.position == at => self.set_aside(header, at),
+            Checked::Bad(row, _) if row.position == at => self.quarantine(header, at),
             _ => Ok(true),
         }
     }
 
-    fn set_aside(&mut self, header: &RecordHeader, position: Position) -> Result<bool, CompactError> {
+    fn quarantine(&mut self, header: &RecordHeader, position: Position) -> Result<bool, CompactError> {
         let bad = QuarantinedRow { length: header.length, why: super::super::index::QuarantineReason::Damaged };
         let address = header.address;
         self.volume.ask_blocking(|answer| VolumeOp::Quarantine { address, position, bad, answer })?;

@@ -20,7 +20,7 @@ static PADDING: [u8; SECTOR_BYTES as usize] = [0; SECTOR_BYTES as usize];
 type Acknowledge = Box<dyn FnOnce(Result<(), AppendError>) + Send>;
 
 /// Where a group goes.
-struct Place {
+struct GroupPosition {
     key: PackKey,
     start: u32,
     end: u32,
@@ -31,7 +31,7 @@ struct Place {
 
 /// A group that is being put together. Nothing of it is on disk or visible before it is committed.
 pub(super) struct CommitGroup {
-    place: Option<Place>,
+    place: Option<GroupPosition>,
     pieces: Vec<Bytes>,
     /// Bytes of its chunks that are not expected to be read soon.
     cold_bytes: u32,
@@ -47,7 +47,13 @@ impl CommitGroup {
     pub(super) fn new(pack: Option<&ActivePack>, changes: Changes) -> CommitGroup {
         let place = pack.map(|pack| {
             let start = pack.end().offset;
-            Place { key: pack.key.clone(), start, end: start, size: pack.size(), is_for_backups: pack.is_for_backups() }
+            GroupPosition {
+                key: pack.key.clone(),
+                start,
+                end: start,
+                size: pack.size(),
+                is_for_backups: pack.is_for_backups(),
+            }
         });
         CommitGroup {
             place,
@@ -62,7 +68,7 @@ impl CommitGroup {
 
     /// Whether there is a pack with space for `bytes` more of this purpose.
     pub(super) fn fits(&self, bytes: u32, purpose: Purpose) -> bool {
-        let takes = |place: &Place| purpose != Purpose::Chunk || !place.is_for_backups;
+        let takes = |place: &GroupPosition| purpose != Purpose::Chunk || !place.is_for_backups;
         self.place.as_ref().is_some_and(|place| takes(place) && bytes <= place.size - place.end)
     }
 

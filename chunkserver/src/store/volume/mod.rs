@@ -18,11 +18,11 @@ mod inflight;
 mod job;
 mod overcommit;
 mod pack_rotation;
+mod quarantine;
 mod read;
 mod recover;
 mod reserve;
 mod scrub_state;
-mod set_aside;
 mod shared;
 mod space;
 mod stage;
@@ -138,7 +138,7 @@ impl Volume {
     }
 
     /// Damaged records that are quarantined and not settled: address, length in bytes.
-    pub fn set_aside(&self) -> Result<Vec<(ChunkAddress, u32)>, IndexError> {
+    pub fn quarantined(&self) -> Result<Vec<(ChunkAddress, u32)>, IndexError> {
         Ok(self
             .shared
             .ask_index(|index| index.bad(None))?
@@ -148,7 +148,7 @@ impl Volume {
     }
 
     /// Whether a bad record of the chunk is quarantined. Blocks on the index.
-    pub(crate) fn has_set_aside(&self, address: &ChunkAddress) -> Result<bool, IndexError> {
+    pub(crate) fn has_quarantined(&self, address: &ChunkAddress) -> Result<bool, IndexError> {
         Ok(!self.shared.ask_index(|index| index.bad(Some(address)))?.is_empty())
     }
 
@@ -257,7 +257,7 @@ impl Volume {
             }
             Checked::Bad(row, bad) => {
                 let (address, position) = (*address, row.position);
-                self.shared.set_aside.found_bad(address, position);
+                self.shared.quarantine.found_bad(address, position);
                 // If the volume no longer takes changes, it will not take the chunk either.
                 let _ = self.ask_blocking(|answer| VolumeOp::Quarantine { address, position, bad, answer });
                 Ok(absent)

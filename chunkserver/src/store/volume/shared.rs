@@ -8,9 +8,9 @@ use super::folder::VolumeFolder;
 use super::identity::VolumeIdentity;
 use super::inflight::InflightWrites;
 use super::overcommit::OvercommitDetector;
+use super::quarantine::Quarantine;
 use super::read::Locations;
 use super::scrub_state::SlotScrubTimes;
-use super::set_aside::SetAside;
 use super::space::{Space, SpaceFacts};
 use super::stall::StallDetector;
 use cairn_common::limits::PACK_FILES_OPEN_MAX;
@@ -52,7 +52,7 @@ pub(super) struct Shared {
     pub(super) clock: Arc<dyn Clock>,
     failed: Arc<Notify>,
     pub(super) locations: Locations,
-    pub(super) set_aside: SetAside,
+    pub(super) quarantine: Quarantine,
     pub(super) arrivals: InflightWrites,
     pub(super) stalls: StallDetector,
     pub(super) dry: OvercommitDetector,
@@ -103,7 +103,7 @@ impl Shared {
             let is_empty = rows.values().all(|row| row.live_chunks == 0);
             if is_empty { SlotScrubTimes::empty(clock.wall_ms()) } else { SlotScrubTimes::nothing() }
         });
-        let set_aside = SetAside::new(rows.values().any(|row| row.bad > 0));
+        let quarantine = Quarantine::new(rows.values().any(|row| row.bad > 0));
         Shared {
             folder,
             identity,
@@ -113,7 +113,7 @@ impl Shared {
             clock,
             failed,
             locations: Locations::default(),
-            set_aside,
+            quarantine,
             arrivals: InflightWrites::default(),
             stalls: StallDetector::default(),
             dry: OvercommitDetector::default(),
@@ -176,7 +176,7 @@ impl Shared {
     /// Makes written changes known to readers.
     pub(super) fn publish(&self, batch: &IndexBatch, moved: &[cairn_common::chunk::ChunkAddress]) {
         apply_to(&mut self.packs().rows, batch);
-        self.set_aside.note(batch);
+        self.quarantine.note(batch);
         self.locations.forget(moved);
     }
 

@@ -106,7 +106,7 @@ pub(super) fn stage(shared: &Shared, group: &mut CommitGroup, job: VolumeOp) -> 
             }
         }
         VolumeOp::Quarantine { address, position, bad, answer } => {
-            if group.changes.set_aside(address, position, bad)? {
+            if group.changes.quarantine(address, position, bad)? {
                 tracing::error!(%address, ?position, why = ?bad.why, "a damaged chunk was quarantined");
                 shared.damaged.fetch_add(1, Ordering::Relaxed);
             }

@@ -11,7 +11,7 @@ use crate::compare::same_until;
 use crate::context::{CommandContext, DryRun};
 use crate::download_paths::{DownloadPath, DownloadPaths};
 use crate::failure::{AtPath as _, Exit, Failure};
-use crate::files_above::{self, FilesAbove, Place};
+use crate::files_above::{self, FilesAbove, PathStatus};
 use crate::filter::{Filter, FilterArgs};
 use crate::gateway_client::verified;
 use crate::local::{Partial, make_folders, prepare, write_file};
@@ -165,10 +165,10 @@ impl Download {
             let place = place.map_err(|error| error.at(&from))?;
             let path = place.root.join(&place.relative);
             match above.place(&path, place.is_folder) {
-                Place::Free if file.name.is_none() => above.add_itself(&path),
-                Place::Free => {}
-                Place::Marked => return Ok(None),
-                Place::Below(file) => return Err(files_above::below(&file).at(from)),
+                PathStatus::Free if file.name.is_none() => above.add_itself(&path),
+                PathStatus::Free => {}
+                PathStatus::Marked => return Ok(None),
+                PathStatus::Below(file) => return Err(files_above::below(&file).at(from)),
             }
             bar.inc_length(file.length.unwrap_or(0));
             Ok(Some(DownloadItem { client: client.clone(), from, place }))

@@ -424,7 +424,7 @@ async fn start_chunkserver(
     if !settings.roles.chunkserver {
         return Ok(None);
     }
-    let who = cairn_chunkserver::Identity {
+    let who = cairn_chunkserver::ChunkserverIdentity {
         cluster: identity.cluster,
         generation: identity.generation,
         node: identity.node,

@@ -8,7 +8,7 @@ use super::problem::{Outcome, Problem, forbidden, not_an_administrator, unauthor
 use super::resource::{self, Query, Resource};
 use super::routes::{Needs, Operation};
 use crate::access_log::RequestLog;
-use crate::context::{GatewayContext, Identity};
+use crate::context::{GatewayContext, RequestIdentity};
 use crate::credentials::AccessKey;
 use crate::s3::of_request;
 use base64::Engine as _;
@@ -26,7 +26,7 @@ pub(crate) async fn authenticate(
     context: &GatewayContext,
     parts: &Parts,
     log: &RequestLog,
-) -> Outcome<(Identity, Option<Link>)> {
+) -> Outcome<(RequestIdentity, Option<Link>)> {
     let mut values = parts.headers.get_all(header::AUTHORIZATION).iter();
     let first = values.next();
     if let Some(link) = Link::of(parts)? {
@@ -51,8 +51,11 @@ pub(crate) async fn authenticate(
 }
 
 /// The caller, with the condition keys of the request. The action follows from the call to the masters.
-fn identity(credential: Option<Arc<AccessKey>>, parts: &Parts) -> Identity {
-    Identity::new(credential, RequestContext { access: None, action: None, owner: None, facts: of_request(parts) })
+fn identity(credential: Option<Arc<AccessKey>>, parts: &Parts) -> RequestIdentity {
+    RequestIdentity::new(
+        credential,
+        RequestContext { access: None, action: None, owner: None, facts: of_request(parts) },
+    )
 }
 
 /// The answer to who must say who they are.
@@ -104,7 +107,7 @@ pub fn parse(text: &str) -> Option<(String, String, &'static str)> {
 /// Whether the caller may request this. The masters authorize it again.
 pub(crate) async fn authorize(
     context: &GatewayContext,
-    identity: &Identity,
+    identity: &RequestIdentity,
     operation: Operation,
     (target, query): (&Resource, &Query),
 ) -> Outcome<()> {
@@ -143,7 +146,12 @@ pub(crate) async fn authorize(
 }
 
 /// Whether the caller may do something with a file that its request names in a document.
-pub(crate) async fn may(context: &GatewayContext, identity: &Identity, path: &FilePath, action: Action) -> Outcome<()> {
+pub(crate) async fn may(
+    context: &GatewayContext,
+    identity: &RequestIdentity,
+    path: &FilePath,
+    action: Action,
+) -> Outcome<()> {
     context.authorize(identity, action, (&path.bucket, Some(path.key.as_str()))).await?;
     Ok(())
 }

@@ -35,7 +35,7 @@ use self::resource::{Query, Resource};
 use self::routes::Operation;
 use crate::access_log::{Api, RequestLog, observe};
 use crate::bucket_log::RequestNotes;
-use crate::context::{GatewayContext, Identity};
+use crate::context::{GatewayContext, RequestIdentity};
 use crate::limits::URI_MAX_BYTES;
 use crate::old_store;
 use crate::upload::IncomingBody;
@@ -50,7 +50,7 @@ use std::sync::Arc;
 /// A request that may be answered.
 struct Call {
     context: Arc<GatewayContext>,
-    identity: Identity,
+    identity: RequestIdentity,
     /// Asks the cluster in the caller's name.
     client: Client,
     headers: HeaderMap,
@@ -195,7 +195,7 @@ async fn dispatch(call: Call, body: IncomingBody, operation: Operation, target: 
 /// Serves GET or HEAD of a file as this API does, for callers outside it.
 pub(crate) async fn read(
     context: Arc<GatewayContext>,
-    identity: Identity,
+    identity: RequestIdentity,
     method: &Method,
     headers: HeaderMap,
     path: FilePath,

@@ -4,7 +4,7 @@
 //! page to page.
 
 use super::{OldBucket, OldStoreError, is_newer};
-use crate::context::{GatewayContext, Identity};
+use crate::context::{GatewayContext, RequestIdentity};
 use crate::import::StoredVersion;
 use crate::kept;
 use crate::limits::OLD_STORE_PAGES_MAX;
@@ -130,7 +130,7 @@ fn choose(pair: Pair, changed: bool, deletes: bool, now_ms: u64) -> Chosen {
 /// the storage classes of the old store's objects.
 pub(crate) async fn list(
     context: &GatewayContext,
-    (client, identity): (&Client, &Identity),
+    (client, identity): (&Client, &RequestIdentity),
     pending: bool,
     mut request: ListRequest,
     classes: &mut Vec<EntryDetails>,

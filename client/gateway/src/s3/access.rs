@@ -9,12 +9,12 @@ use super::operation::{OPERATIONS, Operation};
 use super::request_context::{self, EXPECTED_OWNER};
 use super::signed::SignedRequest;
 use crate::access_log::RequestLog;
-use crate::context::{GatewayContext, Identity};
+use crate::context::{GatewayContext, RequestIdentity};
 use crate::old_store::{self, Fetched};
 use async_trait::async_trait;
 use cairn_common::ids::TenantId;
 use cairn_common::name::BucketName;
-use cairn_common::policy::{Action, Fact};
+use cairn_common::policy::{Action, ConditionKey};
 use cairn_common::wire::master::Right;
 use s3s::S3Result;
 use s3s::access::{S3Access, S3AccessContext};
@@ -66,7 +66,7 @@ impl S3Access for Access {
         asking.facts.extend(told_of_events(context, self.0.options.region()));
         let action = asking.action;
         let log = context.extensions_mut().get::<Arc<RequestLog>>();
-        let identity = Identity::new(credential, asking).noted_by(log.and_then(|log| log.notes()));
+        let identity = RequestIdentity::new(credential, asking).noted_by(log.and_then(|log| log.notes()));
         let owner = dto::stated_owner(context.headers(), EXPECTED_OWNER);
         let path = context.s3_path();
         match (action, path.get_bucket_name().map(BucketName::new)) {
@@ -94,7 +94,7 @@ impl S3Access for Access {
 /// Refuses what the caller may not do, as far as is known now, and a bucket that lacks the expected owner.
 pub(super) async fn must(
     context: &GatewayContext,
-    identity: &Identity,
+    identity: &RequestIdentity,
     action: Action,
     (bucket, name): (&BucketName, Option<&str>),
     owner: Option<TenantId>,
@@ -107,9 +107,9 @@ pub(super) async fn must(
 }
 
 /// What masters put into the events of a request.
-fn told_of_events(context: &mut S3AccessContext<'_>, region: &str) -> [(Fact, String); 2] {
+fn told_of_events(context: &mut S3AccessContext<'_>, region: &str) -> [(ConditionKey, String); 2] {
     let id = context.extensions_mut().get::<Arc<RequestLog>>().map(|log| log.id.clone()).unwrap_or_default();
-    let header = |name: &str| Fact::Header(name.to_owned());
+    let header = |name: &str| ConditionKey::Header(name.to_owned());
     [(header("x-amz-request-id"), id), (header("x-amz-bucket-region"), region.to_owned())]
 }
 
@@ -121,6 +121,6 @@ fn prefix(query: &str) -> String {
 
 /// Operations that their first call to the masters authorizes: reading, which a bucket can make public, and what
 /// a key does to several objects.
-fn is_judged_later(operation: &Operation, identity: &Identity) -> bool {
+fn is_judged_later(operation: &Operation, identity: &RequestIdentity) -> bool {
     matches!(operation.name, "GetObject" | "HeadObject") || (operation.is_batch() && !identity.is_nobody())
 }

@@ -5,7 +5,7 @@ use super::{cors, dto, form, head, lifecycle, logging, notify, website};
 use crate::options::{GatewayOptions, SignatureVersion2};
 use cairn_common::ids::TenantId;
 use cairn_common::name::BucketName;
-use cairn_common::policy::{Action, Context, Fact, Policy, Principal, Resource, Rules, Scope, authorize};
+use cairn_common::policy::{Action, ConditionKey, Context, Policy, Principal, Resource, Rules, Scope, authorize};
 use cairn_common::wire::master::Caller;
 use s3s::dto::{
     AccessControlPolicy, BucketLifecycleConfiguration, BucketLoggingStatus, CORSConfiguration,
@@ -89,7 +89,7 @@ pub(crate) fn policy(data: &[u8]) {
         for action in [Action::GetObject, Action::ListBucket] {
             let resource =
                 Resource { bucket: &bucket, scope: Scope::of(action, Some("a/b/c")), rules: Some(&rules), acl: None };
-            let known = [Fact::SourceIp, Fact::Referer, Fact::UserAgent, Fact::Prefix];
+            let known = [ConditionKey::SourceIp, ConditionKey::Referer, ConditionKey::UserAgent, ConditionKey::Prefix];
             let context = Context::new(known.map(|fact| (fact, "203.0.113.7".to_owned())));
             let _ = authorize(&Principal::new(Caller::Anonymous), action, &resource, &context);
         }

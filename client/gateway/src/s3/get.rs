@@ -38,11 +38,11 @@ const PARTS_LISTED_MAX: i32 = 1_000;
 /// Opens a file with one call to the masters and streams it. The first piece is read before the answer begins, so that a file
 /// that cannot be read is an error and not a broken connection.
 pub(crate) async fn get_object(caller: &Caller, input: GetObjectInput) -> Answer<GetObjectOutput> {
-    let asked = Asked::read(caller, input)?;
+    let asked = ReadRequest::read(caller, input)?;
     if let Some(object) = old_object(caller, &asked, true).await? {
         return Box::pin(relay(caller, &asked, &object)).await;
     }
-    let Asked { path, key, headers, .. } = &asked;
+    let ReadRequest { path, key, headers, .. } = &asked;
     let opened = reading::open(&caller.context, &caller.client, path, asked.options(), key.as_ref(), headers).await;
     let (opened, range) = match opened {
         Ok(opened) => opened,
@@ -65,7 +65,7 @@ pub(crate) async fn get_object(caller: &Caller, input: GetObjectInput) -> Answer
 
 /// What the old store of the bucket has, if that counts and is to be answered from there: without its bytes, or because it takes a while to fetch them. All else is
 /// here when this returns.
-async fn old_object(caller: &Caller, asked: &Asked<'_>, reads: bool) -> S3Result<Option<OldObject>> {
+async fn old_object(caller: &Caller, asked: &ReadRequest<'_>, reads: bool) -> S3Result<Option<OldObject>> {
     if asked.version.is_some() {
         return Ok(None);
     }
@@ -93,7 +93,7 @@ async fn old_object(caller: &Caller, asked: &Asked<'_>, reads: bool) -> S3Result
 }
 
 /// Answers with the bytes of an object of the old store.
-async fn relay(caller: &Caller, asked: &Asked<'_>, object: &OldObject) -> Answer<GetObjectOutput> {
+async fn relay(caller: &Caller, asked: &ReadRequest<'_>, object: &OldObject) -> Answer<GetObjectOutput> {
     let info = &object.info;
     let (range, (start, end)) = asked.wanted_of(info)?;
     let rest = object.read((start, end)).await.map_err(error::old_store)?;
@@ -105,7 +105,7 @@ async fn relay(caller: &Caller, asked: &Asked<'_>, object: &OldObject) -> Answer
 
 /// As GetObject, without the bytes.
 pub(crate) async fn head_object(caller: &Caller, input: HeadObjectInput) -> Answer<HeadObjectOutput> {
-    let asked = Asked::read(caller, as_get(input))?;
+    let asked = ReadRequest::read(caller, as_get(input))?;
     let (info, range, bytes, parts) = match look(caller, &asked).await {
         Ok(found) => found,
         Err(problem) => return Err(asked.dated(caller, problem).await),
@@ -142,7 +142,7 @@ const SANDBOX: &str =
     "sandbox allow-downloads allow-forms allow-modals allow-popups allow-popups-to-escape-sandbox allow-scripts";
 
 /// What GetObject and HeadObject ask for.
-struct Asked<'a> {
+struct ReadRequest<'a> {
     path: FilePath,
     version: Option<VersionId>,
     condition: Condition,
@@ -156,9 +156,9 @@ struct Asked<'a> {
     headers: &'a HeaderMap,
 }
 
-impl<'a> Asked<'a> {
-    fn read(caller: &'a Caller, input: GetObjectInput) -> S3Result<Asked<'a>> {
-        Ok(Asked {
+impl<'a> ReadRequest<'a> {
+    fn read(caller: &'a Caller, input: GetObjectInput) -> S3Result<ReadRequest<'a>> {
+        Ok(ReadRequest {
             path: dto::path(&input.bucket, &input.key)?,
             version: dto::version(input.version_id.as_deref())?,
             condition: ConditionHeaders::S3.of_read(&caller.headers).map_err(error::tags)?,
@@ -297,7 +297,7 @@ fn not_modified(headers: HeaderMap) -> S3Error {
 }
 
 /// A version, which of its bytes are asked for, where they begin and end, and what is known of their part, without reading them.
-async fn look(caller: &Caller, asked: &Asked<'_>) -> S3Result<(FileInfo, GetRange, (u64, u64), PartsInRange)> {
+async fn look(caller: &Caller, asked: &ReadRequest<'_>) -> S3Result<(FileInfo, GetRange, (u64, u64), PartsInRange)> {
     if let Some(OldObject { info, .. }) = old_object(caller, asked, false).await? {
         let (range, bytes) = asked.wanted_of(&info)?;
         return Ok((info, range, bytes, PartsInRange::default()));

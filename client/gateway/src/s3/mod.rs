@@ -64,7 +64,7 @@ pub(crate) use rest_name::{in_capitals, rest_name};
 use self::head::{RequestAuth, Signer};
 use self::host::BaseDomains;
 use self::operation::{BodyKind, Operation, Query};
-use self::render::Asked;
+use self::render::ErrorContext;
 use self::signed::SignedRequest;
 use self::upload_body::PendingBody;
 use self::xml_body::{DocumentKind, XmlBody};
@@ -136,7 +136,7 @@ async fn serve(State(door): State<Arc<S3State>>, request: Request) -> Response {
 /// Answers CORS preflights; for other requests, tells scripts whether they may see the response.
 async fn receive(door: &S3State, request: Request, log: Arc<RequestLog>) -> Response {
     let (parts, body) = request.into_parts();
-    let (script, asked) = (CrossOrigin::of(&parts, &door.domains), Asked::of(&parts, &door.domains));
+    let (script, asked) = (CrossOrigin::of(&parts, &door.domains), ErrorContext::of(&parts, &door.domains));
     if let Some(notes) = log.notes()
         && let Some(Ok(bucket)) = asked.bucket.as_deref().map(BucketName::new)
     {

@@ -77,7 +77,7 @@ pub(crate) fn answer(answer: Result<HttpResponse, HttpError>, region: &str, log:
 struct ErrorDocument(String);
 
 /// What an error repeats of its request, so that programs know what it is about.
-pub(crate) struct Asked {
+pub(crate) struct ErrorContext {
     is_read: bool,
     pub(super) bucket: Option<String>,
     pub(super) key: Option<String>,
@@ -100,9 +100,9 @@ const CONDITIONS: [&str; 9] = [
     "x-amz-copy-source-If-Modified-Since",
 ];
 
-impl Asked {
+impl ErrorContext {
     /// Records a request.
-    pub(crate) fn of(parts: &Parts, domains: &BaseDomains) -> Asked {
+    pub(crate) fn of(parts: &Parts, domains: &BaseDomains) -> ErrorContext {
         let host = parts.headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
         let path = percent_decode_str(parts.uri.path().trim_start_matches('/')).decode_utf8_lossy().into_owned();
         let (bucket, key) = match (domains.bucket(host), path.split_once('/')) {
@@ -111,7 +111,7 @@ impl Asked {
             (None, None) => (path, String::new()),
         };
         let is_stated = |name: &&&str| parts.headers.keys().any(|sent| sent.as_str().eq_ignore_ascii_case(name));
-        Asked {
+        ErrorContext {
             is_read: matches!(parts.method, Method::GET | Method::HEAD),
             bucket: Some(bucket).filter(|bucket| !bucket.is_empty()),
             key: Some(key).filter(|key| !key.is_empty()),

@@ -8,7 +8,7 @@ use super::head::pairs;
 use super::operation::Operation;
 use super::signed::SignedRequest;
 use cairn_common::listen::Peer;
-use cairn_common::policy::{Action, Fact, HEADERS};
+use cairn_common::policy::{Action, ConditionKey, HEADERS};
 use cairn_common::wire::master::RequestContext;
 use http::request::Parts;
 use http::{HeaderMap, HeaderName};
@@ -51,12 +51,12 @@ pub(crate) fn of_operation(
     let headers = signed.as_ref().map_or(context.headers(), |signed| &signed.headers);
     let mut facts = of_connection(peer);
     let mut know = |fact, value: Option<String>| facts.extend(value.map(|value| (fact, value)));
-    know(Fact::Prefix, in_query("prefix"));
-    know(Fact::Delimiter, in_query("delimiter"));
-    know(Fact::Referer, header(headers, "referer"));
-    know(Fact::UserAgent, header(headers, "user-agent"));
+    know(ConditionKey::Prefix, in_query("prefix"));
+    know(ConditionKey::Delimiter, in_query("delimiter"));
+    know(ConditionKey::Referer, header(headers, "referer"));
+    know(ConditionKey::UserAgent, header(headers, "user-agent"));
     for name in headers.keys().map(HeaderName::as_str).filter(|name| HEADERS.contains(name)) {
-        know(Fact::Header(name.to_owned()), header(headers, name));
+        know(ConditionKey::Header(name.to_owned()), header(headers, name));
     }
     if access.is_some() {
         let (signed, version) = match signed.as_ref().and_then(|signed| signed.version_2) {
@@ -64,14 +64,14 @@ pub(crate) fn of_operation(
             None if headers.contains_key(http::header::AUTHORIZATION) => ("REST-HEADER", "AWS4-HMAC-SHA256"),
             None => ("REST-QUERY-STRING", "AWS4-HMAC-SHA256"),
         };
-        know(Fact::AuthType, Some(signed.to_owned()));
-        know(Fact::SignatureVersion, Some(version.to_owned()));
+        know(ConditionKey::AuthType, Some(signed.to_owned()));
+        know(ConditionKey::SignatureVersion, Some(version.to_owned()));
     }
     for (name, value) in header(headers, "x-amz-tagging").map(|tags| pairs(&tags)).unwrap_or_default() {
-        know(Fact::RequestTag(name), Some(value));
+        know(ConditionKey::RequestTag(name), Some(value));
     }
     let action = action(operation, version.is_some());
-    know(Fact::VersionId, version);
+    know(ConditionKey::VersionId, version);
     // A copy has two buckets, each with an owner of its own: their names are compared here.
     let owner = dto::stated_owner(headers, EXPECTED_OWNER).filter(|_| !headers.contains_key("x-amz-copy-source"));
     RequestContext { access: access.map(str::to_owned), action, owner, facts }
@@ -83,15 +83,15 @@ pub(crate) fn anonymous_context(parts: &Parts) -> RequestContext {
 }
 
 /// What every request says, at whatever port.
-pub(crate) fn of_request(parts: &Parts) -> Vec<(Fact, String)> {
+pub(crate) fn of_request(parts: &Parts) -> Vec<(ConditionKey, String)> {
     let mut facts = of_connection(parts.extensions.get::<Peer>().copied());
-    let told = [(Fact::Referer, "referer"), (Fact::UserAgent, "user-agent")];
+    let told = [(ConditionKey::Referer, "referer"), (ConditionKey::UserAgent, "user-agent")];
     facts.extend(told.into_iter().filter_map(|(fact, name)| Some((fact, header(&parts.headers, name)?))));
     facts
 }
 
 /// What a connection says.
-pub(crate) fn of_connection(peer: Option<Peer>) -> Vec<(Fact, String)> {
+pub(crate) fn of_connection(peer: Option<Peer>) -> Vec<(ConditionKey, String)> {
     peer.map(Peer::facts).unwrap_or_default()
 }
 

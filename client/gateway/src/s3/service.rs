@@ -12,7 +12,7 @@ use super::{
 };
 use crate::access_log::RequestLog;
 use crate::bucket_log::{OtherObject, RequestNotes};
-use crate::context::{GatewayContext, Identity};
+use crate::context::{GatewayContext, RequestIdentity};
 use crate::import::origin;
 use crate::old_store::{self, Fetched};
 use async_trait::async_trait;
@@ -50,7 +50,7 @@ pub(crate) struct Caller {
     pub(crate) context: Arc<GatewayContext>,
     /// Whether it came over TLS.
     pub(crate) is_secure: bool,
-    identity: Identity,
+    identity: RequestIdentity,
     arrival: Option<PendingBody>,
     document: Option<BodyFailure>,
     renames: bool,
@@ -167,7 +167,7 @@ impl Service {
 
     fn caller<T>(&self, mut request: S3Request<T>) -> S3Result<(Caller, T)> {
         // Put there by the check of the rights, without which no operation is called.
-        let identity = request.extensions.remove::<Identity>().ok_or_else(denied)?;
+        let identity = request.extensions.remove::<RequestIdentity>().ok_or_else(denied)?;
         let signed = request.extensions.remove::<Arc<SignedRequest>>().and_then(Arc::into_inner).ok_or_else(denied)?;
         let mut client = self.context.client_of(&identity);
         if let Some(header) = signed.headers.get(origin::HEADER) {

@@ -9,7 +9,7 @@ mod host;
 mod page;
 
 use crate::access_log::{Api, RequestLog, observe};
-use crate::context::{GatewayContext, Identity};
+use crate::context::{GatewayContext, RequestIdentity};
 use crate::kept;
 use crate::limits::URI_MAX_BYTES;
 use crate::native::{self, Outcome, Problem};
@@ -63,7 +63,7 @@ async fn answer(context: Arc<GatewayContext>, parts: Parts, log: &RequestLog) ->
         notes.set_subject(&bucket, Some(key.as_str()).filter(|key| !key.is_empty()));
     }
     let script = CrossOrigin::to(&parts, || Some(bucket.clone()));
-    let visitor = Identity::new(None, anonymous_context(&parts)).noted_by(log.notes());
+    let visitor = RequestIdentity::new(None, anonymous_context(&parts)).noted_by(log.notes());
     let visit = WebsiteRequest { context, parts, visitor, host, bucket };
     let (index, error, rules) = match &*website {
         Website::Elsewhere { host, scheme } => return visit.elsewhere(host, *scheme),
@@ -93,7 +93,7 @@ async fn find(context: &GatewayContext, host: &str) -> Outcome<Option<(BucketNam
 struct WebsiteRequest {
     context: Arc<GatewayContext>,
     parts: Parts,
-    visitor: Identity,
+    visitor: RequestIdentity,
     /// Without its port.
     host: String,
     bucket: BucketName,

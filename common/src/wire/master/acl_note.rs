@@ -4,7 +4,7 @@
 //! encoded in one that says it. As a value, one could be nested in another, without end.
 
 use super::{MasterError, MasterReply, RequestContext};
-use crate::policy::Fact;
+use crate::policy::ConditionKey;
 use crate::wire::{decode, encode};
 
 /// No header of any request: no policy speaks of it.
@@ -13,12 +13,12 @@ const NOTE: &str = "x-amz-acl-required";
 impl RequestContext {
     /// Asks for the note with the answer, if there is something to note.
     pub fn ask_for_acl_note(&mut self) {
-        self.facts.push((Fact::Header(NOTE.to_owned()), String::new()));
+        self.facts.push((ConditionKey::Header(NOTE.to_owned()), String::new()));
     }
 
     /// Whether it was asked for.
     pub fn wants_acl_note(&self) -> bool {
-        self.facts.iter().any(|(fact, _)| matches!(fact, Fact::Header(name) if name == NOTE))
+        self.facts.iter().any(|(fact, _)| matches!(fact, ConditionKey::Header(name) if name == NOTE))
     }
 }
 

@@ -6,7 +6,7 @@
 use super::{FilesPage, MasterReply, PartsPage, RequestContext, UploadsPage, VersionsPage};
 use crate::ids::TenantId;
 use crate::name::Key;
-use crate::policy::Fact;
+use crate::policy::ConditionKey;
 use serde::{Deserialize, Serialize};
 
 /// No header of any request: no policy speaks of it.
@@ -82,11 +82,11 @@ impl From<ListingPage> for MasterReply {
 impl RequestContext {
     /// Requests that listings are answered with [`MasterReply::Detailed`].
     pub fn ask_for_details(&mut self) {
-        self.facts.push((Fact::Header(WANTED.to_owned()), String::new()));
+        self.facts.push((ConditionKey::Header(WANTED.to_owned()), String::new()));
     }
 
     /// Whether that was requested.
     pub fn wants_details(&self) -> bool {
-        self.facts.iter().any(|(fact, _)| matches!(fact, Fact::Header(name) if name == WANTED))
+        self.facts.iter().any(|(fact, _)| matches!(fact, ConditionKey::Header(name) if name == WANTED))
     }
 }

@@ -21,7 +21,7 @@ use crate::limits::{AUDIT_ANSWER_MS, AUDIT_RECOUNT_MS, MASTER_ANSWER_MS};
 use crate::membership::Roles;
 use crate::name::{BucketName, FilePath, WebhookName};
 use crate::old_store::OldStore;
-use crate::policy::{Action, Fact};
+use crate::policy::{Action, ConditionKey};
 use crate::version::{VersionId, VersionSelector};
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -112,7 +112,7 @@ pub struct RequestContext {
     /// Whose the bucket must be; of any other's, everything is refused.
     pub owner: Option<TenantId>,
     /// What is known about the request.
-    pub facts: Vec<(Fact, String)>,
+    pub facts: Vec<(ConditionKey, String)>,
 }
 
 /// A request with its actor.

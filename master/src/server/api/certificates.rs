@@ -12,7 +12,7 @@ use cairn_common::ids::NodeId;
 use cairn_common::limits::CERTIFICATE_NAMES_MAX;
 use cairn_common::listen::IssueError;
 use cairn_common::membership::{Membership, NodeState};
-use cairn_common::policy::Fact;
+use cairn_common::policy::ConditionKey;
 use cairn_common::wire::command::{CertificateName, Command, Refusal, SecretChange};
 use cairn_common::wire::master::{Caller, MasterError, MasterReply, RequestContext};
 use std::net::IpAddr;
@@ -31,7 +31,7 @@ impl MasterServer {
         if names.len() > CERTIFICATE_NAMES_MAX {
             return Err(bad(IssueError::Names(names.len())));
         }
-        let source = asking.facts.iter().find(|(fact, _)| *fact == Fact::SourceIp);
+        let source = asking.facts.iter().find(|(fact, _)| *fact == ConditionKey::SourceIp);
         let source = source.and_then(|(_, address)| address.parse::<IpAddr>().ok());
         let names = names.iter().map(|name| name.to_ascii_lowercase());
         let (mut good, wanted): (Vec<_>, Vec<_>) =

@@ -10,7 +10,7 @@ use cairn_common::file::{Attributes, Condition};
 use cairn_common::ids::{BucketId, Domain};
 use cairn_common::name::{BucketName, FilePath};
 use cairn_common::policy::{
-    Acl, Action, Context, Decision, Fact, Policy, Principal, Resource, Rules, Scope, authorize,
+    Acl, Action, ConditionKey, Context, Decision, Policy, Principal, Resource, Rules, Scope, authorize,
 };
 use cairn_common::version::VersionSelector;
 use cairn_common::wire::command::{Command, TagsDigest};
@@ -36,7 +36,7 @@ pub(crate) struct Policies {
 }
 
 /// A key, and what was known about its request.
-type Asked = (String, Vec<(Fact, String)>);
+type Asked = (String, Vec<(ConditionKey, String)>);
 
 impl Policies {
     fn read(&self, id: BucketId, text: String, bucket: &BucketName) -> Arc<Policy> {
@@ -309,7 +309,7 @@ impl MasterServer {
                 context.next_object();
                 context.learn(facts_of(question.request, version));
                 let labels = labels.into_iter().flatten();
-                context.learn(labels.map(|(label, value)| (Fact::ExistingTag(label), value)));
+                context.learn(labels.map(|(label, value)| (ConditionKey::ExistingTag(label), value)));
                 context
             }
         };
@@ -336,7 +336,7 @@ impl MasterServer {
         };
         let Some(path) = path else { return Ok(None) };
         // An advance access check has no version of its own.
-        let stated = question.asking.facts.iter().find(|(fact, _)| *fact == Fact::VersionId);
+        let stated = question.asking.facts.iter().find(|(fact, _)| *fact == ConditionKey::VersionId);
         let stated = stated.and_then(|(_, version)| version.parse().ok()).map(VersionSelector::Version);
         let version = match question.request {
             MasterRequest::CheckAccess { .. } => stated.unwrap_or(demand.version),

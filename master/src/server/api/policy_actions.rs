@@ -2,7 +2,7 @@
 
 use cairn_common::bucket::{BucketChange, Tags};
 use cairn_common::file::Attributes;
-use cairn_common::policy::{Action, Fact, Level};
+use cairn_common::policy::{Action, ConditionKey, Level};
 use cairn_common::version::VersionSelector;
 use cairn_common::wire::command::Command;
 use cairn_common::wire::master::{MasterRequest, RequestContext, Right};
@@ -69,8 +69,8 @@ pub(super) fn looks_at_object(action: Action) -> bool {
 }
 
 /// What is known about a request. What it does counts, whatever a gateway read in an address.
-pub(super) fn condition_values(request: &MasterRequest, asking: &RequestContext) -> BTreeMap<Fact, String> {
-    let mut facts: BTreeMap<Fact, String> = asking.facts.iter().cloned().collect();
+pub(super) fn condition_values(request: &MasterRequest, asking: &RequestContext) -> BTreeMap<ConditionKey, String> {
+    let mut facts: BTreeMap<ConditionKey, String> = asking.facts.iter().cloned().collect();
     let listed = match request {
         MasterRequest::List(list) => Some((&list.prefix, &list.delimiter)),
         MasterRequest::ListVersions(list) => Some((&list.prefix, &list.delimiter)),
@@ -82,26 +82,26 @@ pub(super) fn condition_values(request: &MasterRequest, asking: &RequestContext)
     };
     if let Some((prefix, delimiter)) = listed {
         // Of a request of S3 the gateway knows whether there was such a parameter at all.
-        if asking.action.is_none() || !prefix.is_empty() || facts.contains_key(&Fact::Prefix) {
-            facts.insert(Fact::Prefix, prefix.clone());
+        if asking.action.is_none() || !prefix.is_empty() || facts.contains_key(&ConditionKey::Prefix) {
+            facts.insert(ConditionKey::Prefix, prefix.clone());
         }
-        facts.retain(|fact, value| *fact != Fact::Delimiter || value.is_empty());
-        facts.extend(delimiter.iter().map(|delimiter| (Fact::Delimiter, delimiter.clone())));
+        facts.retain(|fact, value| *fact != ConditionKey::Delimiter || value.is_empty());
+        facts.extend(delimiter.iter().map(|delimiter| (ConditionKey::Delimiter, delimiter.clone())));
     }
     facts
 }
 
 /// What is known about one of the objects of a request: the version, and the labels that it is given.
-pub(super) fn facts_of(request: &MasterRequest, version: VersionSelector) -> Vec<(Fact, String)> {
+pub(super) fn facts_of(request: &MasterRequest, version: VersionSelector) -> Vec<(ConditionKey, String)> {
     let version = match version {
-        VersionSelector::Version(version) => Some((Fact::VersionId, version.to_string())),
+        VersionSelector::Version(version) => Some((ConditionKey::VersionId, version.to_string())),
         VersionSelector::Current | VersionSelector::AsOf(_) => None,
     };
     let tags = match request {
         MasterRequest::Write { command, .. } => labels(command),
         _ => None,
     };
-    let tags = tags.into_iter().flatten().map(|(name, value)| (Fact::RequestTag(name.clone()), value.clone()));
+    let tags = tags.into_iter().flatten().map(|(name, value)| (ConditionKey::RequestTag(name.clone()), value.clone()));
     version.into_iter().chain(tags).collect()
 }
 

@@ -7,7 +7,7 @@ use crate::server::MasterServer;
 use crate::server::webhooks::Requester;
 use cairn_common::name::WebhookName;
 use cairn_common::notify::{Webhook, check_webhook};
-use cairn_common::policy::{Action, Fact, Principal, Scope};
+use cairn_common::policy::{Action, ConditionKey, Principal, Scope};
 use cairn_common::wire::command::{Command, Refusal};
 use cairn_common::wire::master::{MasterError, MasterReply, MasterRequest, RequestContext, Right};
 
@@ -37,14 +37,15 @@ impl MasterServer {
             if !self.webhooks.requests.are_wanted(bucket) {
                 return;
             }
-            let fact =
-                |wanted: &Fact| asking.facts.iter().find(|(fact, _)| fact == wanted).map(|(_, value)| value.clone());
-            if let Some(region) = fact(&Fact::Header(REGION.to_owned())) {
+            let fact = |wanted: &ConditionKey| {
+                asking.facts.iter().find(|(fact, _)| fact == wanted).map(|(_, value)| value.clone())
+            };
+            if let Some(region) = fact(&ConditionKey::Header(REGION.to_owned())) {
                 self.webhooks.requests.set_region(&region);
             }
             let access = who.access().map(str::to_owned);
-            let request = fact(&Fact::Header(REQUEST_ID.to_owned()));
-            let requester = Requester { access, address: fact(&Fact::SourceIp), request };
+            let request = fact(&ConditionKey::Header(REQUEST_ID.to_owned()));
+            let requester = Requester { access, address: fact(&ConditionKey::SourceIp), request };
             self.webhooks.requests.remember(bucket, key, self.seen.stamp(), requester);
         }
     }

@@ -32,10 +32,10 @@ pub(crate) struct SnapshotServer {
     stores: Arc<Stores>,
     clock: Arc<dyn Clock>,
     /// The Raft thread takes this lock at every tick, so no page is read under it.
-    kept: Mutex<BTreeMap<u64, Kept>>,
+    kept: Mutex<BTreeMap<u64, ServedSnapshot>>,
 }
 
-struct Kept {
+struct ServedSnapshot {
     tag: SnapshotTag,
     conf: ConfState,
     made: Duration,
@@ -49,7 +49,7 @@ struct Kept {
     last: Option<PeerReply>,
 }
 
-impl Kept {
+impl ServedSnapshot {
     /// Whether it was given to its end: all that may still come is its last page being asked for again.
     fn is_given(&self) -> bool {
         matches!(self.last, Some(PeerReply::End { .. }))
@@ -61,7 +61,7 @@ impl SnapshotServer {
         SnapshotServer { stores, clock, kept: Mutex::default() }
     }
 
-    fn kept(&self) -> MutexGuard<'_, BTreeMap<u64, Kept>> {
+    fn kept(&self) -> MutexGuard<'_, BTreeMap<u64, ServedSnapshot>> {
         let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
         let now = self.clock.monotonic();
         kept.retain(|_, snapshot| now.saturating_sub(snapshot.asked) < ABANDONED);
@@ -97,13 +97,13 @@ impl SnapshotServer {
             return Err(StoreError::Failed("the state is being given to others already; try again".to_owned()));
         }
         let id = next_id(&kept, now);
-        let snapshot = Kept { for_members: false, ..self.take(id)? };
+        let snapshot = ServedSnapshot { for_members: false, ..self.take(id)? };
         let tag = snapshot.tag.clone();
         kept.insert(id, snapshot);
         Ok(tag)
     }
 
-    fn take(&self, id: u64) -> Result<Kept, StoreError> {
+    fn take(&self, id: u64) -> Result<ServedSnapshot, StoreError> {
         let (sender, pages) = sync_channel(1);
         let (started, begun) = sync_channel(1);
         let store = self.stores.current();
@@ -114,13 +114,13 @@ impl SnapshotServer {
         };
         let now = self.clock.monotonic();
         let (tag, pages) = (SnapshotTag { id, position }, Arc::new(Mutex::new(pages)));
-        Ok(Kept { tag, conf, made: now, for_members: true, asked: now, pages, next: 0, last: None })
+        Ok(ServedSnapshot { tag, conf, made: now, for_members: true, asked: now, pages, next: 0, last: None })
     }
 }
 
 /// Drops what is no longer needed, and returns whether another one fits. While a member that was given a snapshot
 /// catches up, the log behind it is kept, so those of administrators go first.
-fn make_room(kept: &mut BTreeMap<u64, Kept>, now: Duration) -> bool {
+fn make_room(kept: &mut BTreeMap<u64, ServedSnapshot>, now: Duration) -> bool {
     kept.retain(|_, snapshot| now.saturating_sub(snapshot.asked) < IDLE);
     if kept.len() >= KEPT_MAX {
         let given = kept.iter().filter(|(_, snapshot)| snapshot.is_given());
@@ -131,7 +131,7 @@ fn make_room(kept: &mut BTreeMap<u64, Kept>, now: Duration) -> bool {
 }
 
 /// Higher than any before, also than those of an earlier run, as far as time has gone on since.
-fn next_id(kept: &BTreeMap<u64, Kept>, now: Duration) -> u64 {
+fn next_id(kept: &BTreeMap<u64, ServedSnapshot>, now: Duration) -> u64 {
     kept.keys().next_back().map_or(1, |last| last + 1).max(now.as_millis() as u64)
 }
 
@@ -168,9 +168,10 @@ impl SnapshotSource for SnapshotServer {
     fn take(&self) -> Option<TakenSnapshot> {
         let now = self.clock.monotonic();
         let mut kept = self.kept();
-        let is_fresh =
-            |snapshot: &&Kept| snapshot.for_members && snapshot.next == 0 && now.saturating_sub(snapshot.made) < FRESH;
-        let both = |snapshot: &Kept| (snapshot.tag.clone(), snapshot.conf.clone());
+        let is_fresh = |snapshot: &&ServedSnapshot| {
+            snapshot.for_members && snapshot.next == 0 && now.saturating_sub(snapshot.made) < FRESH
+        };
+        let both = |snapshot: &ServedSnapshot| (snapshot.tag.clone(), snapshot.conf.clone());
         let fresh = kept.values().find(is_fresh).map(both);
         let (tag, conf) = match fresh {
             Some(fresh) => fresh,

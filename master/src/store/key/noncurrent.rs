@@ -69,7 +69,7 @@ impl NoncurrentKey {
 }
 
 impl RowKey for NoncurrentKey {
-    const TABLE: Table = Table::History;
+    const TABLE: Table = Table::Noncurrent;
     type Row = NoncurrentRow;
 
     fn encode(&self) -> KeyBytes {

@@ -73,7 +73,7 @@ pub(super) fn database(memory: &RocksMemory) -> Options {
 
 /// Whether rows of a table are mostly read in sequence.
 fn is_scanned(table: Table) -> bool {
-    matches!(table, Table::Current | Table::Segments | Table::History | Table::Past)
+    matches!(table, Table::Current | Table::Segments | Table::Noncurrent | Table::Past)
 }
 
 /// Whether most lookups in a table miss: new keys, new chunks, bodies with one reference.

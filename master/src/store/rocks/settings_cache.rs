@@ -42,10 +42,10 @@ const ROW_BYTES: usize = 96;
 
 /// The rows that were requested so far. `None`: there is no such row.
 #[derive(Default)]
-pub(super) struct SettingsCache(RwLock<Kept>);
+pub(super) struct SettingsCache(RwLock<CachedRows>);
 
 #[derive(Default)]
-struct Kept {
+struct CachedRows {
     edition: u64,
     /// A batch that changes such rows is being written: the edition that a reader sees is unknown.
     is_changing: bool,
@@ -60,7 +60,7 @@ fn is_settled(table: Table, key: &[u8]) -> bool {
     table == Table::System && key.first().is_some_and(|first| KINDS.iter().any(|kind| *kind as u8 == *first))
 }
 
-impl Kept {
+impl CachedRows {
     fn edition(&self) -> CacheVersion {
         (!self.is_changing).then_some(self.edition)
     }
@@ -145,11 +145,11 @@ impl SettingsCache {
         self.read().bytes
     }
 
-    fn read(&self) -> RwLockReadGuard<'_, Kept> {
+    fn read(&self) -> RwLockReadGuard<'_, CachedRows> {
         self.0.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn write(&self) -> RwLockWriteGuard<'_, Kept> {
+    fn write(&self) -> RwLockWriteGuard<'_, CachedRows> {
         self.0.write().unwrap_or_else(PoisonError::into_inner)
     }
 }

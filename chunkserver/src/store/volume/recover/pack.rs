@@ -153,7 +153,7 @@ impl Recovery<'_> {
             }
             RecoveryAction::Quarantine(header, why) => {
                 let bad = QuarantinedRow { length: header.length, why };
-                if changes.set_aside(header.address, at(header.offset), bad)? {
+                if changes.quarantine(header.address, at(header.offset), bad)? {
                     tracing::error!(volume = %self.identity.volume, address = %header.address, ?why, "a record is bad");
                     self.found.damaged += u64::from(why != QuarantineReason::Torn);
                 }

@@ -59,7 +59,7 @@ fn a_pack_with_a_record_that_fails_is_kept() {
     sim.damage(at, 500_000);
     assert_eq!(volume.compact(FIRST).unwrap(), Compaction::Kept);
     assert!(sim.disk.exists(&sim.rig.pack_path(1)).unwrap());
-    assert_eq!(volume.set_aside().unwrap().len(), 1);
+    assert_eq!(volume.quarantined().unwrap().len(), 1);
     assert_eq!(reads(&volume, 0..5)[2], Read::Absent, "the bad copy is not served");
     assert_eq!(volume.compact(FIRST).unwrap(), Compaction::Kept, "and not forgotten");
     // A good replica settles it, and the pack may go.

@@ -220,7 +220,7 @@ fn a_copy_that_rotted_gets_no_receipt_and_is_replaced_by_what_was_sent() {
     assert!(second.position > first.position);
     assert_eq!(read(&volume, &chunk), Read::Right);
     assert_eq!(volume.report().damaged, 1);
-    assert_eq!(volume.set_aside().unwrap(), [], "the bad copy is settled by the good one");
+    assert_eq!(volume.quarantined().unwrap(), [], "the bad copy is settled by the good one");
     check_counts(&sim.index());
 }
 
@@ -234,7 +234,7 @@ fn a_touch_of_a_rotten_copy_gives_nothing() {
     sim.damage(placed.position, 100_000);
     assert_eq!(touch(&volume, chunk.address(), 20).unwrap(), None);
     assert_eq!(read(&volume, &chunk), Read::Absent, "it counts as absent");
-    assert_eq!(volume.set_aside().unwrap(), [(chunk.address(), 200_000)]);
+    assert_eq!(volume.quarantined().unwrap(), [(chunk.address(), 200_000)]);
     assert_eq!(volume.verify(&chunk.address()).unwrap(), None);
 }
 

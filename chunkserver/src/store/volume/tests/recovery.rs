@@ -323,16 +323,16 @@ fn a_damaged_record_before_a_later_group_is_set_aside_and_counted() {
     let volume = sim.start();
     assert_eq!((read(&volume, &chunks[0]), read(&volume, &chunks[1])), (Read::Absent, Read::Right));
     assert_eq!(volume.report().damaged, 1);
-    assert_eq!(volume.set_aside().unwrap(), [(chunks[0].address(), 200_000)]);
+    assert_eq!(volume.quarantined().unwrap(), [(chunks[0].address(), 200_000)]);
     assert_eq!(sim.index().bad(None).unwrap()[0].2.why, QuarantineReason::Damaged);
     put(&volume, &chunks[0]).unwrap();
     assert_eq!(read(&volume, &chunks[0]), Read::Right);
-    assert_eq!(volume.set_aside().unwrap(), []);
+    assert_eq!(volume.quarantined().unwrap(), []);
     drop(volume);
     sim.lose_index();
     let volume = sim.start();
     assert_eq!(read(&volume, &chunks[0]), Read::Right);
-    assert_eq!(volume.set_aside().unwrap(), []);
+    assert_eq!(volume.quarantined().unwrap(), []);
     check_counts(&sim.index());
 }
 
@@ -347,7 +347,7 @@ fn a_record_that_was_torn_inside_its_group_is_skipped_and_the_rest_of_the_group_
     assert_eq!(volume.report().damaged, 0, "nobody got a receipt, most likely");
     assert_eq!(sim.index().bad(None).unwrap()[0].2.why, QuarantineReason::Torn);
     put(&volume, &chunks[0]).unwrap();
-    assert_eq!(volume.set_aside().unwrap(), []);
+    assert_eq!(volume.quarantined().unwrap(), []);
 }
 
 #[test]
@@ -385,7 +385,7 @@ fn a_torn_tail_is_cut_and_overwritten() {
     sim.damage(at[1], 100_000);
     let volume = sim.start();
     assert_eq!((read(&volume, &chunks[0]), read(&volume, &chunks[1])), (Read::Right, Read::Absent));
-    assert_eq!((volume.report().damaged, volume.set_aside().unwrap().len()), (0, 0));
+    assert_eq!((volume.report().damaged, volume.quarantined().unwrap().len()), (0, 0));
     let bytes = sim.disk.read(&sim.rig.pack_path(1)).unwrap();
     assert_eq!(bytes.len(), 5 << 20);
     assert!(bytes[at[1].offset as usize..].iter().all(|byte| *byte == 0), "zeros behind the cut");

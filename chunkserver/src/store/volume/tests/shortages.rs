@@ -62,7 +62,7 @@ fn no_copy_is_condemned_while_no_pack_can_be_opened() {
             sim.disk.heal();
             all_right(&volume, &chunks);
         }
-        assert_eq!((volume.set_aside().unwrap(), volume.report().damaged), (Vec::new(), 0));
+        assert_eq!((volume.quarantined().unwrap(), volume.report().damaged), (Vec::new(), 0));
     }
 }
 
@@ -136,7 +136,7 @@ fn a_start_that_is_short_of_something_changes_nothing() {
         }
         let volume = sim.start();
         all_right(&volume, &chunks);
-        assert_eq!(volume.set_aside().unwrap(), [], "{op:?} {errno:?}");
+        assert_eq!(volume.quarantined().unwrap(), [], "{op:?} {errno:?}");
     }
 }
 
@@ -150,13 +150,13 @@ fn what_was_set_aside_without_reason_is_taken_back() {
     drop(volume);
     sim.damage(positions[3], HEADER_BYTES as u32 + 10);
     let volume = sim.start();
-    assert_eq!(volume.set_aside().unwrap().len(), 4);
+    assert_eq!(volume.quarantined().unwrap().len(), 4);
     // By a read, by a verification, and by another put.
     assert_eq!(read(&volume, &chunks[0]), Read::Right);
     assert!(volume.verify(&chunks[1].address()).unwrap().is_some());
     assert_eq!(put(&volume, &chunks[2]).unwrap().position, positions[2], "nothing is written");
     assert_eq!(read(&volume, &chunks[3]), Read::Absent, "it is really bad");
-    assert_eq!(volume.set_aside().unwrap(), [(chunks[3].address(), 100)]);
+    assert_eq!(volume.quarantined().unwrap(), [(chunks[3].address(), 100)]);
     check_counts(&sim.index());
     // Its last touch is unknown, so it is removed no sooner than what is written now.
     let row = volume.find(&chunks[0].address()).unwrap().unwrap();
@@ -270,7 +270,7 @@ proptest! {
                 }
             }
             prop_assert_eq!(volume.health(), VolumeHealth::Serving);
-            prop_assert_eq!(volume.set_aside().unwrap(), []);
+            prop_assert_eq!(volume.quarantined().unwrap(), []);
         }
         sim.disk.heal();
         put(&volume, &made(100)).unwrap();

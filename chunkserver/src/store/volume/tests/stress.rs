@@ -85,6 +85,6 @@ fn threads_find_what_they_wrote_and_removed_over_compactions_and_restarts() {
             }
         }
         assert_eq!(volume.report().damaged, 0);
-        assert_eq!(volume.set_aside().unwrap(), []);
+        assert_eq!(volume.quarantined().unwrap(), []);
     }
 }

@@ -4,7 +4,7 @@ use super::clock::MachineClock;
 use super::masters::{Masters, MastersOf};
 use super::network::{Links, Network, Reach};
 use super::record::Event;
-use crate::start::{Chunkserver, ChunkserverConfig, ChunkserverSeams, DiskConfig, Identity};
+use crate::start::{Chunkserver, ChunkserverConfig, ChunkserverIdentity, ChunkserverSeams, DiskConfig};
 use crate::store::index::{Indexes, MemoryIndexes, ScanStart};
 use crate::testing::{NoNetwork, cluster_key};
 use crate::upkeep::UpkeepSettings;
@@ -189,8 +189,13 @@ impl Machine {
         };
         let id = self.id;
         let key = cluster_key().node_key(Generation(1), id);
-        let identity =
-            Identity { cluster: ClusterId([1; 16]), generation: Generation(1), node: id, key, key_id: KeyId(1) };
+        let identity = ChunkserverIdentity {
+            cluster: ClusterId([1; 16]),
+            generation: Generation(1),
+            node: id,
+            key,
+            key_id: KeyId(1),
+        };
         let disk = |path: &str| DiskConfig { path: path.into(), capacity_bytes: Some(VOLUME_BYTES) };
         let config = ChunkserverConfig {
             disks: vec![disk("/disk-1"), disk("/disk-2")],

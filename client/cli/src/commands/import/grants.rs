@@ -74,12 +74,12 @@ const MINOR: [&str; 6] = [
 ];
 
 /// Where a grant holds: bucket (empty: all of them) and prefix.
-type Place = (String, String);
+type GrantScope = (String, String);
 
 /// What these policies, each with its name, allow a user together.
 pub(super) fn granted<'a>(policies: impl IntoIterator<Item = (&'a str, &'a Value)>, user: &str) -> Granted {
     let mut left_out = BTreeSet::new();
-    let (mut allowed, mut denied) = (BTreeMap::<Place, Rights>::new(), Vec::new());
+    let (mut allowed, mut denied) = (BTreeMap::<GrantScope, Rights>::new(), Vec::new());
     for (name, policy) in policies {
         let Ok(document) = Document::deserialize(policy) else {
             left_out.insert(format!("policy {name} cannot be read"));
@@ -134,7 +134,7 @@ pub(super) fn granted<'a>(policies: impl IntoIterator<Item = (&'a str, &'a Value
             }
         }
     }
-    let grant = |((bucket, prefix), rights): (Place, Rights)| {
+    let grant = |((bucket, prefix), rights): (GrantScope, Rights)| {
         let bucket = if bucket.is_empty() { None } else { Some(BucketName::new(&bucket).ok()?) };
         (rights != Rights::default()).then_some(Grant { bucket, prefix, rights })
     };
@@ -194,7 +194,7 @@ impl Statement {
     }
 
     /// The place that a resource stands for, and which of the rights it gives there. `None`: no grant has such a place, or such a condition.
-    fn place(&self, resource: &str, rights: Rights, user: &str) -> Option<(Place, Rights)> {
+    fn place(&self, resource: &str, rights: Rights, user: &str) -> Option<(GrantScope, Rights)> {
         let resource = named(resource, user);
         let (bucket, key) = resource.split_once('/').map_or((resource.as_str(), None), |(b, k)| (b, Some(k)));
         let bucket = if bucket == "*" { "" } else { bucket };

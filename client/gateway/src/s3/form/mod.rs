@@ -17,7 +17,7 @@ use super::signature_v2;
 use super::{acl, cors, dto, encryption, expect, put, tagging};
 use crate::access_log::RequestLog;
 use crate::checksum::Algorithm;
-use crate::context::{GatewayContext, Identity};
+use crate::context::{GatewayContext, RequestIdentity};
 use crate::credentials::AccessKey;
 use crate::limits::PRESIGN_MAX_S;
 use crate::options::SignatureVersion2;
@@ -30,7 +30,7 @@ use cairn_client::PutOptions;
 use cairn_common::limits::{CLOCK_SKEW_MS, KEY_MAX_BYTES, PART_MAX_BYTES};
 use cairn_common::listen::Peer;
 use cairn_common::name::{BucketName, FilePath, NameError};
-use cairn_common::policy::{Action, Fact, HEADERS};
+use cairn_common::policy::{Action, ConditionKey, HEADERS};
 use cairn_common::wire::command::Committed;
 use cairn_common::wire::master::RequestContext;
 use http::request::Parts;
@@ -105,7 +105,7 @@ pub(super) async fn post(
     }
     let length = permission.length;
     let request_context = request_context(parts, &permission, &fields, &attributes.tags);
-    let identity = Identity::new(permission.credential, request_context).noted_by(log.notes());
+    let identity = RequestIdentity::new(permission.credential, request_context).noted_by(log.notes());
     if let Some(notes) = log.notes() {
         notes.set_subject(&path.bucket, Some(path.key.as_str()));
         notes.set_requester(identity.key.principal.tenant);
@@ -283,18 +283,18 @@ fn request_context(
 ) -> RequestContext {
     let mut facts = of_connection(parts.extensions.get::<Peer>().copied());
     let header = |name: HeaderName| Some(String::from_utf8_lossy(parts.headers.get(name)?.as_bytes()).into_owned());
-    facts.extend(header(header::REFERER).map(|value| (Fact::Referer, value)));
-    facts.extend(header(header::USER_AGENT).map(|value| (Fact::UserAgent, value)));
+    facts.extend(header(header::REFERER).map(|value| (ConditionKey::Referer, value)));
+    facts.extend(header(header::USER_AGENT).map(|value| (ConditionKey::UserAgent, value)));
     for name in HEADERS {
         let field = if *name == "x-amz-acl" { "acl" } else { name };
         let value = fields.get(field).or_else(|| fields.get(*name));
-        facts.extend(value.map(|value| (Fact::Header((*name).to_owned()), value.clone())));
+        facts.extend(value.map(|value| (ConditionKey::Header((*name).to_owned()), value.clone())));
     }
-    facts.extend(tags.iter().map(|(name, value)| (Fact::RequestTag(name.clone()), value.clone())));
+    facts.extend(tags.iter().map(|(name, value)| (ConditionKey::RequestTag(name.clone()), value.clone())));
     let access = permission.credential.as_ref().and_then(|key| key.principal.access()).map(str::to_owned);
     if access.is_some() {
-        facts.push((Fact::AuthType, "POST".to_owned()));
-        facts.push((Fact::SignatureVersion, permission.version.to_owned()));
+        facts.push((ConditionKey::AuthType, "POST".to_owned()));
+        facts.push((ConditionKey::SignatureVersion, permission.version.to_owned()));
     }
     let owner = fields.get("x-amz-expected-bucket-owner").map(|owner| dto::tenant_of(owner));
     RequestContext { access, action: Some(Action::PutObject), owner, facts }

@@ -12,21 +12,21 @@ use super::job::VolumeOp;
 use super::read::{self, ReadError};
 use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::Stamp;
-use cairn_common::limits::{CLOCK_SKEW_MS, SET_ASIDE_KNOWN_MAX};
+use cairn_common::limits::{CLOCK_SKEW_MS, QUARANTINED_KNOWN_MAX};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 
 /// What is known of quarantined records.
-pub(super) struct SetAside {
+pub(super) struct Quarantine {
     /// Whether there may be any. Almost always there are none, and the index is not asked.
     any: AtomicBool,
     /// Those that were found bad in this run.
     bad: Mutex<Lru<(ChunkAddress, Position), ()>>,
 }
 
-impl SetAside {
-    pub(super) fn new(any: bool) -> SetAside {
-        SetAside { any: AtomicBool::new(any), bad: Mutex::new(Lru::new(SET_ASIDE_KNOWN_MAX)) }
+impl Quarantine {
+    pub(super) fn new(any: bool) -> Quarantine {
+        Quarantine { any: AtomicBool::new(any), bad: Mutex::new(Lru::new(QUARANTINED_KNOWN_MAX)) }
     }
 
     /// Records changes that were written.
@@ -50,16 +50,16 @@ impl Volume {
     /// Rereads quarantined records of a chunk with no good replica here. Returns whether it has one now. Blocks on the disk.
     pub(super) fn take_back(&self, address: &ChunkAddress) -> Result<bool, ReadError> {
         let shared = &self.shared;
-        if !shared.set_aside.any.load(Ordering::Acquire) {
+        if !shared.quarantine.any.load(Ordering::Acquire) {
             return Ok(false);
         }
         for (_, position, bad) in shared.ask_index(|index| index.bad(Some(address)))?.into_iter().rev() {
-            if shared.set_aside.is_known_bad(*address, position) {
+            if shared.quarantine.is_known_bad(*address, position) {
                 continue;
             }
             let row = ChunkRow { position, length: bad.length, touched: Stamp::ZERO, verified_ms: 0 };
             let Some(record) = read::read_again(shared, address, &row)? else {
-                shared.set_aside.found_bad(*address, position);
+                shared.quarantine.found_bad(*address, position);
                 continue;
             };
             // Its last touch was lost with its row; it may have been just now.
