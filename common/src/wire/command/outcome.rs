@@ -226,7 +226,7 @@ pub enum Refusal {
         /// Length of the source, in bytes.
         length: u64,
     },
-    /// More than a batch may have, or an atomic rename across buckets.
+    /// More than a batch may have, or an atomic rename across buckets. Its text is stored, like that of `Invalid`.
     #[error("{0}")]
     Unsupported(String),
     /// No such node, or it was removed. Neither this nor any other refusal shows the number: it may be the name of another node.
@@ -289,7 +289,7 @@ pub enum Refusal {
     /// The cluster was made already, or not yet.
     #[error("the cluster is initialised already")]
     AlreadyInitialised,
-    /// A value out of its range.
+    /// A value out of its range. The state machine stores this text, so rewording it needs a feature level (docs/formats.md).
     #[error("{0}")]
     Invalid(String),
     /// The cluster has as many sessions as it may; some will end.
