@@ -219,7 +219,10 @@ fn advice_on(refusal: &Refusal) -> Option<String> {
         Refusal::NoSuchSnapshot { bucket, .. } | Refusal::SnapshotExists { bucket, .. } => {
             return Some(format!("see which there are: cairn snap ls {bucket}"));
         }
-        Refusal::ConditionFailed { .. } | Refusal::Locked { .. } => "check the current state (cairn stat), then decide",
+        Refusal::ConditionFailed { .. } => {
+            "with --no-clobber: it exists already. Otherwise it was changed meanwhile: check it with cairn stat"
+        }
+        Refusal::Locked { .. } => "check the current state (cairn stat), then decide",
         Refusal::QuotaBytes { .. } | Refusal::QuotaFiles { .. } => SEE_QUOTA,
         Refusal::NoSuchUpload(_) => "see which there are: cairn uploads ls",
         Refusal::NodeExists(name) => {
