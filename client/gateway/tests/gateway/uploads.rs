@@ -72,6 +72,7 @@ async fn a_file_is_sent_in_pieces_and_appears_with_the_last() {
     let last = send(&gateway, patch(&at, sent, &body[sent..])).await;
     assert_eq!((last.status, last.header("x-replicas-durable")), (204, "1"));
     assert_eq!(last.header("content-location"), FILE);
+    assert_eq!(last.header("location"), FILE);
     let read = read(&gateway).await;
     assert_eq!((read.status, &read.body), (200, &body));
     assert_eq!((read.header("content-type"), read.header("x-meta-author")), ("text/plain", "Zoë"));

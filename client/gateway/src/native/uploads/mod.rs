@@ -302,7 +302,10 @@ fn too_long(room: u64) -> Problem {
 /// The answer about an upload that is a file: with its receipt.
 fn done(mut headers: HeaderMap, path: &FilePath, committed: &Committed) -> HeaderMap {
     headers.extend(representation::of_commit(committed, None));
-    headers.extend(HeaderValue::from_str(&location(path)).map(|at| (header::CONTENT_LOCATION, at)));
+    if let Ok(at) = HeaderValue::from_str(&location(path)) {
+        // 0.1.0 sent the first and documented the second.
+        headers.extend([(header::CONTENT_LOCATION, at.clone()), (header::LOCATION, at)]);
+    }
     headers
 }
 
