@@ -493,7 +493,7 @@ fn a_closed_standard_input_replaces_nothing_and_a_wrong_address_is_named() {
     let (code, told) = exit(&cluster, &["ls", "--masters", "localhost:7070"]);
     assert!(code == Some(2) && told.contains("http://HOST:PORT"), "{told}");
     let (code, told) = exit(&cluster, &["ls", "abc", "--at", "2020-01-02"]);
-    assert!(code == Some(5) && told.contains("no history and no snapshot"), "a day is a time: {code:?} {told}");
+    assert!(code == Some(5) && told.contains("does not reach back"), "a day is a time: {code:?} {told}");
     cluster.wipe().unwrap();
 }
 

@@ -140,7 +140,7 @@ pub(crate) fn conflict(detail: impl Into<String>) -> Problem {
 
 /// The caller has no admin rights.
 pub(crate) fn not_an_administrator() -> Problem {
-    let detail = "Your access key has no admin rights. `cairn admin key create NAME --admin` creates one that has.";
+    let detail = "Your access key has no admin rights on the cluster. `cairn admin key create NAME --admin` creates one that has.";
     Problem::new(StatusCode::FORBIDDEN, "forbidden", "Access denied", detail)
 }
 

@@ -369,7 +369,7 @@ pub enum Refusal {
     #[error("the settings of bucket {0} were changed meanwhile")]
     BucketChanged(BucketName),
     /// What is asked for is older than what is kept of the bucket's past.
-    #[error("bucket {0} has no history and no snapshot for that time")]
+    #[error("the history of bucket {0} does not reach back to that time, and no snapshot was made then")]
     TooLongAgo(BucketName),
     /// The name is taken.
     #[error("bucket {bucket} has a snapshot {name} already")]
