@@ -63,8 +63,13 @@ pub(super) fn tell(
         Setting::Encryption => "objects could be stored unencrypted. Give Cairn the key (docs/encryption.md)",
         Setting::Versioning => "versions would replace each other. Mend that",
         _ => {
-            let failure = Failure::new(Exit::Unsupported, format!("its {name} does not come along: {failure}"));
-            let advice = format!("set it yourself, then repeat this with --without {name}");
+            let advice = if setting == Setting::ObjectLock && failure.code == "InvalidBucketState" {
+                let bucket = &importer.target.name;
+                format!("locked objects need it: cairn bucket set {bucket} --versioning on, then repeat this")
+            } else {
+                format!("set it yourself, then repeat this with --without {name}")
+            };
+            let failure = Failure::new(Exit::Unsupported, format!("its {name} is not copied: {failure}"));
             return tally.tell(session, failure.at(&importer.source).advise(advice));
         }
     };
