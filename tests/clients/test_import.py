@@ -155,15 +155,15 @@ def test_a_bucket_that_is_here_gets_locks_also_without_a_default_retention(store
 
 def test_locked_objects_wait_for_versioning_and_the_advice_says_so(stores):
     old, new = (store.boto3() for store in stores)
-    old.create_bucket(Bucket="plain", ObjectLockEnabledForBucket=True)
-    old.put_object(Bucket="plain", Key="k", Body=b"1", ObjectLockLegalHoldStatus="ON")
-    new.create_bucket(Bucket="plain")
-    code, lines = import_bucket(stores, f"{stores[0].s3}/plain", "--current", check=False)
-    assert code != 0 and "cairn bucket set plain --versioning on" in json.dumps(lines)
-    assert "Contents" not in new.list_objects_v2(Bucket="plain")
-    stores[1].cli("bucket", "set", "plain", "--versioning", "on")
-    import_bucket(stores, f"{stores[0].s3}/plain", "--current")
-    assert new.head_object(Bucket="plain", Key="k")["ObjectLockLegalHoldStatus"] == "ON"
+    old.create_bucket(Bucket="unversioned", ObjectLockEnabledForBucket=True)
+    old.put_object(Bucket="unversioned", Key="k", Body=b"1", ObjectLockLegalHoldStatus="ON")
+    new.create_bucket(Bucket="unversioned")
+    code, lines = import_bucket(stores, f"{stores[0].s3}/unversioned", "--current", check=False)
+    assert code != 0 and "cairn bucket set unversioned --versioning on" in json.dumps(lines)
+    assert "Contents" not in new.list_objects_v2(Bucket="unversioned")
+    stores[1].cli("bucket", "set", "unversioned", "--versioning", "on")
+    import_bucket(stores, f"{stores[0].s3}/unversioned", "--current")
+    assert new.head_object(Bucket="unversioned", Key="k")["ObjectLockLegalHoldStatus"] == "ON"
 
 
 def test_objects_without_a_lock_get_none_in_any_pass(stores):
