@@ -379,8 +379,8 @@ mod tests {
     #[test]
     fn a_chunkserver_that_does_not_answer_holds_no_copies() {
         let state = |answering| copies((answering, 3), 3).0;
-        assert_eq!(state(3), (CheckState::Ok, "3 chunkservers answer, for 3 copies".to_owned()));
-        assert_eq!(state(2), (CheckState::Warn, "2 of 3 chunkservers answer, for 3 copies".to_owned()));
+        assert_eq!(state(3), (CheckState::Ok, "3 chunkservers answer, for 3 replicas".to_owned()));
+        assert_eq!(state(2), (CheckState::Warn, "2 of 3 chunkservers answer, for 3 replicas".to_owned()));
         assert_eq!(state(1).0, CheckState::Fail, "no upload has its quorum");
     }
 
