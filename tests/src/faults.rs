@@ -98,6 +98,9 @@ impl LoopDisk {
 
     /// Mounts it.
     pub fn mount(&mut self) -> Result<()> {
+        // A container that started meanwhile has a copy of the last mount, and `mount` would return that file system as it was left:
+        // without power, say. Removing the mount point detaches it in all namespaces (mount_namespaces(7)).
+        let _ = std::fs::remove_dir(&self.at);
         std::fs::create_dir_all(&self.at)?;
         run("mount", &["-o".as_ref(), "loop".as_ref(), self.image.as_os_str(), self.at.as_os_str()])?;
         self.mounted = true;

@@ -5,7 +5,8 @@ use cairn_tests::faults::{LoopDisk, drop_caches};
 use cairn_tests::settings::{by_effort, report, seed};
 use cairn_tests::suites::power;
 use std::fs::File;
-use std::io::Write as _;
+use std::io::{Read as _, Write as _};
+use std::process::{Command, Stdio};
 
 /// The tool itself: without it the other test would prove nothing.
 #[test]
@@ -20,6 +21,14 @@ fn a_power_cut_loses_what_was_not_synced_and_nothing_else() {
             file.sync_all().unwrap();
         }
     };
+    // Like a container of another suite, this has a copy of the mount, until its input is closed.
+    let mut container = Command::new("unshare")
+        .args(["--mount", "sh", "-c", "echo; cat"])
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    container.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
     write("synced", true);
     File::open(at("")).unwrap().sync_all().unwrap();
     write("unsynced", false);
@@ -30,6 +39,7 @@ fn a_power_cut_loses_what_was_not_synced_and_nothing_else() {
     disk.mount().unwrap();
     assert_eq!(std::fs::read(at("synced")).unwrap(), b"bytes");
     assert!(!at("unsynced").exists() && !at("renamed").exists());
+    container.wait().unwrap();
     disk.unmount().unwrap();
     drop_caches().unwrap();
     drop(disk);
