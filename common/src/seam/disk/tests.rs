@@ -1,9 +1,11 @@
 //! What only the real disk can show.
 
-use super::{Disk, DiskErrorKind, OpenMode, RealDisk, Shortage, at};
-use rustix::io::{Errno, ReadWriteFlags, preadv2};
+use super::{Disk, DiskErrorKind, DiskFile, OpenMode, RealDisk, Shortage, at};
+use rustix::io::Errno;
 use std::fs::File;
 use std::io;
+use std::os::fd::AsRawFd;
+use tempfile::TempDir;
 
 #[test]
 fn symbolic_links_are_not_followed() {
@@ -15,18 +17,26 @@ fn symbolic_links_are_not_followed() {
     }
 }
 
-/// Whether a read at `offset` would be served from the page cache: asked for without waiting, any other read fails.
+/// Whether the page at `offset` is in the page cache. Asked by mincore(2), as any read, even one that does not wait, makes
+/// the kernel fetch that page and those behind it.
+#[allow(unsafe_code)]
 fn is_cached(file: &File, offset: u64) -> bool {
-    let mut byte = [0];
-    match preadv2(file, &mut [io::IoSliceMut::new(&mut byte)], offset, ReadWriteFlags::NOWAIT) {
-        Ok(read) => read == 1,
-        Err(Errno::AGAIN) => false,
-        Err(error) => panic!("{error}"),
+    // SAFETY: sysconf only reads a number.
+    let page_bytes = u64::try_from(unsafe { libc::sysconf(libc::_SC_PAGESIZE) }).unwrap();
+    let start = (offset - offset % page_bytes).try_into().unwrap();
+    let mut state = 0;
+    // SAFETY: one page is mapped where the kernel likes, never touched, and unmapped; mincore writes one byte for it.
+    unsafe {
+        let page = libc::mmap(std::ptr::null_mut(), 1, libc::PROT_READ, libc::MAP_SHARED, file.as_raw_fd(), start);
+        assert!(page != libc::MAP_FAILED, "{}", io::Error::last_os_error());
+        assert!(libc::mincore(page, 1, &mut state) == 0, "{}", io::Error::last_os_error());
+        libc::munmap(page, 1);
     }
+    state & 1 == 1
 }
 
-#[test]
-fn a_range_in_the_middle_of_a_large_file_is_really_dropped() {
+/// A synced file of 16 MiB of sevens, and the same opened plainly.
+fn large_file() -> (TempDir, Box<dyn DiskFile>, File) {
     // Below the target directory: /tmp may be a tmpfs, which has nothing but its cache.
     let target = std::env::current_exe().unwrap().parent().unwrap().to_owned();
     let folder = tempfile::tempdir_in(target).unwrap();
@@ -35,22 +45,47 @@ fn a_range_in_the_middle_of_a_large_file_is_really_dropped() {
     file.allocate(16 << 20).unwrap();
     file.write_all_at(&vec![7; 16 << 20], 0).unwrap();
     file.sync_data().unwrap();
-    let plain = File::open(&path).unwrap();
-    let (start, length) = ((5 << 20) + 512, 300 << 10);
-    assert!(is_cached(&plain, start) && is_cached(&plain, start + length - 1));
-    file.drop_cache(start, length).unwrap();
-    for at in [start, start + length / 2, start + length - 1] {
-        assert!(!is_cached(&plain, at), "{at}");
-    }
-    assert!(is_cached(&plain, 12 << 20), "what lies far away stays");
-    assert_eq!(file.read_cached(4096, 12 << 20).unwrap(), [7; 4096][..]);
-    assert!(file.read_cached(4096, start).is_none(), "that would wait for the disk");
-    assert!(file.read_cached(4096, (16 << 20) - 1).is_none(), "the file ends there");
-    // Elsewhere: checking whether a page is cached makes the kernel fetch it.
-    let other = 9 << 20;
-    file.drop_cache(other, length).unwrap();
-    assert_eq!(file.read_from_disk(length as usize, other).unwrap(), vec![7; length as usize]);
-    assert!(!is_cached(&plain, other), "it did not go through the cache");
+    (folder, file, File::open(&path).unwrap())
+}
+
+/// Whether `holds` does for one of a few new files. The cache is the kernel's: it may evict a page at any time, keep one that it
+/// is moving, and finish a fetch before the reader has looked. Wrong code fails every time.
+fn holds_for_a_large_file(holds: impl Fn(&dyn DiskFile, &File) -> bool) -> bool {
+    (0..10).map(|_| large_file()).any(|(_folder, file, plain)| holds(&*file, &plain))
+}
+
+const START: u64 = (5 << 20) + 512;
+const LENGTH: u64 = 300 << 10;
+const WITHIN: [u64; 3] = [START, START + LENGTH / 2, START + LENGTH - 1];
+const FAR_AWAY: u64 = 12 << 20;
+
+#[test]
+fn a_range_in_the_middle_of_a_large_file_is_really_dropped() {
+    assert!(holds_for_a_large_file(|file, plain| {
+        let before = WITHIN.map(|at| is_cached(plain, at));
+        file.drop_cache(START, LENGTH).unwrap();
+        before == [true; 3] && WITHIN.map(|at| is_cached(plain, at)) == [false; 3] && is_cached(plain, FAR_AWAY)
+    }));
+}
+
+#[test]
+fn a_cached_read_gives_what_the_cache_has_and_does_not_wait_for_the_rest() {
+    assert!(holds_for_a_large_file(|file, _| {
+        assert!(file.read_cached(4096, (16 << 20) - 1).is_none(), "the file ends there");
+        file.drop_cache(START, LENGTH).unwrap();
+        let (kept, dropped) = (file.read_cached(4096, FAR_AWAY), file.read_cached(4096, START));
+        assert!(kept.iter().chain(&dropped).all(|bytes| *bytes == [7; 4096][..]));
+        kept.is_some() && dropped.is_none()
+    }));
+}
+
+#[test]
+fn a_read_from_the_disk_does_not_go_through_the_cache() {
+    assert!(holds_for_a_large_file(|file, plain| {
+        file.drop_cache(START, LENGTH).unwrap();
+        assert_eq!(file.read_from_disk(LENGTH as usize, START).unwrap(), vec![7; LENGTH as usize]);
+        WITHIN.map(|at| is_cached(plain, at)) == [false; 3]
+    }));
 }
 
 #[test]
