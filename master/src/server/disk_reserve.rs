@@ -16,7 +16,6 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
-use tokio::sync::Notify;
 
 /// Size of the reserve.
 const RESERVE_BYTES: u64 = 64 << 20;
@@ -201,9 +200,9 @@ impl MasterServer {
 }
 
 /// Checks periodically, until the master stops.
-pub(crate) async fn run(server: Weak<MasterServer>, stop: Arc<Notify>) {
+pub(crate) async fn run(server: Weak<MasterServer>) {
     let mut looks = 0_u32;
-    while let Some(server) = periodic::next_tick(&server, &stop, PAUSE).await {
+    while let Some(server) = periodic::next_tick(&server, PAUSE).await {
         let disk = Arc::clone(&server.disk);
         let room = match server.scans.run(move || disk.look()).await {
             Ok(room) => room,

@@ -50,6 +50,7 @@ use machine::{StoreMachine, VisibleStamp};
 use monitor::{ChunkserverMonitor, Heartbeats};
 use open::{last_ms, open_log, start_group};
 use peers::{FetchedStates, SnapshotServer};
+use periodic::BackgroundTasks;
 use process_fence::ProcessFence;
 use raft::eraftpb::ConfChangeV2;
 use state_digests::Checkpoints;
@@ -58,7 +59,6 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use stores::Stores;
-use tokio::sync::Notify;
 use webhooks::Webhooks;
 
 pub use api::{MasterFrames, check_key_pair};
@@ -250,7 +250,7 @@ pub struct MasterServer {
     pub(crate) disk: Arc<ReservedDisk>,
     /// The alarm that this master's state differs from another's.
     divergence: ArcSwapOption<String>,
-    stop: Arc<Notify>,
+    background: BackgroundTasks,
 }
 
 impl MasterServer {
@@ -343,14 +343,14 @@ impl MasterServer {
             runs: ProcessFence::default(),
             disk,
             divergence: ArcSwapOption::empty(),
-            stop: Arc::new(Notify::new()),
+            background: BackgroundTasks::default(),
         });
-        tokio::spawn(tasks::run(Arc::downgrade(&server), Arc::clone(&server.stop)));
-        tokio::spawn(monitor::run(Arc::downgrade(&server), Arc::clone(&server.stop)));
-        tokio::spawn(webhooks::run(Arc::downgrade(&server), Arc::clone(&server.stop)));
-        tokio::spawn(state_digests::run(Arc::downgrade(&server), Arc::clone(&server.stop)));
-        tokio::spawn(process_fence::run(Arc::downgrade(&server), Arc::clone(&server.stop)));
-        tokio::spawn(disk_reserve::run(Arc::downgrade(&server), Arc::clone(&server.stop)));
+        server.background.spawn(tasks::run(Arc::downgrade(&server)));
+        server.background.spawn(monitor::run(Arc::downgrade(&server)));
+        server.background.spawn(webhooks::run(Arc::downgrade(&server)));
+        server.background.spawn(state_digests::run(Arc::downgrade(&server)));
+        server.background.spawn(process_fence::run(Arc::downgrade(&server)));
+        server.background.spawn(disk_reserve::run(Arc::downgrade(&server)));
         Ok(server)
     }
 
@@ -477,9 +477,10 @@ impl MasterServer {
         self.group.status()
     }
 
-    /// Stops: what is committed is applied, the state flushed.
+    /// Stops: background tasks have ended, what is committed is applied, the state flushed. Scans and transfers of snapshots
+    /// that are under way can take minutes and are not waited for; they keep the store open until they end.
     pub async fn stop(&self) {
-        self.stop.notify_waiters();
+        self.background.stop().await;
         let group = Arc::clone(&self.group);
         self.scans.run(move || group.stop()).await;
     }

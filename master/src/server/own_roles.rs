@@ -15,6 +15,7 @@ use cairn_common::wire::master::MasterError;
 use cairn_common::wire::{decode, encode};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::oneshot;
 
 /// Pause before the roles are declared again.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -30,13 +31,15 @@ impl MasterServer {
             return;
         }
         tracing::info!("the cluster does not know all roles of this node yet; reporting them");
-        let (server, stop) = (Arc::downgrade(self), Arc::clone(&self.stop));
-        let told = tokio::spawn(async move {
-            while let Some(server) = periodic::next_tick(&server, &stop, PAUSE).await {
+        let (server, (done, told)) = (Arc::downgrade(self), oneshot::channel());
+        self.background.spawn(async move {
+            while let Some(server) = periodic::next_tick(&server, PAUSE).await {
                 if server.tell_roles(roles).await {
-                    return;
+                    break;
                 }
             }
+            // Nobody waits once the start has lost patience.
+            let _ = done.send(());
         });
         tokio::select! {
             biased;

@@ -25,7 +25,6 @@ use futures::future::join_all;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
-use tokio::sync::Notify;
 
 /// A member that was unresponsive for this long may be another process by now.
 const ALIVE: Duration = Duration::from_secs(1);
@@ -164,9 +163,9 @@ async fn ask(peers: &PeerConnections, link: &FrameClient, request: &PeerRequest,
 }
 
 /// Shows the others periodically that this process runs, until the master stops; ends it if they accept another one.
-pub(crate) async fn run(server: Weak<MasterServer>, stop: Arc<Notify>) {
+pub(crate) async fn run(server: Weak<MasterServer>) {
     let mut refusals = 0;
-    while let Some(server) = periodic::next_tick(&server, &stop, PAUSE).await {
+    while let Some(server) = periodic::next_tick(&server, PAUSE).await {
         let peers = server.peers();
         let others = peers.witnesses(&server.group_members().conf.voters);
         let others = others.into_iter().filter_map(|node| server.link(node));

@@ -14,9 +14,8 @@ use cairn_common::wire::{decode, encode};
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Mutex, PoisonError, Weak};
 use std::time::Duration;
-use tokio::sync::Notify;
 
 /// Log entries between two places that are remembered.
 const EVERY: u64 = 64;
@@ -100,9 +99,9 @@ fn judge(own: &[StateDigest], others: &BTreeMap<NodeId, Vec<StateDigest>>, quoru
 }
 
 /// Compares states, and clocks, until the master stops, or until it ends itself because its state is not that of the others.
-pub(crate) async fn run(server: Weak<MasterServer>, stop: Arc<Notify>) {
+pub(crate) async fn run(server: Weak<MasterServer>) {
     let mut pause = PAUSE_FIRST;
-    while let Some(server) = periodic::next_tick(&server, &stop, pause).await {
+    while let Some(server) = periodic::next_tick(&server, pause).await {
         let others = server.other_voters();
         let asked = join_all(others.iter().map(|node| ask(&server, *node))).await;
         let answered: BTreeMap<NodeId, (Vec<StateDigest>, u64)> =

@@ -10,9 +10,8 @@ use cairn_common::ids::Stamp;
 use cairn_common::membership::{Membership, NodeState, VolumeState};
 use cairn_common::wire::command::{Command, CommandOutput};
 use cairn_common::wire::master::MasterError;
-use std::sync::{Arc, Weak};
+use std::sync::Weak;
 use std::time::Duration;
-use tokio::sync::Notify;
 
 /// Pause between two checks of the group, which should not stay long in an unwanted configuration.
 const PAUSE: Duration = Duration::from_millis(200);
@@ -24,10 +23,10 @@ const LOOKS_AT_LEVEL: u32 = 4 * LOOKS;
 const SESSIONS_AT_ONCE: usize = 1000;
 
 /// Runs until the master stops.
-pub(crate) async fn run(server: Weak<MasterServer>, stop: Arc<Notify>) {
+pub(crate) async fn run(server: Weak<MasterServer>) {
     let mut looks = 0_u32;
     let mut walk = LifecycleWalk::default();
-    while let Some(server) = periodic::next_tick(&server, &stop, PAUSE).await {
+    while let Some(server) = periodic::next_tick(&server, PAUSE).await {
         master_metrics::note(&server);
         if !server.status().leading {
             walk = LifecycleWalk::default();

@@ -95,6 +95,20 @@ async fn a_copy_of_a_lone_masters_folder_does_not_start_while_it_runs() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_master_that_stops_in_the_middle_of_a_background_turn_lets_go_of_its_folder() {
+    let folder = tempfile::tempdir().unwrap();
+    let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let server = start_at(folder.path(), &format!("http://{}", silent.local_addr().unwrap())).await;
+    // The master calls its own address to look for a twin, and now waits for the answer.
+    let _call = tokio::time::timeout(Duration::from_secs(30), silent.accept()).await.unwrap().unwrap();
+    until("a turn holds the master", || Arc::strong_count(&server) > 1).await;
+    server.stop().await;
+    assert_eq!(Arc::strong_count(&server), 1);
+    drop((server, silent));
+    MasterServer::start(config(folder.path(), 1, None), seams()).await.unwrap().stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn of_two_new_masters_with_one_identity_the_second_is_refused_and_does_not_take_over() {
     let folders: Vec<_> = (0..3).map(|_| tempfile::tempdir().unwrap()).collect();
     let (listener, address) = bind().await;

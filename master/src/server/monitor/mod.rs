@@ -21,9 +21,8 @@ use cairn_common::wire::repair::LeaderDirectives;
 use decide::{ClusterFacts, Decision, DiskRoom, DrainSpace, NodeReport, SilenceLimits, decide};
 pub use room::RoomPolicy;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
-use tokio::sync::Notify;
 
 /// Pause between two checks.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -107,10 +106,10 @@ fn is_among(alarm: &str, alarms: &[String]) -> bool {
 }
 
 /// Runs until the master stops.
-pub(crate) async fn run(server: Weak<MasterServer>, stop: Arc<Notify>) {
+pub(crate) async fn run(server: Weak<MasterServer>) {
     let (mut misplaced, mut released) = (misplaced::Sweep::default(), released::ReleasedSweep::default());
     let (mut room, mut majority) = (room::RoomKeeper::default(), None);
-    while let Some(server) = periodic::next_tick(&server, &stop, PAUSE).await {
+    while let Some(server) = periodic::next_tick(&server, PAUSE).await {
         note_majority(server.missing_majority(), &mut majority);
         if !server.watch.leading(server.status().leading, server.clock.monotonic()) {
             room = room::RoomKeeper::default();

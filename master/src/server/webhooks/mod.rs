@@ -35,7 +35,6 @@ use requests::Requests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
-use tokio::sync::Notify;
 
 /// Pause between two checks for events.
 const PAUSE: Duration = Duration::from_millis(250);
@@ -86,14 +85,13 @@ impl Webhooks {
 }
 
 /// Runs until the master stops.
-pub(crate) async fn run(server: Weak<MasterServer>, stop: Arc<Notify>) {
+pub(crate) async fn run(server: Weak<MasterServer>) {
     let mut served = BTreeSet::new();
     let mut services = FuturesUnordered::new();
     loop {
         let Some(pause) = server.upgrade().map(|server| server.clock.sleep(PAUSE)) else { return };
         tokio::select! {
             biased;
-            () = stop.notified() => return,
             Some(webhook) = services.next() => {
                 served.remove(&webhook);
                 continue;
