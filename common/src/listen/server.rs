@@ -310,11 +310,15 @@ mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::sync::Notify;
 
+    /// Only one test asks for `/slow`.
+    static SLOW_BEGUN: Notify = Notify::const_new();
+
     async fn start(options: ListenOptions) -> (SocketAddr, Shutdown, tokio::task::JoinHandle<()>) {
         let listener = Listener::bind("127.0.0.1:0", options).await.unwrap();
         let address = listener.local_addr().unwrap();
         let shutdown = Shutdown::new();
         let slow = || async {
+            SLOW_BEGUN.notify_one();
             tokio::time::sleep(Duration::from_millis(200)).await;
             "slow"
         };
@@ -335,7 +339,7 @@ mod tests {
     async fn a_running_request_finishes_when_shutdown_begins() {
         let (address, shutdown, serving) = start(ListenOptions::default()).await;
         let slow = tokio::spawn(exchange_owned(address, "GET /slow HTTP/1.1\r\nhost: x\r\n\r\n"));
-        tokio::time::sleep(Duration::from_millis(50)).await;
+        SLOW_BEGUN.notified().await;
         shutdown.begin();
         assert!(slow.await.unwrap().ends_with("slow"));
         serving.await.unwrap();
@@ -461,8 +465,10 @@ mod tests {
         assert!(by_head(until_closed(&mut kept).await), "a head that has begun");
 
         let mut resting = TcpStream::connect(address).await.unwrap();
+        let asked = tokio::time::Instant::now();
         assert!(ask(&mut resting).await.is_some());
-        assert!(until_closed(&mut resting).await >= idle, "nothing is kept for ever");
+        until_closed(&mut resting).await;
+        assert!(asked.elapsed() >= idle, "it is kept for a while, and not for ever");
     }
 
     #[tokio::test]

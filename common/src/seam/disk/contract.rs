@@ -204,13 +204,15 @@ fn a_lock_holds_until_its_file_is_closed(disk: &dyn Disk, root: &Path) {
 }
 
 fn space_shrinks_by_what_is_allocated(disk: &dyn Disk, root: &Path) {
-    let before = disk.space(root).unwrap();
-    assert!(before.free_bytes <= before.total_bytes && before.free_inodes > 0);
-    let file = disk.open(&root.join("a"), OpenMode::CreateNew).unwrap();
-    file.allocate(8 << 20).unwrap();
-    file.sync_data().unwrap();
-    // Others may use the real disk meanwhile, so only the direction is certain there.
-    assert!(disk.space(root).unwrap().free_bytes < before.free_bytes);
+    // Others use the real disk meanwhile, and may free more than one attempt takes.
+    assert!((0..10).any(|attempt| {
+        let before = disk.space(root).unwrap();
+        assert!(before.free_bytes <= before.total_bytes && before.free_inodes > 0);
+        let file = disk.open(&root.join(attempt.to_string()), OpenMode::CreateNew).unwrap();
+        file.allocate(8 << 20).unwrap();
+        file.sync_data().unwrap();
+        disk.space(root).unwrap().free_bytes + (4 << 20) <= before.free_bytes
+    }));
 }
 
 fn pages_replace_what_was_read_before(disk: &dyn Disk, root: &Path) {

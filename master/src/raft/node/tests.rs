@@ -2,6 +2,8 @@ use super::super::{ApplyError, ConfState, MemoryLog};
 use super::*;
 use cairn_common::seam::SystemClock;
 use cairn_common::wire::command::{Command, CommandOutput};
+use futures::FutureExt as _;
+use futures::future::{join_all, maybe_done};
 use std::collections::BTreeMap;
 
 /// Remembers the ttl of every OpenSession, and forgets what was not flushed when it "crashes".
@@ -115,16 +117,42 @@ async fn propose(group: &RaftMember, ttl_ms: u64) {
     }
 }
 
+/// The machine's clock; while it is locked, the Raft thread waits for it.
+struct Gated(Mutex<SystemClock>);
+
+impl Clock for Gated {
+    fn wall_ms(&self) -> u64 {
+        self.0.lock().unwrap().wall_ms()
+    }
+
+    fn monotonic(&self) -> std::time::Duration {
+        self.0.lock().unwrap().monotonic()
+    }
+
+    fn sleep(&self, duration: std::time::Duration) -> futures::future::BoxFuture<'static, ()> {
+        self.0.lock().unwrap().sleep(duration)
+    }
+}
+
 #[tokio::test]
 async fn commands_that_wait_together_share_an_entry_and_keep_their_order() {
     let (recorder, log) = (Recorder::new(&[1]), MemoryLog::default());
-    let group = alone(&recorder, &log, 1);
+    let clock = Arc::new(Gated(Mutex::new(SystemClock::new())));
+    let group = RaftMember::start(config(1, 1), recorder.clone(), log, Arc::clone(&clock) as Arc<_>).unwrap();
     propose(&group, 0).await;
-    futures::future::join_all((1..=500).map(|n| propose(&group, n))).await;
+    let mut waiting: Vec<_> = (1..=500).map(|n| Box::pin(maybe_done(propose(&group, n)))).collect();
+    {
+        let _held = clock.0.lock().unwrap();
+        // The first poll queues a command.
+        for proposal in &mut waiting {
+            let _ = proposal.now_or_never();
+        }
+    }
+    join_all(waiting).await;
     assert_eq!(recorder.seen(), (0..=500).collect::<Vec<_>>());
     let status = group.status();
     assert!(status.leading && status.commands == 501, "{status:?}");
-    assert!(status.entries < 400, "{} entries for 501 commands", status.entries);
+    assert!(status.entries < 50, "{} entries for 501 commands", status.entries);
     group.read_barrier().await.unwrap();
     group.stop();
     assert_eq!(group.propose(command(9)).await, Err(GroupError::Stopped));

@@ -5,10 +5,11 @@ use super::*;
 use crate::store::contract::{self, at};
 use crate::store::key::SystemKind;
 use cairn_common::ids::Stamp;
-use cairn_common::seam::{SEEDED_BUGS, with_seeded_bug};
+use cairn_common::seam::{Clock as _, SEEDED_BUGS, SystemClock, with_seeded_bug};
 use std::panic::catch_unwind;
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 use tempfile::TempDir;
 
 const CRASHER: &str = "CAIRN_TEST_CRASH_DIR";
@@ -142,6 +143,17 @@ fn write_and_abort(folder: &Path, entries: u64) {
         if n % 700 == 0 {
             store.flush().unwrap();
             assert_eq!(store.flushed().unwrap().index, n);
+        }
+    }
+    // The bug shows only in a flush that RocksDB begins by itself, which it has done after 400 entries.
+    let last = first + entries - 1;
+    let asked = (last - last % 700).max(first - 1);
+    if seeded_bug("position-outside-batch") && last - asked >= 400 {
+        let clock = SystemClock::new();
+        let end = clock.monotonic() + Duration::from_secs(30);
+        while store.flushed().unwrap().index <= asked {
+            assert!(clock.monotonic() < end, "RocksDB did not flush by itself");
+            std::thread::yield_now();
         }
     }
     println!("\nflushed={}", store.flushed().unwrap().index);
