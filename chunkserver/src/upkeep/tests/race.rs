@@ -108,7 +108,7 @@ async fn pass(random: &SeededRandom) {
 async fn client(world: &World, files: &Files, count: &Count, race: Race, chunks: &[VerifiedChunk], seed: u64) {
     let random = SeededRandom::new(seed);
     let mut window = files.open(world);
-    while race.goes_on(count) {
+    while count.commits.get() < race.commits {
         if random.number().is_multiple_of(4) {
             files.close(world, window);
             pass(&random).await;
@@ -158,17 +158,9 @@ async fn is_stored(world: &World, chunk: &VerifiedChunk) {
     panic!("{} is referred to, and on {copies} nodes", chunk.address());
 }
 
-impl Race {
-    /// Longer than its commits if collection lags behind, as it may on threads of its own.
-    fn goes_on(self, count: &Count) -> bool {
-        let lags = self.threads == PoolMode::Dedicated && count.rounds.get() <= self.rounds_wanted;
-        count.commits.get() < self.commits * if lags { 10 } else { 1 }
-    }
-}
-
 /// Rounds of one node, for as long as clients run.
 async fn upkeep(world: &World, count: &Count, race: Race, node: NodeId) {
-    while race.goes_on(count) {
+    while count.commits.get() < race.commits {
         match world.context(node).round().await {
             Ok(_) => {
                 one_more(&count.rounds);
@@ -183,7 +175,7 @@ async fn upkeep(world: &World, count: &Count, race: Race, node: NodeId) {
 
 async fn rings(world: &World, count: &Count, race: Race) {
     let mut next = race.ring_every;
-    while race.goes_on(count) {
+    while count.commits.get() < race.commits {
         if count.commits.get() >= next {
             world.change_ring(RINGS[(next / race.ring_every) as usize % RINGS.len()]);
             next += race.ring_every;
