@@ -1,4 +1,4 @@
-//! What comes off a connection or a disk first, open to the fuzzers in `fuzz/`. Not part of the program (feature `fuzzing`).
+//! What comes off a connection or a disk first, open to the fuzzers in `tests/fuzz/`. Not part of the program (feature `fuzzing`).
 //!
 //! Each function takes any bytes, must not panic, and asserts what must hold of what it accepted. The tests below hold every
 //! input of the committed corpus to the same, so that neither rots.
@@ -85,7 +85,7 @@ fn survives<T: Serialize + DeserializeOwned>(data: &[u8]) {
 
 /// Gives each input of the committed corpus of `target` to `run`. For tests.
 pub fn replay(target: &str, run: impl Fn(&[u8])) {
-    let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../fuzz/corpus").join(target);
+    let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/fuzz/corpus").join(target);
     let inputs = std::fs::read_dir(&folder).unwrap_or_else(|error| panic!("{}: {error}", folder.display()));
     let mut ran = 0;
     for input in inputs {

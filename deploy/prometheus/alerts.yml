@@ -1,4 +1,4 @@
-# Alert rules for clusters that Prometheus scrapes as packaging/examples/prometheus.yml shows. Each says what to type next.
+# Alert rules for clusters that Prometheus scrapes as deploy/packaging/examples/prometheus.yml shows. Each says what to type next.
 # Metrics of a cluster come from every process that is scraped, so the rules take `max by (job, …)` of them.
 groups:
   - name: cairn-up

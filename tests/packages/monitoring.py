@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Whether the dashboard and the alert rules of deploy/ show something: monitoring.py FOLDER, with the programs of Prometheus
 
-Prometheus scrapes three nodes as packaging/examples/prometheus.yml says, with a key that may only monitor, and answers every expression of both
+Prometheus scrapes three nodes as deploy/packaging/examples/prometheus.yml says, with a key that may only monitor, and answers every expression of both
 files with numbers. It listens on loopback alone, and ends with this program.
 """
 import base64
@@ -29,7 +29,7 @@ TOP = pathlib.Path(__file__).resolve().parents[2]
 PROMETHEUS = pathlib.Path(sys.argv[1])
 ALERTS = TOP / "deploy/prometheus/alerts.yml"
 DASHBOARD = json.loads((TOP / "deploy/grafana/cairn.json").read_text())
-CONFIG = yaml.safe_load((TOP / "packaging/examples/prometheus.yml").read_text())
+CONFIG = yaml.safe_load((TOP / "deploy/packaging/examples/prometheus.yml").read_text())
 # Prometheus is a minute old here: what is asked about days is asked about this.
 RANGE = "30s"
 PATIENCE = 90

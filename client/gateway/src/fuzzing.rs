@@ -1,4 +1,4 @@
-//! What hostile input meets first, open to the fuzzers in `fuzz/`. Not part of the program (feature `fuzzing`).
+//! What hostile input meets first, open to the fuzzers in `tests/fuzz/`. Not part of the program (feature `fuzzing`).
 //!
 //! Each function takes any bytes, must not panic, and asserts what must hold of what it accepted.
 

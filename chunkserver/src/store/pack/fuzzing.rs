@@ -1,4 +1,4 @@
-//! Packs as a damaged or hostile disk gives them, open to the fuzzers in `fuzz/`. Not part of the program (feature `fuzzing`).
+//! Packs as a damaged or hostile disk gives them, open to the fuzzers in `tests/fuzz/`. Not part of the program (feature `fuzzing`).
 
 use super::header::PackHeader;
 use super::record::{CHECKED, HEADER_BYTES, PackKey, RecordHeader, encode_head};

@@ -5,7 +5,7 @@
 use libfuzzer_sys::fuzz_target;
 
 #[allow(dead_code, unused_imports)]
-#[path = "../../chunkserver/src/store/pack/mod.rs"]
+#[path = "../../../chunkserver/src/store/pack/mod.rs"]
 mod pack;
 
 fuzz_target!(|data: &[u8]| {
