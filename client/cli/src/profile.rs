@@ -6,7 +6,7 @@
 //! one command.
 
 pub(crate) use cairn_client::settings::{
-    ConfigFile, ConnectionSettings, Credential, KeySource, Overrides, is_exposed, key_file, pair, variable,
+    ConfigFile, ConnectionSettings, Credential, KeySource, Overrides, is_exposed, variable,
 };
 
 use clap::Args;

@@ -18,7 +18,7 @@ use tracing_subscriber::util::SubscriberInitExt as _;
 const THREADS_PATIENCE: Duration = Duration::from_secs(2);
 
 /// Runs a command of the client.
-pub(crate) fn main(arguments: Vec<OsString>) -> ExitCode {
+pub fn main(arguments: Vec<OsString>) -> ExitCode {
     let json = arguments.iter().any(|argument| argument == "--json");
     let (cli, verb, dry_run) = match Cli::read(arguments) {
         Ok(read) => read,

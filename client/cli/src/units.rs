@@ -24,7 +24,7 @@ pub(crate) fn size(bytes: u64, exact: bool) -> String {
 }
 
 /// Reads a size: a number of bytes, or one with a unit (`10M`, `1.5GiB`); units are powers of 1,024.
-pub(crate) fn parse_size(text: &str) -> Result<u64, String> {
+pub fn parse_size(text: &str) -> Result<u64, String> {
     let digits = text.find(|character: char| !character.is_ascii_digit() && character != '.').unwrap_or(text.len());
     let (number, unit) = text.split_at(digits);
     let unit = unit.trim().to_ascii_uppercase();
@@ -43,7 +43,7 @@ pub(crate) fn parse_size(text: &str) -> Result<u64, String> {
 }
 
 /// Parses a duration: numbers with units `w d h m s` (`7d`, `1h30m`); a bare number is seconds.
-pub(crate) fn parse_age(text: &str) -> Result<Duration, String> {
+pub fn parse_age(text: &str) -> Result<Duration, String> {
     let wrong = || "write a time such as 7d, 12h or 1h30m".to_owned();
     let mut seconds = 0u64;
     let mut number = String::new();

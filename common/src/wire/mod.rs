@@ -6,9 +6,11 @@
 pub mod chunk;
 pub mod command;
 pub mod frame;
+pub mod level;
 pub mod master;
 pub mod repair;
 
+pub use level::feature_level;
 pub use repair as heal;
 use serde::Serialize;
 use serde::de::DeserializeOwned;

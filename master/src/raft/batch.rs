@@ -2,19 +2,9 @@
 
 use bytes::Bytes;
 use cairn_common::ids::Stamp;
-use cairn_common::seam::seeded_bug;
 use cairn_common::wire::command::Envelope;
-use cairn_common::wire::{self, DecodeError};
+use cairn_common::wire::{self, DecodeError, feature_level};
 use serde::{Deserialize, Serialize};
-
-/// Level of the newest command kind or meaning that this release knows. An entry of a higher one was written by a newer
-/// release; a node that meets it stops, for skipping it would make its state differ from the others'.
-const FEATURE_LEVEL: u16 = 3;
-
-/// The feature level of this process.
-pub fn feature_level() -> u16 {
-    if seeded_bug("older-release") { FEATURE_LEVEL - 1 } else { FEATURE_LEVEL }
-}
 
 /// Commands that are applied together. Command `i` has stamp `base + i`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -98,6 +88,7 @@ mod tests {
     use super::*;
     use cairn_common::seam::with_seeded_bug;
     use cairn_common::wire::command::Command;
+    use cairn_common::wire::level::FEATURE_LEVEL;
 
     fn batch(level: u16) -> Batch {
         Batch {

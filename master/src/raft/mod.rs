@@ -19,7 +19,7 @@ mod read_index;
 #[cfg(test)]
 mod sim;
 
-pub use batch::{Batch, BatchError, encode_command, feature_level};
+pub use batch::{Batch, BatchError, encode_command};
 pub use log::{EngineLog, FreeReserve, LogError, LogStore, MemoryLog, SnapshotSource, TakenSnapshot};
 pub use node::{GroupConfig, GroupError, GroupMembers, GroupStatus, MemberProgress, Outbox, RaftMember};
 

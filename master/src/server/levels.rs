@@ -12,7 +12,6 @@
 //! whether rollback is held open, and reports in its answers for how long it has run.
 
 use crate::query::QueryError;
-use crate::raft::feature_level;
 use crate::server::MasterServer;
 use crate::server::peers::{PeerReply, PeerRequest, ReleaseReport};
 use crate::store::key::LevelKey;
@@ -20,6 +19,7 @@ use cairn_common::ids::NodeId;
 use cairn_common::membership::{Node, NodeState};
 use cairn_common::seam::Disk;
 use cairn_common::wire::command::{Command, Refusal};
+use cairn_common::wire::feature_level;
 use cairn_common::wire::frame::Service;
 use cairn_common::wire::master::MasterError;
 use cairn_common::wire::{decode, encode};

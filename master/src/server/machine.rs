@@ -1,6 +1,6 @@
 //! The state machine that the log drives: commands go through `state`, changes into the store.
 
-use crate::raft::{ApplyError, ConfState, StateMachine, feature_level};
+use crate::raft::{ApplyError, ConfState, StateMachine};
 use crate::server::api::Keyring;
 use crate::server::peers::FetchedStates;
 use crate::server::state_digests::Checkpoints;
@@ -13,6 +13,7 @@ use cairn_common::ids::{NodeId, Stamp};
 use cairn_common::seam::seeded_bug;
 use cairn_common::wire;
 use cairn_common::wire::command::{CommandResult, Envelope};
+use cairn_common::wire::feature_level;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 

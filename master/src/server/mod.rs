@@ -28,7 +28,7 @@ mod webhooks;
 
 use self::time::TrustedClock;
 use crate::query::QueryError;
-use crate::raft::{GroupError, GroupMembers, GroupStatus, LogError, RaftMember, feature_level};
+use crate::raft::{GroupError, GroupMembers, GroupStatus, LogError, RaftMember};
 use crate::state::{self, MembershipIndex};
 use crate::store::key::ClockKey;
 use crate::store::{MetaStore as _, MetaView, RocksMemory};
@@ -43,6 +43,7 @@ use cairn_common::name::BucketName;
 use cairn_common::net::handshake::PeerCredential;
 use cairn_common::seam::{Clock, Disk, Pool, Random, Transport};
 use cairn_common::wire::command::{Command, CommandOutput, CommandResult, Envelope, Grant, KeyRecord, Refusal, Rights};
+use cairn_common::wire::feature_level;
 use cairn_common::wire::master::{Caller, MasterError};
 use disk_reserve::ReservedDisk;
 use levels::UpgradeHold;

@@ -1,6 +1,5 @@
 //! Calls that come in frames.
 
-use crate::raft::feature_level;
 use crate::server::MasterServer;
 use crate::server::peers::{PeerReply, PeerRequest, decode_messages};
 use async_trait::async_trait;
@@ -8,6 +7,7 @@ use bytes::Bytes;
 use cairn_common::ids::NodeId;
 use cairn_common::limits::FRAME_MAX_BYTES;
 use cairn_common::net::{FrameHandler, Peer};
+use cairn_common::wire::feature_level;
 use cairn_common::wire::frame::Service;
 use cairn_common::wire::master::{Caller, MasterCall, MasterError, MasterReply};
 use cairn_common::wire::{decode, encode};

@@ -1,11 +1,11 @@
 //! Upgrades, for operators: which release runs where, and when its new features are enabled.
 
 use super::execute::Authorization;
-use crate::raft::feature_level;
 use crate::server::MasterServer;
 use cairn_common::ids::{NodeId, Stamp};
 use cairn_common::membership::NodeState;
 use cairn_common::wire::command::CommandOutput;
+use cairn_common::wire::feature_level;
 use cairn_common::wire::master::{Caller, MasterError, MasterReply, RunningNode, UpgradeOrder, UpgradeStatus};
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};

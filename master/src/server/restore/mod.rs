@@ -5,7 +5,6 @@
 //! between and is lost with the masters is never reused for something else. Nothing that chunkservers hold is removed until an
 //! operator has checked: collection is paused.
 
-use crate::raft::feature_level;
 use crate::server::machine::{FIRST, members_of_one};
 use crate::server::peers::batch_of_page;
 use crate::server::stores;
@@ -20,6 +19,7 @@ use cairn_common::limits::EPOCHS_KEPT_MAX;
 use cairn_common::membership::{Membership, Node, NodeState, Roles};
 use cairn_common::seam::{Disk, seeded_bug};
 use cairn_common::wire::DecodeError;
+use cairn_common::wire::feature_level;
 use std::collections::BTreeMap;
 use std::path::Path;
 

@@ -5,8 +5,8 @@ use crate::failure::Failure;
 use crate::output::OutputRecord;
 use crate::transfer::Tally;
 use crate::units::{moment, printable, size};
+use cairn_common::wire::feature_level;
 use cairn_gateway::admin::{ClusterRecord, KeptRecord, NodeRecord, VolumeRecord, alarms};
-use cairn_master::raft::feature_level;
 use serde::Serialize;
 
 impl OutputRecord for ClusterRecord {

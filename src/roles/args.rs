@@ -1,7 +1,7 @@
 //! Flags of the roles, their environment variables, and the same names in a TOML file.
 
-use crate::units::{parse_age, parse_size};
 use anyhow::{Context as _, anyhow, bail};
+use cairn_cli::{parse_age, parse_size};
 use cairn_common::limits::REPLICAS_MAX;
 use cairn_common::listen::TrustedProxy;
 use cairn_common::membership::Roles;

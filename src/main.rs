@@ -2,46 +2,10 @@
 //!
 //! Roles have a parser of their own, so that `cairn server --help` shows nothing that only a client knows.
 
-mod address;
-mod args;
-mod attributes;
-mod change_guard;
-mod clients;
-mod commands;
-mod compare;
-mod config_editor;
-mod context;
-mod download_paths;
-mod early_sync;
-mod failure;
-mod files_above;
-mod filter;
-mod gateway_client;
-mod listing;
-mod local;
 mod man_pages;
 #[cfg(feature = "jemalloc")]
 mod memory;
-mod merge;
-mod output;
-mod plaintext_checksum;
-mod probe;
-mod profile;
-mod progress;
-#[cfg(test)]
-mod reference;
 mod roles;
-mod route;
-mod run;
-mod s3_client;
-mod sigv4;
-mod stdin;
-mod targets;
-mod time_spec;
-mod transfer;
-mod units;
-mod walk;
-mod wildcards;
 
 use std::process::ExitCode;
 
@@ -60,7 +24,7 @@ fn main() -> ExitCode {
     match arguments.get(1) {
         first if roles::is_role(first) => roles::main(arguments),
         Some(first) if first == man_pages::NAME => man_pages::main(&arguments[2..]),
-        _ => run::main(arguments),
+        _ => cairn_cli::main(arguments),
     }
 }
 

@@ -3,8 +3,8 @@
 //! Containers and scripts that set up a whole system know the key before there is a cluster. They pass it in variables, not in flags,
 //! which every user of the machine can see. They do not change an existing cluster.
 
-use crate::profile::{Credential, key_file, pair};
 use anyhow::{Context as _, anyhow, bail};
+use cairn_client::settings::{Credential, key_file, pair};
 use cairn_common::name::BucketName;
 use cairn_master::check_key_pair;
 

@@ -11,7 +11,7 @@ const LEFT_OUT: [&str; 4] = ["config", "help", "version", "test-lifecycle-day"];
 
 #[test]
 fn the_packaged_settings_are_all_there_and_can_be_uncommented() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy/packaging/server.toml");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("deploy/packaging/server.toml");
     let text = std::fs::read_to_string(path).unwrap();
     assert!(text.lines().all(|line| line.is_empty() || line.starts_with('#')), "a package sets nothing");
     let settings = text.lines().filter_map(|line| line.strip_prefix('#')).filter(|line| !line.starts_with([' ', '#']));

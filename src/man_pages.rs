@@ -2,9 +2,7 @@
 //!
 //! Packagers call it once, so `cairn --help` does not name it.
 
-use crate::args::Cli;
 use crate::roles;
-use clap::CommandFactory as _;
 use std::ffi::OsString;
 use std::io;
 use std::path::Path;
@@ -32,7 +30,7 @@ fn write(folder: &Path) -> io::Result<()> {
     std::fs::create_dir_all(folder)?;
     // Both have a page cairn.1. That of the client stays: it names the roles as well.
     clap_mangen::generate_to(roles::command(), folder)?;
-    clap_mangen::generate_to(Cli::command(), folder)
+    clap_mangen::generate_to(cairn_cli::command(), folder)
 }
 
 #[cfg(test)]

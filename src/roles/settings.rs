@@ -1,9 +1,9 @@
 //! Settings, checked once and turned into what the roles need.
 
 use super::args::{LogFormat, RoleArgs};
-use crate::profile::{is_exposed, variable};
 use anyhow::{Context as _, bail};
 use cairn_chunkserver::UpkeepSettings;
+use cairn_client::settings::{is_exposed, variable};
 use cairn_common::lifecycle::DayLength;
 use cairn_common::limits::{DEAD_AFTER_MS, REPLICAS_MAX};
 use cairn_common::listen::{TlsFiles, TrustedProxy};

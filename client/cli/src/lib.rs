@@ -1,0 +1,48 @@
+//! The verbs of the command line: everything that `cairn` does as a client.
+//!
+//! It knows no server. The program adds the roles, which have a parser of their own.
+
+mod address;
+mod args;
+mod attributes;
+mod change_guard;
+mod clients;
+mod commands;
+mod compare;
+mod config_editor;
+mod context;
+mod download_paths;
+mod early_sync;
+mod failure;
+mod files_above;
+mod filter;
+mod gateway_client;
+mod listing;
+mod local;
+mod merge;
+mod output;
+mod plaintext_checksum;
+mod probe;
+mod profile;
+mod progress;
+#[cfg(test)]
+mod reference;
+mod route;
+mod run;
+mod s3_client;
+mod sigv4;
+mod stdin;
+mod targets;
+mod time_spec;
+mod transfer;
+mod units;
+mod walk;
+mod wildcards;
+
+pub use run::main;
+pub use units::{parse_age, parse_size};
+
+/// The verbs and their options, for manual pages and references.
+pub fn command() -> clap::Command {
+    <args::Cli as clap::CommandFactory>::command()
+}
