@@ -544,7 +544,8 @@ pub enum Command {
 
 impl Command {
     /// The feature level that a master must have to execute the command as it is meant. One that lacks it stops where it meets the
-    /// command in the log.
+    /// command in the log. There is no default: a new command that passed for an old one would stop older masters during an upgrade.
+    #[deny(clippy::wildcard_enum_match_arm)]
     pub fn level(&self) -> u16 {
         match self {
             Command::SetLevel { level } => *level,
@@ -561,7 +562,59 @@ impl Command {
             | Command::EndOldStore { .. }
             | Command::ImportFile(_)
             | Command::UpdateImportJob(_) => 3,
-            _ => 1,
+            Command::OpenSession { .. }
+            | Command::RenewSession { .. }
+            | Command::EndSession { .. }
+            | Command::ExpireSessions { .. }
+            | Command::OpenWindow
+            | Command::CloseWindow { .. }
+            | Command::CreateBucket { .. }
+            | Command::DeleteBucket { .. }
+            | Command::CommitFile(_)
+            | Command::DeleteFiles { .. }
+            | Command::CopyFile(_)
+            | Command::RenameFile { .. }
+            | Command::BeginStaging { .. }
+            | Command::AppendSegment { .. }
+            | Command::AbortStaging { .. }
+            | Command::BeginMultipart { .. }
+            | Command::CommitPart(_)
+            | Command::CopyPart { .. }
+            | Command::CompleteMultipart(_)
+            | Command::AbortMultipart { .. }
+            | Command::RunReleaseQueue
+            | Command::AddNode { .. }
+            | Command::Boot { .. }
+            | Command::ConfirmBoot { .. }
+            | Command::RetireVolume { .. }
+            | Command::SetNode { .. }
+            | Command::RetireEpochs { .. }
+            | Command::SetReplicas { .. }
+            | Command::CreateKey(_)
+            | Command::DeleteKey { .. }
+            | Command::CreateJoinToken { .. }
+            | Command::Init { .. }
+            | Command::SetMaster { .. }
+            | Command::SetVoters { .. }
+            | Command::SetBucket { .. }
+            | Command::SetTags { .. }
+            | Command::DrainNode { .. }
+            | Command::RemoveNode { .. }
+            | Command::ForgetMisplaced { .. }
+            | Command::SetCollection { .. }
+            | Command::SetRebalance { .. }
+            | Command::DeleteVersions { .. }
+            | Command::SetLock { .. }
+            | Command::Expire { .. }
+            | Command::SetPolicy { .. }
+            | Command::SetHold { .. }
+            | Command::MakeSnapshot { .. }
+            | Command::RemoveSnapshot { .. }
+            | Command::ForkBucket { .. }
+            | Command::SetWebhook(_)
+            | Command::RemoveWebhook { .. }
+            | Command::AckEvents { .. }
+            | Command::AtomicBatch { .. } => 1,
         }
     }
 }
