@@ -4,7 +4,7 @@ use crate::seam::seeded_bug;
 
 /// Level of the newest command kind or meaning that this release knows. An entry of a higher one was written by a newer
 /// release; a node that meets it stops, for skipping it would make its state differ from the others'.
-pub const FEATURE_LEVEL: u16 = 3;
+pub const FEATURE_LEVEL: u16 = 4;
 
 /// The feature level of this process.
 pub fn feature_level() -> u16 {

@@ -1,15 +1,17 @@
 //! What nodes and clients say to each other: requests, answers, errors, and the frames that carry them.
 //!
-//! Everything is encoded with postcard behind a format byte. Both sides of a cluster may be one release apart: variants and
-//! fields are only ever appended, and a frame whose format byte is unknown is refused.
+//! Everything is encoded with postcard behind a format byte. Both sides of a cluster may be one release apart: variants are
+//! only ever appended, only an [`Extensible`] value takes a new field, and a frame whose format byte is unknown is refused.
 
 pub mod chunk;
 pub mod command;
+mod extensible;
 pub mod frame;
 pub mod level;
 pub mod master;
 pub mod repair;
 
+pub use extensible::Extensible;
 pub use level::feature_level;
 pub use repair as heal;
 use serde::Serialize;

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 const OLDER: &str = "older-release";
 /// The feature level of today's release. The older one has one less.
-const LEVEL: u64 = 3;
+const LEVEL: u64 = cairn_common::wire::level::FEATURE_LEVEL as u64;
 /// Longer than a leader waits between two looks at the releases.
 const LOOK: Duration = Duration::from_secs(6);
 const PATIENCE: Duration = Duration::from_secs(30);
