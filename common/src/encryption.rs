@@ -10,6 +10,10 @@ use std::fmt;
 /// Bytes of a sealed key: a salt of 16, a nonce of 12, the key's 32, a tag of 16.
 pub const SEALED_BYTES: usize = 76;
 
+/// The text of the `Refusal::Invalid` for completing an upload that was begun before its bucket encrypted. Masters of every release
+/// store it, and gateways recognise it: it cannot be reworded.
+pub const BEGUN_PLAIN_REFUSAL: &str = "the bucket encrypts since the upload was begun, which does not: begin it again";
+
 /// Distinguishes one stream under a key from all others: random, never used for two bodies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StreamSalt(pub [u8; 16]);

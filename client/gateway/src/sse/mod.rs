@@ -18,7 +18,7 @@ pub(crate) use stream::Keystream;
 
 use crate::context::GatewayContext;
 use cairn_client::{Encryptor, PutError};
-use cairn_common::encryption::{Encryption, GatewayKey, KeyHolder, StreamSalt};
+use cairn_common::encryption::{BEGUN_PLAIN_REFUSAL, Encryption, GatewayKey, KeyHolder, StreamSalt};
 use cairn_common::name::{BucketName, FilePath};
 use cairn_common::wire::command::Refusal;
 use cairn_common::wire::master::MasterError;
@@ -75,6 +75,11 @@ pub(crate) fn part_sealer(context: &GatewayContext, key: Option<&ObjectKey>) -> 
 /// What an upload is answered that was begun plain, and whose bucket encrypts by now.
 pub(crate) const BEGUN_PLAIN: &str =
     "The bucket has begun to encrypt what is stored in it since the upload was begun; begin another one";
+
+/// Whether the masters refused to complete an upload for that reason.
+pub(crate) fn was_begun_plain(error: &MasterError) -> bool {
+    matches!(error, MasterError::Refused(Refusal::Invalid(reason)) if reason == BEGUN_PLAIN_REFUSAL)
+}
 
 /// Whether the masters refused to store something because it is plain. Then the bucket encrypts by now, whatever was remembered of it.
 pub(crate) fn must_encrypt(context: &GatewayContext, path: &FilePath, problem: &PutError) -> bool {

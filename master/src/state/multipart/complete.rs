@@ -7,6 +7,7 @@ use crate::state::file::{self, CommitTarget};
 use crate::state::manifest::{self, Composite};
 use crate::state::tx::{ApplyResult, Tx};
 use crate::store::key::{BodyLocation, BucketRow, FilePartsKey, FilePartsRow, FinishedRow, PartKey, PartRow};
+use cairn_common::encryption::BEGUN_PLAIN_REFUSAL;
 use cairn_common::event::EventKind;
 use cairn_common::file::{PartChecksums, S3ETag};
 use cairn_common::ids::ManifestId;
@@ -40,9 +41,8 @@ pub(in crate::state) fn complete(tx: &mut Tx<'_>, complete: &CompleteMultipart) 
     attributes.checksums.extend(complete.checksums.clone());
     attributes.check()?;
     // Its parts are stored and can no longer be encrypted, so a retry would not help, as it does elsewhere.
-    let begun_plain = "the bucket encrypts since the upload was begun, which does not: begin it again";
     bucket::check_encryption(&bucket, &complete.upload.path.bucket, &attributes)
-        .map_err(|_| Refusal::Invalid(begun_plain.to_owned()))?;
+        .map_err(|_| Refusal::Invalid(BEGUN_PLAIN_REFUSAL.to_owned()))?;
 
     if let (Some(encryption), [only]) = (&mut attributes.encryption, &chosen[..]) {
         // The file is that part's stream. Streams of several are kept with their lengths.

@@ -198,7 +198,7 @@ impl UploadState {
     async fn complete(&self, client: &Client, named: &MultipartRef) -> Outcome<Committed> {
         let complete = client.complete_multipart(named, self.parts.clone(), Condition::default(), BTreeMap::new());
         complete.await.map_err(|problem| match problem {
-            cairn_client::Error::Master(MasterError::Refused(Refusal::MustEncrypt(_))) => Problem::new(
+            cairn_client::Error::Master(error) if sse::was_begun_plain(&error) => Problem::new(
                 StatusCode::CONFLICT,
                 "begun-plain",
                 "The upload is not encrypted",

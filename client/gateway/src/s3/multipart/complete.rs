@@ -11,7 +11,7 @@ use crate::s3::host::BaseDomains;
 use crate::s3::lifecycle;
 use crate::s3::put::write_refused;
 use crate::s3::service::{Answer, Caller};
-use crate::sse::{BEGUN_PLAIN, CustomerKey, must_encrypt};
+use crate::sse::{BEGUN_PLAIN, CustomerKey, was_begun_plain};
 use cairn_client::PutError;
 use cairn_common::encryption::KeyHolder;
 use cairn_common::error::ErrorKind;
@@ -56,11 +56,12 @@ pub(crate) async fn complete(
     let committed = match completed {
         Ok(committed) => committed,
         Err(cairn_client::Error::Master(problem)) => {
-            let problem = PutError::Master(problem);
-            if must_encrypt(&caller.context, &upload.path, &problem) {
+            if was_begun_plain(&problem) {
+                // So that the next upload is begun encrypted.
+                caller.context.forget(&upload.path.bucket);
                 return Err(error(S3ErrorCode::InvalidRequest, BEGUN_PLAIN));
             }
-            return Err(write_refused(&caller.client, &upload.path, must_exist, problem).await);
+            return Err(write_refused(&caller.client, &upload.path, must_exist, PutError::Master(problem)).await);
         }
     };
     let checksums = if repeated { made_before(caller, &upload.path, &committed).await } else { checksums };
