@@ -6,14 +6,12 @@
 use crate::s3_routes;
 use crate::support::http::Request;
 use crate::support::sign::Signer;
-use crate::support::{ACCESS, SECRET, TestGateway};
+use crate::support::{ACCESS, SECRET, TestGateway, TestKey};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use cairn_common::ids::TenantId;
-use cairn_common::name::BucketName;
-use cairn_common::wire::command::{Grant, Rights};
 use cairn_common::wire::master::Right;
 use serde_json::Value;
+use std::time::Duration;
 
 /// A request of the native API, and what it needs.
 struct Route {
@@ -25,8 +23,8 @@ struct Route {
 
 /// Every operation of the served document, on `bucket` and `key`.
 async fn native_routes(gateway: &TestGateway) -> Vec<Route> {
-    let ask = Request::new("GET", "/v1/openapi.json").with("authorization", basic(ACCESS, SECRET));
-    let document: Value = serde_json::from_slice(&ask.send(gateway.api).await.body).unwrap();
+    let served = gateway.api(Request::new("GET", "/v1/openapi.json")).await;
+    let document: Value = serde_json::from_slice(&served.body).unwrap();
     let mut routes = Vec::new();
     // Who may see metrics says the process that the gateway is in.
     for (path, item) in document["paths"].as_object().unwrap().iter().filter(|(path, _)| *path != "/metrics") {
@@ -53,7 +51,7 @@ async fn native_routes(gateway: &TestGateway) -> Vec<Route> {
 }
 
 fn basic(access: &str, secret: &str) -> String {
-    format!("Basic {}", STANDARD.encode(format!("{access}:{secret}")))
+    Signer::of(access, secret).basic()
 }
 
 /// Without the body that it would need: who may ask is judged before.
@@ -90,10 +88,9 @@ fn forged() -> Vec<(&'static str, Vec<String>)> {
 #[tokio::test]
 async fn no_route_of_the_native_api_takes_credentials_that_are_none() {
     let gateway = TestGateway::with_bucket().await;
-    gateway.masters.add_key("AKENDED", SECRET, true, vec![all()]);
-    gateway.masters.end_key("AKENDED");
+    add_ended_key(&gateway).await;
     let routes = native_routes(&gateway).await;
-    let before = gateway.masters.asked_for_real();
+    gateway.master.take_calls();
     let mut cases = 0;
     for route in &routes {
         for (fault, headers) in forged() {
@@ -108,47 +105,58 @@ async fn no_route_of_the_native_api_takes_credentials_that_are_none() {
     }
     assert!(cases >= 400, "{cases}");
     // What a bucket shows to everybody, the masters know: a GET and a HEAD of a file.
-    assert_eq!(gateway.masters.asked_for_real(), before + 2, "a refused request reached the masters");
+    assert_eq!(gateway.master.take_work(), ["Open", "Stat"], "a refused request reached the masters");
 }
 
-fn all() -> Grant {
-    Grant { bucket: None, prefix: String::new(), rights: Rights::ALL }
+/// Makes `AKENDED`, which could do everything before it expired.
+async fn add_ended_key(gateway: &TestGateway) {
+    let lifetime = Duration::from_secs(1);
+    gateway.add_key(TestKey::new("AKENDED").cluster_admin(true).grant("*=all").expires_in(lifetime)).await;
+    gateway.advance(lifetime);
 }
 
-/// A kind of key: its name, whether it administers the cluster, its grants, and which needs they meet on `bucket` and `key`.
-type KeyKind = (&'static str, bool, Vec<Grant>, Vec<&'static str>);
+/// A kind of key: its name, whether it administers the cluster, its grant, and which needs that meets on `bucket` and `key`.
+type KeyKind = (&'static str, bool, Option<&'static str>, &'static [&'static str]);
 
-fn kinds() -> Vec<KeyKind> {
-    let none = Rights::default();
-    let of = |rights| vec![Grant { bucket: None, prefix: String::new(), rights }];
-    let elsewhere = Grant { bucket: Some(BucketName::new("other").unwrap()), ..all() };
-    let beside = Grant { prefix: "key2/".to_owned(), ..all() };
-    vec![
-        ("AKNONE", false, vec![], vec![]),
-        ("AKREAD", false, of(Rights { read: true, ..none }), vec!["Read"]),
-        ("AKWRITE", false, of(Rights { write: true, ..none }), vec!["Write"]),
-        ("AKDELETE", false, of(Rights { delete: true, ..none }), vec!["Delete"]),
-        ("AKLIST", false, of(Rights { list: true, ..none }), vec!["List"]),
-        ("AKADMIN", false, of(Rights { admin: true, ..none }), vec!["BucketAdmin"]),
-        ("AKCLUSTER", true, vec![], vec!["ClusterAdmin", "Monitor"]),
-        ("AKMONITOR", false, vec![Grant::monitoring()], vec!["Monitor"]),
-        ("AKELSEWHERE", false, vec![elsewhere], vec![]),
-        ("AKBESIDE", false, vec![beside], vec![]),
-        ("AKALL", false, vec![all()], vec!["Read", "Write", "Delete", "List", "BucketAdmin"]),
-    ]
+const KINDS: [KeyKind; 11] = [
+    ("AKNONE", false, None, &[]),
+    ("AKREAD", false, Some("*=read"), &["Read"]),
+    ("AKWRITE", false, Some("*=write"), &["Write"]),
+    ("AKDELETE", false, Some("*=delete"), &["Delete"]),
+    ("AKLIST", false, Some("*=list"), &["List"]),
+    ("AKADMIN", false, Some("*=admin"), &["BucketAdmin"]),
+    ("AKCLUSTER", true, None, &["ClusterAdmin", "Monitor"]),
+    ("AKMONITOR", false, Some("monitoring"), &["Monitor"]),
+    ("AKELSEWHERE", false, Some("other=all"), &[]),
+    ("AKBESIDE", false, Some("*/key2/=all"), &[]),
+    ("AKALL", false, Some("*=all"), &["Read", "Write", "Delete", "List", "BucketAdmin"]),
+];
+
+/// Stores the files that routes name, unless they are still there: a key that may not list is refused a missing file.
+async fn restore_files(gateway: &TestGateway) {
+    for key in ["key", "other"] {
+        if gateway.stored(key).await.is_none() {
+            assert_eq!(gateway.s3(Request::new("PUT", &format!("/bucket/{key}")).body("x")).await.status, 200);
+        }
+    }
+}
+
+fn key(access: &str, cluster_admin: bool, grant: Option<&str>) -> TestKey {
+    grant.into_iter().fold(TestKey::new(access).cluster_admin(cluster_admin), TestKey::grant)
 }
 
 #[tokio::test]
 async fn every_key_may_do_what_it_was_granted_on_every_route_and_no_more() {
     let mut cases = 0;
-    for (access, cluster_admin, grants, meets) in kinds() {
-        // A cluster of its own: some of what is allowed removes the bucket.
+    for (access, cluster_admin, grant, meets) in KINDS {
+        // A cluster of its own: some of what is allowed changes the bucket, or the cluster.
         let gateway = TestGateway::with_bucket().await;
-        let reaches = reach(&grants);
-        gateway.masters.add_key(access, SECRET, cluster_admin, grants);
+        let reaches = reach(grant);
+        let signer = gateway.add_key(key(access, cluster_admin, grant)).await;
         for route in &native_routes(&gateway).await {
             let Route { method, target, needs } = route;
-            let answer = request(route).with("authorization", basic(access, SECRET)).send(gateway.api).await;
+            restore_files(&gateway).await;
+            let answer = gateway.api_as(&signer, request(route)).await;
             let shown = reaches || !target.starts_with("/v1/buckets/bucket");
             let may = needs.iter().any(|needs| (needs == "AnyKey" && shown) || meets.contains(&needs.as_str()));
             // Here files are named in the request's metadata or its body, and judged then.
@@ -175,13 +183,13 @@ fn word(right: Right) -> &'static str {
 #[tokio::test]
 async fn every_key_may_do_what_it_was_granted_on_every_operation_of_s3_and_no_more() {
     let mut cases = 0;
-    for (access, cluster_admin, grants, meets) in kinds() {
+    for (access, cluster_admin, grant, meets) in KINDS {
         let gateway = TestGateway::with_bucket().await;
-        let reaches = reach(&grants);
-        gateway.masters.add_key(access, SECRET, cluster_admin, grants);
-        let signer = Signer { access: access.to_owned(), ..Signer::default() };
+        let reaches = reach(grant);
+        let signer = gateway.add_key(key(access, cluster_admin, grant)).await;
         for s3_routes::Route { operation, needs, request } in s3_routes::routes() {
             let may = needs.into_iter().chain(of_source(&request)).all(|right| meets.contains(&word(right)));
+            restore_files(&gateway).await;
             let answer = signer.sign(request, gateway.s3, "UNSIGNED-PAYLOAD").send(gateway.s3).await;
             if needs.is_some() {
                 assert_eq!(answer.status != 403, may, "{access}: {operation}: {}", answer.status);
@@ -203,20 +211,18 @@ fn of_source(request: &Request) -> Vec<Right> {
     copies.or(renames).unwrap_or_default()
 }
 
-/// Whether grants say anything of the bucket, or of a part of it: then its settings and figures are shown.
-fn reach(grants: &[Grant]) -> bool {
-    let mut of_files = grants.iter().filter(|grant| !grant.is_monitoring());
-    of_files.any(|grant| grant.bucket.as_ref().is_none_or(|name| name.as_str() == "bucket"))
+/// Whether a grant says anything of the bucket, or of a part of it: then its settings and figures are shown.
+fn reach(grant: Option<&str>) -> bool {
+    grant.is_some_and(|grant| grant.starts_with('*'))
 }
 
 #[tokio::test]
 async fn keys_that_have_ended_or_are_of_another_tenant_do_nothing_over_s3() {
     let gateway = TestGateway::with_bucket().await;
-    gateway.masters.add_key("AKENDED", SECRET, true, vec![all()]);
-    gateway.masters.end_key("AKENDED");
-    gateway.masters.add_key("AKFOREIGN", SECRET, true, vec![all()]);
-    gateway.masters.move_key("AKFOREIGN", TenantId(7));
-    let before = gateway.masters.file("bucket", "key");
+    add_ended_key(&gateway).await;
+    gateway.add_key(TestKey::new("AKFOREIGN").tenant(7).cluster_admin(true).grant("*=all")).await;
+    restore_files(&gateway).await;
+    let before = gateway.stored("key").await;
     for access in ["AKENDED", "AKFOREIGN"] {
         let signer = Signer { access: access.to_owned(), ..Signer::default() };
         for s3_routes::Route { operation, request, .. } in s3_routes::routes() {
@@ -226,5 +232,5 @@ async fn keys_that_have_ended_or_are_of_another_tenant_do_nothing_over_s3() {
             assert!(own || answer.status >= 400, "{access}: {operation}: {}", answer.status);
         }
     }
-    assert_eq!(gateway.masters.file("bucket", "key"), before);
+    assert_eq!(gateway.stored("key").await, before);
 }

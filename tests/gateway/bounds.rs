@@ -1,10 +1,8 @@
 //! Bounds of what one request may be: one less and the bound itself are served, one more is refused, each in its own words.
 
+use crate::support::TestGateway;
 use crate::support::http::Request;
 use crate::support::sign::{Signer, sha256, time};
-use crate::support::{ACCESS, SECRET, TestGateway};
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use cairn_common::limits::CLOCK_SKEW_MS;
 use cairn_common::listen::ListenOptions;
 use cairn_gateway::limits;
@@ -29,7 +27,7 @@ fn spread(start: &str, end: &str, length: usize) -> String {
 async fn requests_are_served_up_to_their_bounds_and_not_beyond() {
     let gateway = TestGateway::with_bucket().await;
     let (s3, api) = (gateway.s3, gateway.api);
-    let basic = format!("Basic {}", STANDARD.encode(format!("{ACCESS}:{SECRET}")));
+    let basic = Signer::default().basic();
     let signed = |request: Request| {
         let hash = sha256(&request.body);
         (s3, Signer::default().sign(request, s3, &hash))
@@ -83,8 +81,6 @@ async fn requests_are_served_up_to_their_bounds_and_not_beyond() {
     }
 }
 
-/// The gateway's clock goes on between signing and checking, so what is served is signed a little within the bound, and what is refused
-/// lies beyond it whatever passes.
 #[tokio::test]
 async fn signatures_are_good_for_a_quarter_of_an_hour_around_the_gateways_time() {
     let gateway = TestGateway::with_bucket().await;

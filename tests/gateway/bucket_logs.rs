@@ -1,21 +1,20 @@
 //! Access logs of buckets: each request is in them once, whichever way it came, and none waits for them.
 
 use crate::support::http::{Answer, Request};
-use crate::support::sign::{Signer, sha256};
-use crate::support::time::ManualClock;
-use crate::support::{ACCESS, SECRET, TestGateway};
-use cairn_gateway::GatewayOptions;
+use crate::support::{ACCESS, TestGateway, bucket, eventually};
 use cairn_gateway::limits::{LOG_DELAY_MS, LOG_RETRY_MS};
-use std::sync::Arc;
+use serde_json::json;
 use std::time::Duration;
 
-async fn signed(gateway: &TestGateway, request: Request) -> Answer {
-    let hash = sha256(&request.body);
-    Signer::default().sign(request, gateway.s3, &hash).send(gateway.s3).await
-}
-
-async fn native(gateway: &TestGateway, request: Request) -> Answer {
-    request.with("authorization", format!("Bearer {ACCESS}.{SECRET}")).send(gateway.api).await
+/// Has a bucket take access logs or refuse them, by its policy.
+async fn take_logs(gateway: &TestGateway, target: &str, takes: bool) {
+    let policy = json!({"Version": "2012-10-17", "Statement": {
+        "Effect": "Allow",
+        "Principal": {"Service": "logging.s3.amazonaws.com"},
+        "Action": "s3:PutObject",
+        "Resource": format!("arn:aws:s3:::{target}/a/*"),
+    }});
+    gateway.admin.set_policy(&bucket(target), takes.then(|| policy.to_string())).await.unwrap();
 }
 
 async fn configure(gateway: &TestGateway, target: &str) -> Answer {
@@ -23,14 +22,14 @@ async fn configure(gateway: &TestGateway, target: &str) -> Answer {
         "<BucketLoggingStatus><LoggingEnabled><TargetBucket>{target}</TargetBucket><TargetPrefix>a/</TargetPrefix></LoggingEnabled>\
          </BucketLoggingStatus>"
     );
-    signed(gateway, Request::new("PUT", "/bucket?logging=").body(document)).await
+    gateway.s3(Request::new("PUT", "/bucket?logging=").body(document)).await
 }
 
 /// A gateway with the buckets `bucket` and `logs`, and with the log of the first one in `target`.
 async fn with_log(target: &str) -> TestGateway {
     let gateway = TestGateway::with_bucket().await;
-    gateway.masters.make_bucket("logs");
-    gateway.masters.take_logs(true);
+    gateway.make_bucket("logs").await;
+    take_logs(&gateway, target, true).await;
     let set = configure(&gateway, target).await;
     assert_eq!(set.status, 200, "{}", set.text());
     gateway
@@ -39,12 +38,12 @@ async fn with_log(target: &str) -> TestGateway {
 /// All lines, when none waits any more.
 async fn lines(gateway: &TestGateway, bucket: &str) -> Vec<String> {
     gateway.gateway.finish().await;
-    stored(gateway, bucket)
+    stored(gateway, bucket).await
 }
 
 /// All lines that are stored in a bucket by now, without those about requests that configured the log.
-fn stored(gateway: &TestGateway, bucket: &str) -> Vec<String> {
-    let logs = gateway.masters.texts(bucket).into_iter().filter(|(key, _)| key.starts_with("a/"));
+async fn stored(gateway: &TestGateway, bucket: &str) -> Vec<String> {
+    let logs = gateway.texts(bucket).await.into_iter().filter(|(key, _)| key.starts_with("a/"));
     let lines: Vec<String> = logs.flat_map(|(_, log)| log.lines().map(str::to_owned).collect::<Vec<_>>()).collect();
     let owner = format!("{:064x} bucket ", 1);
     assert!(lines.iter().all(|line| line.starts_with(&owner)), "{lines:?}");
@@ -54,18 +53,18 @@ fn stored(gateway: &TestGateway, bucket: &str) -> Vec<String> {
 #[tokio::test]
 async fn each_request_is_logged_once_whichever_way_it_comes() {
     let gateway = with_log("logs").await;
-    let shown = signed(&gateway, Request::new("GET", "/bucket?logging=")).await.text();
+    let shown = gateway.s3(Request::new("GET", "/bucket?logging=")).await.text();
     assert!(shown.contains("<TargetBucket>logs</TargetBucket>") && shown.contains("<TargetPrefix>a/</TargetPrefix>"));
     let agent = |request: Request| request.with("user-agent", "a \"b\"").with("referer", "http://x/");
-    assert_eq!(signed(&gateway, agent(Request::new("PUT", "/bucket/a%20b").body("hello"))).await.status, 200);
-    assert_eq!(signed(&gateway, Request::new("GET", "/bucket/a%20b").with("range", "bytes=1-2")).await.status, 206);
-    assert_eq!(signed(&gateway, Request::new("GET", "/bucket/none")).await.status, 404);
+    assert_eq!(gateway.s3(agent(Request::new("PUT", "/bucket/a%20b").body("hello"))).await.status, 200);
+    assert_eq!(gateway.s3(Request::new("GET", "/bucket/a%20b").with("range", "bytes=1-2")).await.status, 206);
+    assert_eq!(gateway.s3(Request::new("GET", "/bucket/none")).await.status, 404);
     assert_eq!(Request::new("GET", "/bucket/a%20b?x-foo=1").send(gateway.s3).await.status, 403);
-    assert_eq!(native(&gateway, Request::new("PUT", "/v1/objects/bucket/c").body("hi")).await.status, 201);
-    assert_eq!(native(&gateway, Request::new("GET", "/v1/objects/bucket/c")).await.status, 200);
+    assert_eq!(gateway.api(Request::new("PUT", "/v1/objects/bucket/c").body("hi")).await.status, 201);
+    assert_eq!(gateway.api(Request::new("GET", "/v1/objects/bucket/c")).await.status, 200);
     assert_eq!(Request::new("PUT", "/v1/objects/bucket/c").send(gateway.api).await.status, 401);
     // Of other buckets there is no log.
-    assert_eq!(signed(&gateway, Request::new("GET", "/logs")).await.status, 200);
+    assert_eq!(gateway.s3(Request::new("GET", "/logs")).await.status, 200);
 
     let lines = lines(&gateway, "logs").await;
     let key = format!("arn:aws:iam::000000000001:user/{ACCESS}");
@@ -97,17 +96,17 @@ async fn each_request_is_logged_once_whichever_way_it_comes() {
 async fn objects_that_are_named_in_a_document_or_a_header_have_lines_of_their_own() {
     let gateway = with_log("logs").await;
     for key in ["a%20b", "c", "d", "e"] {
-        assert_eq!(signed(&gateway, Request::new("PUT", &format!("/bucket/{key}")).body("hello")).await.status, 200);
+        assert_eq!(gateway.s3(Request::new("PUT", &format!("/bucket/{key}")).body("hello")).await.status, 200);
     }
     let document =
         "<Delete><Object><Key>a b</Key></Object><Object><Key>none</Key></Object><Quiet>true</Quiet></Delete>";
-    assert_eq!(signed(&gateway, Request::new("POST", "/bucket?delete=").body(document)).await.status, 200);
+    assert_eq!(gateway.s3(Request::new("POST", "/bucket?delete=").body(document)).await.status, 200);
     let copy = Request::new("PUT", "/logs/copy").with("x-amz-copy-source", "bucket/c");
-    assert_eq!(signed(&gateway, copy).await.status, 200);
+    assert_eq!(gateway.s3(copy).await.status, 200);
     let copy = Request::new("POST", "/v1/objects/logs/copy?copy").body(r#"{"from": "bucket/d"}"#);
-    assert_eq!(native(&gateway, copy).await.status, 200);
+    assert_eq!(gateway.api(copy).await.status, 200);
     let commit = r#"{"changes": [{"delete": {"key": "e"}}]}"#;
-    let committed = native(&gateway, Request::new("POST", "/v1/buckets/bucket/commit").body(commit)).await.status;
+    let committed = gateway.api(Request::new("POST", "/v1/buckets/bucket/commit").body(commit)).await.status;
 
     let lines = lines(&gateway, "logs").await;
     let has = |what: &str| lines.iter().filter(|line| line.contains(what)).count();
@@ -122,7 +121,7 @@ async fn objects_that_are_named_in_a_document_or_a_header_have_lines_of_their_ow
 #[tokio::test]
 async fn a_bucket_can_have_its_log_in_itself() {
     let gateway = with_log("bucket").await;
-    assert_eq!(signed(&gateway, Request::new("PUT", "/bucket/k").body("hello")).await.status, 200);
+    assert_eq!(gateway.s3(Request::new("PUT", "/bucket/k").body("hello")).await.status, 200);
     for _ in 0..3 {
         assert_eq!(lines(&gateway, "bucket").await.len(), 1, "a log was logged");
     }
@@ -131,61 +130,54 @@ async fn a_bucket_can_have_its_log_in_itself() {
 #[tokio::test]
 async fn a_bucket_that_takes_no_logs_is_refused() {
     let gateway = TestGateway::with_bucket().await;
-    gateway.masters.make_bucket("logs");
+    gateway.make_bucket("logs").await;
     let refused = configure(&gateway, "logs").await;
     assert_eq!((refused.status, refused.code().as_str()), (400, "InvalidTargetBucketForLogging"));
     assert!(refused.text().contains("logging.s3.amazonaws.com"), "it says what to do");
-    assert!(!signed(&gateway, Request::new("GET", "/bucket?logging=")).await.text().contains("LoggingEnabled"));
+    assert!(!gateway.s3(Request::new("GET", "/bucket?logging=")).await.text().contains("LoggingEnabled"));
 }
 
 #[tokio::test]
 async fn the_document_of_a_bucket_says_where_its_log_is_and_changes_it() {
     let gateway = TestGateway::with_bucket().await;
-    gateway.masters.make_bucket("logs");
+    gateway.make_bucket("logs").await;
     let patch = async |log: &str| {
         let body = format!("{{\"access_log\": {log}}}");
-        native(&gateway, Request::new("PATCH", "/v1/buckets/bucket").body(body)).await
+        gateway.api(Request::new("PATCH", "/v1/buckets/bucket").body(body)).await
     };
     let log = r#"{"bucket": "logs", "prefix": "a/"}"#;
     let shown = |answer: Answer| serde_json::from_slice::<serde_json::Value>(&answer.body).unwrap();
-    let wanted = serde_json::json!({"bucket": "logs", "prefix": "a/"});
+    let wanted = json!({"bucket": "logs", "prefix": "a/"});
     let refused = patch(log).await;
     assert_eq!(refused.status, 400);
     assert!(refused.text().contains("logging.s3.amazonaws.com"), "it says what to do: {}", refused.text());
-    gateway.masters.take_logs(true);
+    take_logs(&gateway, "logs", true).await;
     assert_eq!(shown(patch(log).await)["access_log"], wanted);
-    let over_s3 = signed(&gateway, Request::new("GET", "/bucket?logging=")).await.text();
+    let over_s3 = gateway.s3(Request::new("GET", "/bucket?logging=")).await.text();
     assert!(over_s3.contains("<TargetPrefix>a/</TargetPrefix>"), "{over_s3}");
     // What is not named stays.
-    native(&gateway, Request::new("PATCH", "/v1/buckets/bucket").body("{}")).await;
-    let document = shown(native(&gateway, Request::new("GET", "/v1/buckets/bucket")).await);
+    gateway.api(Request::new("PATCH", "/v1/buckets/bucket").body("{}")).await;
+    let document = shown(gateway.api(Request::new("GET", "/v1/buckets/bucket")).await);
     assert_eq!((&document["access_log"], &document["acls"]), (&wanted, &false.into()));
     assert!(shown(patch("null").await)["access_log"].is_null());
 }
 
 #[tokio::test]
 async fn lines_wait_for_a_bucket_that_does_not_take_them_and_requests_do_not() {
-    let clock = ManualClock::new();
-    let gateway = TestGateway::with(GatewayOptions::default(), Arc::clone(&clock) as Arc<_>).await;
-    gateway.masters.make_bucket("bucket");
-    gateway.masters.make_bucket("logs");
-    gateway.masters.take_logs(true);
-    assert_eq!(configure(&gateway, "logs").await.status, 200);
-    gateway.masters.take_logs(false);
+    let gateway = with_log("logs").await;
+    take_logs(&gateway, "logs", false).await;
     for number in 0..20 {
         let put = Request::new("PUT", &format!("/bucket/{number}")).body("hello");
-        assert_eq!(signed(&gateway, put).await.status, 200);
+        assert_eq!(gateway.s3(put).await.status, 200);
     }
     let (delay, retry) = (Duration::from_millis(LOG_DELAY_MS), Duration::from_millis(LOG_RETRY_MS));
-    clock.sleeper(delay).await;
-    clock.advance(delay);
+    gateway.clock.sleeper(delay).await;
+    gateway.advance(delay);
     // It was tried, and is to be tried again.
-    clock.sleeper(delay + retry).await;
-    assert!(gateway.masters.texts("logs").is_empty());
-    gateway.masters.take_logs(true);
-    clock.advance(retry);
-    while gateway.masters.texts("logs").is_empty() {
-        tokio::time::sleep(Duration::from_millis(1)).await;
-    }
-    assert_eq!(stored(&gateway, "logs").len(), 20);
+    gateway.clock.sleeper(delay + retry).await;
+    assert!(gateway.texts("logs").await.is_empty());
+    take_logs(&gateway, "logs", true).await;
+    gateway.advance(retry);
+    eventually("the log", async || !gateway.texts("logs").await.is_empty()).await;
+    assert_eq!(stored(&gateway, "logs").await.len(), 20);
 }

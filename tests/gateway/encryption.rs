@@ -1,38 +1,37 @@
 //! Buckets that begin to encrypt what is stored in them, while something is under way.
 
 use crate::support::http::{Answer, Request};
-use crate::support::sign::{Signer, sha256};
-use crate::support::{ACCESS, SECRET, TestGateway, noise};
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
+use crate::support::{TestGateway, bucket, noise};
+use cairn_common::bucket::BucketChange;
+use cairn_common::encryption::GatewayKey;
 
 async fn native(gateway: &TestGateway, request: Request) -> Answer {
-    let basic = format!("Basic {}", STANDARD.encode(format!("{ACCESS}:{SECRET}")));
-    request.with("authorization", basic).with("tus-resumable", "1.0.0").send(gateway.api).await
+    gateway.api(request.with("tus-resumable", "1.0.0")).await
 }
 
-async fn s3(gateway: &TestGateway, request: Request) -> Answer {
-    let hash = sha256(&request.body);
-    Signer::default().sign(request, gateway.s3, &hash).send(gateway.s3).await
+/// Has a bucket encrypt what is stored in it from now on, without telling the gateway.
+async fn encrypt(gateway: &TestGateway, name: &str) {
+    let change = BucketChange { encrypts: Some(Some(GatewayKey::Cluster)), ..BucketChange::default() };
+    gateway.admin.set_bucket(&bucket(name), change).await.unwrap();
 }
 
 #[tokio::test]
 async fn a_copy_is_encrypted_where_its_source_is_not() {
     let gateway = TestGateway::start().await;
     for (bucket, length) in [("small", 5), ("large", 100_000)] {
-        gateway.masters.make_bucket(bucket);
+        gateway.make_bucket(bucket).await;
         let body = noise(length);
         let at = |key: &str| format!("/v1/objects/{bucket}/{key}");
         // The gateway learns that the bucket does not encrypt; what it remembers is wrong then.
         native(&gateway, Request::new("PUT", &at("plain")).body(body.clone())).await;
-        gateway.masters.encrypt(bucket);
+        encrypt(&gateway, bucket).await;
         let order = format!("{{\"from\": \"{bucket}/plain\"}}");
         let copied = native(&gateway, Request::new("POST", &format!("{}?copy", at("native"))).body(order)).await;
         assert!(copied.status < 300, "{}", copied.text());
         let copy = Request::new("PUT", &format!("/{bucket}/s3")).with("x-amz-copy-source", format!("{bucket}/plain"));
-        assert_eq!(s3(&gateway, copy).await.status, 200);
+        assert_eq!(gateway.s3(copy).await.status, 200);
         for (key, encrypted) in [("plain", false), ("native", true), ("s3", true)] {
-            let info = gateway.masters.file(bucket, key).unwrap();
+            let info = gateway.stored_in(bucket, key).await.unwrap();
             assert_eq!(info.attributes.encryption.is_some(), encrypted, "{key}");
             assert_eq!(native(&gateway, Request::new("GET", &at(key))).await.body, body, "{key}");
         }
@@ -42,23 +41,22 @@ async fn a_copy_is_encrypted_where_its_source_is_not() {
 #[tokio::test]
 async fn an_upload_that_was_begun_plain_is_to_be_begun_again() {
     let gateway = TestGateway::with_bucket().await;
-    let begun = s3(&gateway, Request::new("POST", "/bucket/key?uploads=")).await.text();
+    let begun = gateway.s3(Request::new("POST", "/bucket/key?uploads=")).await.text();
     let upload = begun.split_once("<UploadId>").unwrap().1.split_once('<').unwrap().0.to_owned();
-    let part =
-        s3(&gateway, Request::new("PUT", &format!("/bucket/key?partNumber=1&uploadId={upload}")).body("x")).await;
+    let part = gateway.s3(Request::new("PUT", &format!("/bucket/key?partNumber=1&uploadId={upload}")).body("x")).await;
     let begin = Request::new("POST", "/v1/uploads/bucket/key").with("upload-length", "1");
     let at = native(&gateway, begin).await.header("location").to_owned();
-    gateway.masters.encrypt("bucket");
+    encrypt(&gateway, "bucket").await;
 
     let parts = format!(
         "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>{}</ETag></Part></CompleteMultipartUpload>",
         part.header("etag")
     );
-    let ended = s3(&gateway, Request::new("POST", &format!("/bucket/key?uploadId={upload}")).body(parts)).await;
+    let ended = gateway.s3(Request::new("POST", &format!("/bucket/key?uploadId={upload}")).body(parts)).await;
     assert_eq!((ended.status, ended.code().as_str()), (400, "InvalidRequest"));
     assert!(ended.text().contains("begin another one"), "{}", ended.text());
     let last = Request::new("PATCH", &at).with("content-type", "application/offset+octet-stream");
     let last = native(&gateway, last.with("upload-offset", "0").body("x")).await;
     assert_eq!((last.status, last.problem().as_str()), (409, "begun-plain"));
-    assert_eq!(gateway.stored("key"), None);
+    assert_eq!(gateway.stored("key").await, None);
 }

@@ -5,7 +5,6 @@ use crate::support::sign::{Signer, time};
 use crate::support::{ACCESS, SECRET, TestGateway, noise};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use cairn_common::ids::TenantId;
 use serde_json::{Value, json};
 
 const BOUNDARY: &str = "----a-form-of-a-browser";
@@ -120,7 +119,7 @@ async fn a_form_with_a_signed_policy_stores_its_file() {
     let answer = form.signed().post(&gateway).await;
     assert_eq!((answer.status, answer.text().as_str()), (204, ""));
     assert_eq!(answer.header("location"), format!("http://{}/bucket/in/cat.png", gateway.s3));
-    let info = gateway.stored("in/cat.png").unwrap();
+    let info = gateway.stored("in/cat.png").await.unwrap();
     assert_eq!(info.length, file.len() as u64);
     assert_eq!(info.attributes.content_type.as_deref(), Some("image/png"));
     assert_eq!(info.attributes.user["animal"], "cat");
@@ -205,7 +204,7 @@ async fn a_form_that_its_policy_does_not_allow_stores_nothing() {
     for (number, (form, code)) in cases.into_iter().enumerate() {
         let answer = form.post(&gateway).await;
         assert_eq!(answer.code(), code, "case {number}: {}", answer.text());
-        assert!(gateway.stored("in/cat.png").is_none(), "case {number} stored something");
+        assert!(gateway.stored("in/cat.png").await.is_none(), "case {number} stored something");
     }
     let answer = right().signed().post(&gateway).await;
     assert_eq!(answer.status, 204, "the form that the cases were made of: {}", answer.text());
@@ -241,11 +240,11 @@ async fn a_policy_may_be_signed_by_version_2() {
     {
         let answer = form.post(&gateway).await;
         assert_eq!(answer.code(), code, "case {number}: {}", answer.text());
-        assert!(gateway.stored("in/cat.png").is_none(), "case {number} stored something");
+        assert!(gateway.stored("in/cat.png").await.is_none(), "case {number} stored something");
     }
     let answer = right().signed_v2().post(&gateway).await;
     assert_eq!(answer.status, 204, "{}", answer.text());
-    assert_eq!(gateway.stored("in/cat.png").unwrap().length, 5);
+    assert_eq!(gateway.stored("in/cat.png").await.unwrap().length, 5);
 }
 
 #[tokio::test]
@@ -280,7 +279,7 @@ async fn what_is_no_form_is_refused() {
     let at_object =
         Request::new("POST", "/bucket/key").with("host", "h").with("content-type", kind).send(gateway.s3).await;
     assert_eq!(at_object.code(), "NotImplemented");
-    assert!(gateway.stored("in/cat.png").is_none());
+    assert!(gateway.stored("in/cat.png").await.is_none());
 }
 
 #[tokio::test]
@@ -304,7 +303,7 @@ async fn a_key_that_is_filled_in_is_no_longer_than_a_key() {
         form.with("key", &format!("in/{}", "${filename}".repeat(count)))
     };
     assert_eq!(names(93, 10).signed().post(&gateway).await.status, 204);
-    assert!(gateway.stored(&format!("in/{}", "n".repeat(930))).is_some());
+    assert!(gateway.stored(&format!("in/{}", "n".repeat(930))).await.is_some());
     assert_eq!(names(1, 1021).signed().post(&gateway).await.status, 204);
     for (count, length) in [(1, 1022), (1400, 15_000), (94, 11)] {
         let answer = names(count, length).post(&gateway).await;
@@ -315,10 +314,9 @@ async fn a_key_that_is_filled_in_is_no_longer_than_a_key() {
 #[tokio::test]
 async fn a_form_for_the_bucket_of_another_owner_says_so() {
     let gateway = TestGateway::with_bucket().await;
-    for (owner, seen) in [(1, Some(TenantId(1))), (2, Some(TenantId(2)))] {
+    for (owner, status) in [(2, 403), (1, 204)] {
         let form = Form::new(b"x").allowing("x-amz-expected-bucket-owner", &format!("{owner:064x}"));
-        form.signed().post(&gateway).await;
-        // Whose it is the masters know, and compare.
-        assert_eq!(gateway.masters.expected_owner(), seen);
+        assert_eq!(form.signed().post(&gateway).await.status, status, "{owner}");
+        assert_eq!(gateway.stored("in/cat.png").await.is_some(), status == 204, "{owner}");
     }
 }

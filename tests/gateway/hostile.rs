@@ -3,11 +3,8 @@
 use crate::s3_routes::{Route, routes};
 use crate::support::http::{Request, read_answer};
 use crate::support::sign::{Signer, http_date, time};
-use crate::support::time::ManualClock;
 use crate::support::{TestGateway, noise};
-use cairn_common::seam::{Clock, SystemClock};
 use cairn_gateway::{GatewayOptions, SignatureVersion2, limits};
-use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
@@ -76,8 +73,7 @@ const FAULTS: [Fault; 22] = [
 async fn no_route_takes_a_wrong_signature_in_any_mode() {
     let (region, signature_version_2) = (Some("us-east-1".to_owned()), SignatureVersion2::All);
     let options = GatewayOptions { region, signature_version_2, ..GatewayOptions::default() };
-    let gateway = TestGateway::with(options, Arc::new(SystemClock::new())).await;
-    gateway.masters.make_bucket("bucket");
+    let gateway = TestGateway::with(options).await;
     let mut cases = 0;
     for Route { operation, request, .. } in routes() {
         for mode in MODES {
@@ -87,12 +83,14 @@ async fn no_route_takes_a_wrong_signature_in_any_mode() {
                     request = request.with("x-amz-trailer", "x-amz-checksum-crc32");
                 }
                 let request = faulty(&gateway, request, mode, fault).body("0\r\nx-amz-checksum-crc32:AAAAAA==\r\n\r\n");
-                let before = gateway.masters.asked_for_real();
                 let answer = request.send(gateway.s3).await;
                 assert!(matches!(answer.status, 400 | 403 | 501), "{operation} {mode} {fault:?}: {}", answer.status);
                 // What a bucket allows to everybody the masters know: only without any signature they are asked.
-                let asked = gateway.masters.asked_for_real() - before;
-                assert!(asked <= usize::from(fault == Fault::Unsigned), "{operation} {mode} {fault:?}: {asked}");
+                let asked = gateway.master.take_work();
+                assert!(
+                    asked.len() <= usize::from(fault == Fault::Unsigned),
+                    "{operation} {mode} {fault:?}: {asked:?}"
+                );
                 cases += 1;
             }
         }
@@ -188,21 +186,13 @@ fn altered(mut signed: Request, change: impl Fn(&mut String)) -> Request {
     signed
 }
 
-async fn started(clock: &Arc<ManualClock>) -> TestGateway {
-    let clock = Arc::clone(clock) as Arc<dyn Clock>;
-    let gateway = TestGateway::with(GatewayOptions::default(), clock).await;
-    gateway.masters.make_bucket("bucket");
-    gateway
-}
-
 #[tokio::test]
 async fn a_client_that_stops_sending_is_told_and_left() {
     let stall = Duration::from_millis(limits::BODY_STALL_MS);
     for native in [false, true] {
-        let clock = ManualClock::new();
-        let gateway = started(&clock).await;
+        let gateway = TestGateway::with_bucket().await;
         let (to, request) = if native {
-            let basic = "Basic QUtST09UOndKYWxyWFV0bkZFTUkvSzdNREVORytiUHhSZmlDWUVYQU1QTEVLRVk=";
+            let basic = Signer::default().basic();
             (gateway.api, Request::new("PUT", "/v1/objects/bucket/key").with("authorization", basic))
         } else {
             let request = Request::new("PUT", "/bucket/key");
@@ -211,8 +201,8 @@ async fn a_client_that_stops_sending_is_told_and_left() {
         let request = request.with("content-length", "100000");
         let mut stream = TcpStream::connect(to).await.unwrap();
         stream.write_all(request.head(to).as_bytes()).await.unwrap();
-        clock.sleeper(stall).await;
-        clock.advance(stall);
+        gateway.clock.sleeper(stall).await;
+        gateway.advance(stall);
         let (mut reader, _writer) = stream.split();
         let answer = read_answer(&mut reader, "PUT").await;
         if native {
@@ -220,7 +210,7 @@ async fn a_client_that_stops_sending_is_told_and_left() {
         } else {
             assert_eq!((answer.status, answer.code().as_str()), (400, "RequestTimeout"));
         }
-        assert_eq!(gateway.stored("key"), None);
+        assert_eq!(gateway.stored("key").await, None);
     }
 }
 
@@ -278,7 +268,7 @@ async fn requests_that_contradict_themselves_are_refused() {
             assert!(answer.starts_with("HTTP/1.1 4"), "{head:?}: {answer}");
         }
     }
-    assert_eq!(gateway.stored("key"), None);
+    assert_eq!(gateway.stored("key").await, None);
 }
 
 /// A request with two lengths is taken by the one that RFC 9112 (6.3) says, and is the last of its connection: whatever somebody before the

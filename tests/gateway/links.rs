@@ -1,21 +1,15 @@
 //! Links to files, and the digests and ranges that clients ask for.
 
 use crate::support::http::{Answer, Request};
-use crate::support::time::ManualClock;
-use crate::support::{ACCESS, SECRET, TestGateway, noise};
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
-use cairn_common::seam::Clock;
-use cairn_gateway::GatewayOptions;
+use crate::support::sign::Signer;
+use crate::support::{TestGateway, TestKey, noise};
 use serde_json::{Value, json};
-use std::sync::Arc;
 use std::time::Duration;
 
 const FILE: &str = "/v1/objects/bucket/a%20key";
 
 fn request(method: &str, target: &str) -> Request {
-    let basic = format!("Basic {}", STANDARD.encode(format!("{ACCESS}:{SECRET}")));
-    Request::new(method, target).with("authorization", basic)
+    Request::new(method, target).with("authorization", Signer::default().basic())
 }
 
 async fn send(gateway: &TestGateway, request: Request) -> Answer {
@@ -31,9 +25,7 @@ async fn presign(gateway: &TestGateway, order: Value) -> String {
 
 #[tokio::test]
 async fn a_link_reads_one_file_until_its_time_is_over() {
-    let clock = ManualClock::new();
-    let gateway = TestGateway::with(GatewayOptions::default(), Arc::clone(&clock) as Arc<dyn Clock>).await;
-    gateway.masters.make_bucket("bucket");
+    let gateway = TestGateway::with_bucket().await;
     send(&gateway, request("PUT", FILE).body("hello")).await;
     let link = presign(&gateway, json!({"method": "GET", "file": "bucket/a key", "expires_s": 60})).await;
     let get = |target: &str| Request::new("GET", target);
@@ -58,7 +50,7 @@ async fn a_link_reads_one_file_until_its_time_is_over() {
         assert_eq!(send(&gateway, Request::new(method, &link).body("x")).await.status, 401, "{method}");
     }
     assert_eq!(send(&gateway, request("GET", &link)).await.status, 401, "two ways of saying who asks");
-    clock.advance(Duration::from_secs(61));
+    gateway.advance(Duration::from_secs(61));
     assert_eq!(send(&gateway, get(&link)).await.status, 401);
     assert_eq!(send(&gateway, request("GET", FILE)).await.text(), "hello");
 }
@@ -73,7 +65,7 @@ async fn a_link_stores_one_file_and_nothing_beside_it() {
     let chunked = put("5\r\nhello\r\n0\r\n\r\n").with("transfer-encoding", "chunked");
     assert_eq!(send(&gateway, chunked).await.status, 411);
     assert_eq!(send(&gateway, put("hello").with("x-meta-a", "b")).await.status, 400);
-    assert_eq!(gateway.stored("a key"), None);
+    assert_eq!(gateway.stored("a key").await, None);
     assert_eq!(send(&gateway, put("hello")).await.status, 201);
     assert_eq!(send(&gateway, put("HELLO").with("if-none-match", "*")).await.status, 412);
     assert_eq!(send(&gateway, Request::new("GET", &link)).await.status, 401);
@@ -101,17 +93,16 @@ async fn links_that_cannot_be_are_not_made() {
 #[tokio::test]
 async fn a_link_allows_no_more_than_its_key() {
     let gateway = TestGateway::with_bucket().await;
-    gateway.masters.add_key("AKNONE", SECRET, false, Vec::new());
+    let powerless = gateway.add_key(TestKey::new("AKNONE")).await;
     send(&gateway, request("PUT", FILE).body("hello")).await;
     for (method, file) in [("GET", "bucket/a key"), ("PUT", "bucket/new")] {
-        let basic = format!("Basic {}", STANDARD.encode(format!("AKNONE:{SECRET}")));
         let order = json!({"method": method, "file": file}).to_string();
-        let made = send(&gateway, Request::new("POST", "/v1/presign").with("authorization", basic).body(order)).await;
+        let made = gateway.api_as(&powerless, Request::new("POST", "/v1/presign").body(order)).await;
         let made: Value = serde_json::from_slice(&made.body).unwrap();
         let link = made["path"].as_str().unwrap();
         assert_eq!(send(&gateway, Request::new(method, link)).await.status, 403, "{method}");
     }
-    assert_eq!(gateway.stored("new"), None);
+    assert_eq!(gateway.stored("new").await, None);
 }
 
 #[tokio::test]

@@ -1,4 +1,4 @@
-//! The gateway on real sockets, before a cluster in memory: what clients see, byte for byte.
+//! The gateway on real sockets, before a real master and chunkserver in this process: what clients see, byte for byte.
 
 // Helpers of tests are tests: what fails in them fails the test.
 #![allow(clippy::unwrap_used)]

@@ -1,24 +1,20 @@
 //! The native API as curl and scripts use it.
 
 use crate::support::http::{Answer, Request};
-use crate::support::{ACCESS, SECRET, TestGateway, noise};
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
+use crate::support::sign::Signer;
+use crate::support::{ACCESS, SECRET, TestGateway, TestKey, noise};
 use cairn_common::listen::Readiness;
-use cairn_common::name::BucketName;
-use cairn_common::seam::SystemClock;
-use cairn_common::wire::command::{Grant, Rights};
 use cairn_common::wire::master::MasterError;
 use cairn_gateway::GatewayOptions;
+use futures::StreamExt as _;
 use serde_json::{Value, json};
-use std::sync::Arc;
 
 fn request(method: &str, target: &str) -> Request {
     Request::new(method, target).with("authorization", basic(ACCESS, SECRET))
 }
 
 fn basic(access: &str, secret: &str) -> String {
-    format!("Basic {}", STANDARD.encode(format!("{access}:{secret}")))
+    Signer::of(access, secret).basic()
 }
 
 async fn send(gateway: &TestGateway, request: Request) -> Answer {
@@ -94,7 +90,7 @@ async fn a_body_of_unknown_length_is_taken_to_its_end_and_no_further() {
     stream.shutdown().await.unwrap();
     let mut rest = Vec::new();
     let _ = stream.read_to_end(&mut rest).await;
-    assert_eq!(gateway.stored("key"), None);
+    assert_eq!(gateway.stored("key").await, None);
 }
 
 #[tokio::test]
@@ -108,7 +104,7 @@ async fn keys_are_literal_in_path_and_query() {
     ] {
         let made = put(&gateway, target, key.as_bytes()).await;
         assert_eq!(made.status, 201, "{target}");
-        assert!(gateway.stored(key).is_some(), "{key}");
+        assert!(gateway.stored(key).await.is_some(), "{key}");
         let again = send(&gateway, request("GET", made.header("location"))).await;
         assert_eq!(again.text(), key);
     }
@@ -122,7 +118,7 @@ async fn a_digest_must_be_that_of_the_body() {
     for body in [b"hellp".to_vec(), noise(1 << 20)] {
         let wrong = request("PUT", target).with("repr-digest", digest).body(body);
         assert_eq!(send(&gateway, wrong).await.problem(), "digest-mismatch");
-        assert_eq!(gateway.stored("key"), None);
+        assert_eq!(gateway.stored("key").await, None);
     }
     let md5 = request("PUT", target).with("content-md5", "AAAAAAAAAAAAAAAAAAAAAA==").body("hello");
     assert_eq!(send(&gateway, md5).await.problem(), "digest-mismatch");
@@ -165,7 +161,7 @@ async fn conditions_and_ranges_are_those_of_rfc_9110() {
     assert_eq!(send(&gateway, write("if-none-match", "*")).await.problem(), "precondition-failed");
     assert_eq!(send(&gateway, write("if-match", "\"x\"")).await.problem(), "precondition-failed");
     assert_eq!(send(&gateway, write("content-range", "bytes 0-2/10")).await.status, 400);
-    assert_eq!(gateway.stored("key").unwrap().length, 10);
+    assert_eq!(gateway.stored("key").await.unwrap().length, 10);
     assert_eq!(status(write("if-match", &tag)).await, 200);
     let delete = |name: &str, value: &str| request("DELETE", target).with(name, value);
     assert_eq!(status(delete("if-match", &tag)).await, 412);
@@ -200,24 +196,20 @@ async fn what_will_be_refused_is_not_asked_for() {
 #[tokio::test]
 async fn only_keys_with_their_secret_come_in() {
     let gateway = TestGateway::with_bucket().await;
-    gateway.masters.add_key(
-        "AKREAD",
-        "s.e:c",
-        false,
-        vec![Grant {
-            bucket: Some(BucketName::new("bucket").unwrap()),
-            prefix: "open".to_owned(),
-            rights: Rights { read: true, ..Rights::default() },
-        }],
-    );
+    gateway.add_key(TestKey::new("AKREAD").secret("secret.e:c").grant("bucket/open=read")).await;
     put(&gateway, "/v1/objects/bucket/open/a", b"x").await;
     let get =
         |authorization: &str| Request::new("GET", "/v1/objects/bucket/open/a").with("authorization", authorization);
-    assert_eq!(send(&gateway, get("Bearer AKREAD.s.e:c")).await.text(), "x");
-    assert_eq!(send(&gateway, get(&basic("AKREAD", "s.e:c"))).await.text(), "x");
-    for bad in
-        ["Bearer AKREAD.s.e", &basic("AKREAD", "s.e"), &basic("AKNONE", "s"), "Basic x", "Bearer AKREAD.", "Digest a"]
-    {
+    assert_eq!(send(&gateway, get("Bearer AKREAD.secret.e:c")).await.text(), "x");
+    assert_eq!(send(&gateway, get(&basic("AKREAD", "secret.e:c"))).await.text(), "x");
+    for bad in [
+        "Bearer AKREAD.secret.e",
+        &basic("AKREAD", "secret.e"),
+        &basic("AKNONE", "s"),
+        "Basic x",
+        "Bearer AKREAD.",
+        "Digest a",
+    ] {
         let answer = send(&gateway, get(bad)).await;
         assert_eq!(answer.problem(), "unauthorized", "{bad}");
         assert!(answer.header("www-authenticate").contains("Basic"));
@@ -232,10 +224,10 @@ async fn only_keys_with_their_secret_come_in() {
         ("DELETE", "/v1/buckets/bucket"),
         ("GET", "/v1/status"),
     ] {
-        let request = Request::new(method, target).with("authorization", basic("AKREAD", "s.e:c"));
+        let request = Request::new(method, target).with("authorization", basic("AKREAD", "secret.e:c"));
         assert_eq!(send(&gateway, request).await.problem(), "forbidden", "{method} {target}");
     }
-    let copy = Request::new("POST", "/v1/objects/bucket/b?copy").with("authorization", basic("AKREAD", "s.e:c"));
+    let copy = Request::new("POST", "/v1/objects/bucket/b?copy").with("authorization", basic("AKREAD", "secret.e:c"));
     assert_eq!(send(&gateway, copy.body("{\"from\":\"bucket/open/a\"}")).await.problem(), "forbidden");
     assert_eq!(send(&gateway, Request::new("GET", "/v1/nothing")).await.problem(), "unauthorized");
 }
@@ -278,15 +270,17 @@ async fn listings_come_in_pages_and_as_lines() {
 #[tokio::test]
 async fn long_listings_are_streamed_page_by_page() {
     let gateway = TestGateway::with_bucket().await;
-    for number in 0..2500 {
+    let put = async |number: u32| {
         let path = cairn_common::name::FilePath::new("bucket", format!("k{number:05}")).unwrap();
-        gateway.client.put(&path, &b"x"[..], Default::default()).await.unwrap();
-    }
+        gateway.admin.put(&path, &b"x"[..], Default::default()).await.unwrap();
+    };
+    // Many at once share a sync of the master's log.
+    futures::stream::iter(0..2500).for_each_concurrent(50, put).await;
     let lines = request("GET", "/v1/objects/bucket?list").with("accept", "application/x-ndjson");
     let answer = send(&gateway, lines).await;
     assert!(answer.whole);
     assert_eq!(answer.text().lines().count(), 2501);
-    assert_eq!(gateway.masters.asked("List"), 3);
+    assert_eq!(gateway.master.take_calls()["List"], 3);
 }
 
 #[tokio::test]
@@ -301,10 +295,10 @@ async fn copies_and_moves_touch_no_bytes() {
     let moved = send(&gateway, post("/v1/objects/bucket/d?move", json!({"from": "bucket/c"}))).await;
     assert_eq!((moved.status, moved.header("location")), (201, "/v1/objects/bucket/d"));
     assert_eq!(send(&gateway, request("GET", "/v1/objects/bucket/d")).await.body, body);
-    assert_eq!(gateway.stored("c"), None);
+    assert_eq!(gateway.stored("c").await, None);
     assert_eq!(gateway.chunks.count(), chunks);
 
-    gateway.masters.make_bucket("other");
+    gateway.make_bucket("other").await;
     for (target, order, problem) in [
         ("/v1/objects/bucket/x?copy", json!({"from": "bucket/none"}), "no-such-file"),
         ("/v1/objects/bucket/x?copy", json!({"from": "bucket"}), "bad-request"),
@@ -321,7 +315,7 @@ async fn copies_and_moves_touch_no_bytes() {
     assert_eq!(send(&gateway, large).await.problem(), "too-large");
     let unless = post("/v1/objects/bucket/d?copy", json!({"from": "bucket/a b"})).with("if-none-match", "*");
     assert_eq!(send(&gateway, unless).await.problem(), "precondition-failed");
-    assert_eq!(gateway.stored("x"), None);
+    assert_eq!(gateway.stored("x").await, None);
 }
 
 #[tokio::test]
@@ -360,7 +354,7 @@ async fn headers_come_back_and_users_pages_do_not_run_here() {
     assert_eq!(send(&gateway, page).await.status, 201);
     let answer = send(&gateway, request("GET", "/v1/objects/bucket/page.html")).await;
     assert_eq!((answer.header("content-type"), answer.header("cache-control")), ("text/html", "no-cache"));
-    assert_eq!(gateway.stored("page.html").unwrap().attributes.user["author"], "Zoë");
+    assert_eq!(gateway.stored("page.html").await.unwrap().attributes.user["author"], "Zoë");
     assert!(answer.header("content-security-policy").contains("sandbox"));
     assert_eq!(answer.header("x-content-type-options"), "nosniff");
 }
@@ -375,7 +369,7 @@ async fn damage_and_trouble_are_told_in_words() {
     assert!(cut.status == 200 && !cut.whole && body.starts_with(&cut.body));
     let range = request("GET", "/v1/objects/bucket/large").with("range", "bytes=2097152-2097160");
     assert_eq!(send(&gateway, range).await.problem(), "file-damaged");
-    gateway.masters.fail_with(Some(MasterError::Bug("inner detail".to_owned())));
+    gateway.master.fail_with(MasterError::Bug("inner detail".to_owned()));
     let bug = send(&gateway, request("GET", "/v1/objects/bucket/large")).await;
     assert_eq!(bug.problem(), "internal");
     assert!(!bug.text().contains("inner detail"));
@@ -385,7 +379,7 @@ async fn damage_and_trouble_are_told_in_words() {
 async fn health_is_open_and_status_is_not() {
     let options = GatewayOptions::default();
     let health = options.health.clone();
-    let gateway = TestGateway::with(options, Arc::new(SystemClock::new())).await;
+    let gateway = TestGateway::with(options).await;
     let open = async |target: &str| send(&gateway, Request::new("GET", target)).await.status;
     assert_eq!((open("/livez").await, open("/healthz").await, open("/readyz").await), (200, 200, 503));
     health.set(Readiness::Ready);
@@ -397,17 +391,14 @@ async fn health_is_open_and_status_is_not() {
 
 #[tokio::test]
 async fn files_are_the_same_over_s3() {
-    use crate::support::sign::{Signer, sha256};
     let gateway = TestGateway::with_bucket().await;
     let body = noise(1 << 20);
     put(&gateway, "/v1/objects/bucket/a/b", &body).await;
-    let read = Signer::default().sign(Request::new("GET", "/bucket/a/b"), gateway.s3, &sha256(b""));
-    let answer = read.send(gateway.s3).await;
+    let answer = gateway.s3(Request::new("GET", "/bucket/a/b")).await;
     assert_eq!(answer.body, body);
     assert!(answer.header("etag").ends_with("-1\""), "not taken for an MD5");
     let write = Request::new("PUT", "/bucket/c").with("x-amz-meta-k", "v").body("hello");
-    let write = Signer::default().sign(write, gateway.s3, &sha256(b"hello"));
-    assert_eq!(write.send(gateway.s3).await.status, 200);
+    assert_eq!(gateway.s3(write).await.status, 200);
     let answer = send(&gateway, request("GET", "/v1/objects/bucket/c")).await;
     assert_eq!((answer.text().as_str(), answer.header("x-meta-k")), ("hello", "v"));
     let by_s3_tag =
@@ -461,7 +452,7 @@ async fn strangers_read_what_a_bucket_shows_to_everybody_and_nothing_else() {
     ] {
         assert_eq!(over_s3(method, target).await.status, 403, "{method} {target}");
     }
-    assert_eq!(gateway.stored("web/index.html").unwrap().length, 1);
+    assert_eq!(gateway.stored("web/index.html").await.unwrap().length, 1);
 }
 
 #[tokio::test]

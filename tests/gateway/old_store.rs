@@ -1,10 +1,10 @@
 //! A bucket that goes on with an old store, which is another gateway: what applications see of both.
 
 use crate::support::http::{Answer, Request};
-use crate::support::sign::{Signer, sha256};
-use crate::support::{ACCESS, SECRET, TestGateway, noise};
+use crate::support::{ACCESS, SECRET, TestGateway, bucket, eventually, noise};
 use cairn_common::import::ImportOptions;
 use cairn_common::old_store::OldStore;
+use cairn_gateway::limits::REMEMBERED_MS;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -12,11 +12,6 @@ use std::time::Duration;
 struct Switched {
     old: TestGateway,
     new: TestGateway,
-}
-
-async fn ask(to: SocketAddr, request: Request) -> Answer {
-    let payload = sha256(&request.body);
-    Signer::default().sign(request, to, &payload).send(to).await
 }
 
 fn request(method: &str, key: &str) -> Request {
@@ -29,14 +24,14 @@ impl Switched {
         let (old, new) = (TestGateway::with_bucket().await, TestGateway::with_bucket().await);
         for (key, body) in objects {
             let stored = request("PUT", key).with("x-amz-meta-from", "old").body(*body);
-            assert_eq!(ask(old.s3, stored).await.status, 200);
+            assert_eq!(old.s3(stored).await.status, 200);
         }
-        new.masters.go_on_with("bucket", store(old.s3, false));
+        new.admin.set_old_store(&bucket("bucket"), Some(store(old.s3, false))).await.unwrap();
         Switched { old, new }
     }
 
     async fn ask(&self, request: Request) -> Answer {
-        ask(self.new.s3, request).await
+        self.new.s3(request).await
     }
 
     async fn get(&self, key: &str) -> Answer {
@@ -82,16 +77,16 @@ fn store(address: SocketAddr, deletes: bool) -> OldStore {
 #[tokio::test]
 async fn what_was_not_copied_is_fetched_once_and_kept_as_it_was() {
     let both = Switched::with(&[("a%20b/%C3%BC%2B", b"hello")]).await;
-    let there = ask(both.old.s3, request("HEAD", "a%20b/%C3%BC%2B")).await;
+    let there = both.old.s3(request("HEAD", "a%20b/%C3%BC%2B")).await;
     let head = both.ask(request("HEAD", "a%20b/%C3%BC%2B")).await;
     let shown = ["etag", "content-length", "x-amz-meta-from", "last-modified"];
     assert_eq!(shown.map(|name| head.header(name)), shown.map(|name| there.header(name)));
-    assert!(both.new.stored("a b/ü+").is_none(), "a HEAD fetches nothing");
+    assert!(both.new.stored("a b/ü+").await.is_none(), "a HEAD fetches nothing");
     for _ in 0..2 {
         let answer = both.get("a%20b/%C3%BC%2B").await;
         assert_eq!((answer.status, answer.text().as_str()), (200, "hello"));
         assert_eq!(shown.map(|name| answer.header(name)), shown.map(|name| there.header(name)));
-        assert!(both.new.stored("a b/ü+").is_some());
+        assert!(both.new.stored("a b/ü+").await.is_some());
     }
     assert_eq!(both.get("nowhere").await.code(), "NoSuchKey");
 }
@@ -109,30 +104,28 @@ async fn a_range_of_a_large_object_waits_for_nothing_and_the_object_is_kept() {
     assert_eq!(both.ask(request("GET", "large").with("if-none-match", &tag)).await.status, 304);
     let whole = both.get("large").await;
     assert!(whole.whole && whole.body == body);
-    while both.new.stored("large").is_none() {
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+    eventually("the copy", async || both.new.stored("large").await.is_some()).await;
     assert_eq!(both.get("large").await.header("etag"), tag);
 }
 
 #[tokio::test]
 async fn an_object_of_parts_keeps_its_tag() {
     let both = Switched::with(&[]).await;
-    let begun = ask(both.old.s3, request("POST", "parts?uploads")).await.text();
+    let begun = both.old.s3(request("POST", "parts?uploads")).await.text();
     let upload = begun.split("<UploadId>").nth(1).unwrap().split('<').next().unwrap().to_owned();
     let (one, two) = (noise(5 << 20), noise(9));
     let mut parts = String::new();
     for (number, part) in [(1, &one), (2, &two)] {
         let target = format!("parts?partNumber={number}&uploadId={upload}");
-        let stored = ask(both.old.s3, request("PUT", &target).body(part.clone())).await;
+        let stored = both.old.s3(request("PUT", &target).body(part.clone())).await;
         parts += &format!("<Part><PartNumber>{number}</PartNumber><ETag>{}</ETag></Part>", stored.header("etag"));
     }
     let document = format!("<CompleteMultipartUpload>{parts}</CompleteMultipartUpload>");
-    let ended = ask(both.old.s3, request("POST", &format!("parts?uploadId={upload}")).body(document)).await;
+    let ended = both.old.s3(request("POST", &format!("parts?uploadId={upload}")).body(document)).await;
     assert_eq!(ended.status, 200, "{}", ended.text());
     let answer = both.get("parts").await;
     assert!(answer.body == [one, two].concat() && answer.header("etag").ends_with("-2\""));
-    assert_eq!(format!("\"{}\"", both.new.stored("parts").unwrap().tags.s3()), answer.header("etag"));
+    assert_eq!(format!("\"{}\"", both.new.stored("parts").await.unwrap().tags.s3()), answer.header("etag"));
 }
 
 #[tokio::test]
@@ -150,23 +143,23 @@ async fn what_applications_write_and_remove_counts_whatever_the_old_store_has() 
     let create = |key| request("PUT", key).with("if-none-match", "*").body("mine");
     assert_eq!(both.ask(create("kept")).await.status, 412);
     assert_eq!(both.ask(create("removed")).await.status, 200);
-    assert_eq!(ask(both.old.s3, request("GET", "kept")).await.text(), "old");
-    assert_eq!(both.old.masters.texts("bucket").len(), 4, "the old store is only read");
+    assert_eq!(both.old.s3(request("GET", "kept")).await.text(), "old");
+    assert_eq!(both.old.texts("bucket").await.len(), 4, "the old store is only read");
 }
 
 #[tokio::test]
 async fn a_copy_is_replaced_by_what_is_written_to_the_old_store() {
     let both = Switched::with(&[("a", b"one"), ("b", b"gone")]).await;
     assert_eq!((both.get("a").await.text(), both.get("b").await.text()), ("one".to_owned(), "gone".to_owned()));
-    ask(both.old.s3, request("PUT", "a").body("two")).await;
+    both.old.s3(request("PUT", "a").body("two")).await;
     assert_eq!(both.get("a").await.text(), "two");
-    ask(both.old.s3, request("DELETE", "b")).await;
+    both.old.s3(request("DELETE", "b")).await;
     assert_eq!(both.get("b").await.text(), "gone", "it may never have been there");
-    both.new.masters.go_on_with("bucket", store(both.old.s3, true));
-    tokio::time::sleep(Duration::from_millis(1_100)).await;
+    both.new.admin.set_old_store(&bucket("bucket"), Some(store(both.old.s3, true))).await.unwrap();
+    both.new.advance(Duration::from_millis(REMEMBERED_MS));
     assert_eq!(both.list("").await, ["a"]);
     assert_eq!(both.get("b").await.status, 404);
-    assert!(both.new.stored("b").is_none());
+    assert!(both.new.stored("b").await.is_none());
 }
 
 #[tokio::test]
@@ -218,27 +211,22 @@ async fn without_the_old_store_only_what_is_known_is_answered() {
     let address = old.s3;
     drop(old);
     // Its port is closed when the last connection has ended.
-    while tokio::net::TcpStream::connect(address).await.is_ok() {
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
-    assert_eq!(ask(new.s3, request("GET", "mine")).await.text(), "new");
+    eventually("a closed port", async || tokio::net::TcpStream::connect(address).await.is_err()).await;
+    assert_eq!(new.s3(request("GET", "mine")).await.text(), "new");
     for key in ["there", "copied", "nowhere"] {
-        let answer = ask(new.s3, request("GET", key)).await;
+        let answer = new.s3(request("GET", key)).await;
         assert_eq!((answer.status, answer.code().as_str()), (503, "ServiceUnavailable"), "{key}");
         // Where it is, only the log of the gateway says.
         let said = answer.text();
         assert!(said.contains("old store") && !said.contains(&address.to_string()), "{said}");
     }
-    assert_eq!(ask(new.s3, Request::new("GET", "/bucket?list-type=2")).await.status, 503);
+    assert_eq!(new.s3(Request::new("GET", "/bucket?list-type=2")).await.status, 503);
 }
 
 #[tokio::test]
 async fn the_http_api_shows_both_stores_too() {
     let both = Switched::with(&[("a", b"old"), ("b", b"old")]).await;
-    let ask = async |method: &str, target: &str| {
-        let request = Request::new(method, target).with("authorization", format!("Bearer {ACCESS}.{SECRET}"));
-        request.send(both.new.api).await
-    };
+    let ask = async |method: &str, target: &str| both.new.api(Request::new(method, target)).await;
     assert_eq!(ask("GET", "/v1/objects/bucket/a").await.text(), "old");
     let listed: serde_json::Value = serde_json::from_slice(&ask("GET", "/v1/objects/bucket?list").await.body).unwrap();
     let files: Vec<_> = listed["files"].as_array().unwrap().iter().map(|file| (&file["key"], &file["etag"])).collect();

@@ -1,11 +1,9 @@
 //! Clients that begin to read and then take nothing.
 
 use crate::support::http::Request;
-use crate::support::sign::{Signer, sha256};
-use crate::support::{ACCESS, TestGateway, noise};
+use crate::support::{TestGateway, noise};
 use cairn_client::{Client, FileReader, GetOptions};
 use cairn_common::name::FilePath;
-use cairn_common::wire::master::Actor;
 use futures::{StreamExt as _, poll};
 
 /// More than there is memory for pieces under way.
@@ -24,16 +22,14 @@ async fn readers_that_stop_in_the_middle_keep_nobody_waiting() {
     let gateway = TestGateway::with_bucket().await;
     let body = noise(2 << 20);
     let put = Request::new("PUT", "/bucket/key").body(body.clone());
-    let payload = sha256(&put.body);
-    assert_eq!(Signer::default().sign(put, gateway.s3, &payload).send(gateway.s3).await.status, 200);
-    let client = gateway.client.acting_as(Actor::Key(ACCESS.to_owned()));
+    assert_eq!(gateway.s3(put).await.status, 200);
     let mut stopped = Vec::new();
     for _ in 0..STOPPED {
-        let mut reader = open(&client).await;
+        let mut reader = open(&gateway.admin).await;
         assert!(poll!(reader.next()).is_pending(), "a read is under way");
         stopped.push(reader);
     }
-    let mut fresh = open(&client).await;
+    let mut fresh = open(&gateway.admin).await;
     let reading = async {
         let mut read = Vec::new();
         while let Some(piece) = fresh.next().await {

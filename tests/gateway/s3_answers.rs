@@ -3,17 +3,10 @@
 use crate::support::TestGateway;
 use crate::support::http::{Answer, Request};
 use crate::support::sign::{Signer, sha256};
-use cairn_common::seam::SystemClock;
 use cairn_gateway::GatewayOptions;
-use std::sync::Arc;
-
-async fn send(gateway: &TestGateway, request: Request) -> Answer {
-    let payload = sha256(&request.body);
-    Signer::default().sign(request, gateway.s3, &payload).send(gateway.s3).await
-}
 
 async fn put(gateway: &TestGateway, target: &str, body: &str) -> Answer {
-    let answer = send(gateway, Request::new("PUT", target).body(body)).await;
+    let answer = gateway.s3(Request::new("PUT", target).body(body)).await;
     assert_eq!(answer.status, 200, "{}", answer.text());
     answer
 }
@@ -62,7 +55,7 @@ async fn errors_say_what_they_are_about() {
             &[("ArgumentName", "if-match"), ("ArgumentValue", "&quot;x")],
         ),
     ] {
-        let answer = send(&gateway, request).await;
+        let answer = gateway.s3(request).await;
         assert_eq!(answer.code(), code, "{}", answer.text());
         for (name, value) in members {
             assert_eq!(element(&answer, name).as_deref(), Some(*value), "{}", answer.text());
@@ -82,8 +75,7 @@ async fn a_bucket_that_may_not_be_seen_says_where_it_is() {
 async fn any_region_is_signed_for_unless_there_is_one() {
     for own in [None, Some("eu-north-1")] {
         let options = GatewayOptions { region: own.map(str::to_owned), ..GatewayOptions::default() };
-        let gateway = TestGateway::with(options, Arc::new(SystemClock::new())).await;
-        gateway.masters.make_bucket("bucket");
+        let gateway = TestGateway::with(options).await;
         for region in ["us-east-1", "eu-north-1", "", "auto", "RegionOne"] {
             let signer = Signer { region: region.to_owned(), ..Signer::default() };
             let by_header = signer.sign(Request::new("GET", "/bucket"), gateway.s3, &sha256(b""));
@@ -116,7 +108,7 @@ async fn every_answer_is_known_to_depend_on_the_origin() {
         Request::new("GET", "/bucket/f").with("if-none-match", "*"),
         Request::new("GET", "/bucket/none"),
     ] {
-        assert!(send(&gateway, request).await.header("vary").contains("Origin"));
+        assert!(gateway.s3(request).await.header("vary").contains("Origin"));
     }
 }
 
@@ -125,9 +117,9 @@ async fn what_was_sent_as_expires_is_served_as_it_was() {
     let gateway = TestGateway::with_bucket().await;
     for expires in ["0", "Thu, 1 Dec 2033 16:00:00 GMT", "never", "2033-12-01"] {
         let request = Request::new("PUT", "/bucket/f").with("expires", expires).body("x");
-        assert_eq!(send(&gateway, request).await.status, 200, "{expires}");
-        assert_eq!(send(&gateway, Request::new("GET", "/bucket/f")).await.header("expires"), expires);
-        let begun = send(&gateway, Request::new("POST", "/bucket/m?uploads").with("expires", expires)).await;
+        assert_eq!(gateway.s3(request).await.status, 200, "{expires}");
+        assert_eq!(gateway.s3(Request::new("GET", "/bucket/f")).await.header("expires"), expires);
+        let begun = gateway.s3(Request::new("POST", "/bucket/m?uploads").with("expires", expires)).await;
         assert_eq!(begun.status, 200, "{}", begun.text());
     }
 }
@@ -138,9 +130,9 @@ async fn a_plus_in_the_source_of_a_copy_is_a_space() {
     put(&gateway, "/bucket/a%20b", "space").await;
     put(&gateway, "/bucket/a%2Bb", "plus").await;
     for (source, right) in [("bucket/a+b", "space"), ("bucket/a%20b", "space"), ("bucket/a%2Bb", "plus")] {
-        let copied = send(&gateway, Request::new("PUT", "/bucket/c").with("x-amz-copy-source", source)).await;
+        let copied = gateway.s3(Request::new("PUT", "/bucket/c").with("x-amz-copy-source", source)).await;
         assert_eq!(copied.status, 200, "{}", copied.text());
-        assert_eq!(send(&gateway, Request::new("GET", "/bucket/c")).await.text(), right, "{source}");
+        assert_eq!(gateway.s3(Request::new("GET", "/bucket/c")).await.text(), right, "{source}");
     }
 }
 
@@ -150,9 +142,9 @@ async fn an_upload_says_where_its_object_is_and_when_it_would_end() {
     let rule = "<LifecycleConfiguration><Rule><ID>r</ID><Status>Enabled</Status><Filter/><AbortIncompleteMultipartUpload>\
                 <DaysAfterInitiation>1</DaysAfterInitiation></AbortIncompleteMultipartUpload></Rule></LifecycleConfiguration>";
     put(&gateway, "/bucket?lifecycle", rule).await;
-    let begun = send(&gateway, Request::new("POST", "/bucket/a%20b?uploads")).await;
+    let begun = gateway.s3(Request::new("POST", "/bucket/a%20b?uploads")).await;
     let upload = element(&begun, "UploadId").unwrap();
-    let listed = send(&gateway, Request::new("GET", &format!("/bucket/a%20b?uploadId={upload}"))).await;
+    let listed = gateway.s3(Request::new("GET", &format!("/bucket/a%20b?uploadId={upload}"))).await;
     for answer in [&begun, &listed] {
         assert_eq!(answer.header("x-amz-abort-rule-id"), "r");
         assert!(answer.header("x-amz-abort-date").ends_with("00:00:00 GMT"), "{:?}", answer.headers);
@@ -163,7 +155,7 @@ async fn an_upload_says_where_its_object_is_and_when_it_would_end() {
         "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag><![CDATA[{tag}]]></ETag></Part>\
          </CompleteMultipartUpload>"
     );
-    let done = send(&gateway, Request::new("POST", &format!("/bucket/a%20b?uploadId={upload}")).body(list)).await;
+    let done = gateway.s3(Request::new("POST", &format!("/bucket/a%20b?uploadId={upload}")).body(list)).await;
     let location = element(&done, "Location").unwrap_or_else(|| panic!("{}", done.text()));
     assert_eq!(location, format!("http://{}/bucket/a%20b", gateway.s3));
 }
@@ -173,12 +165,12 @@ async fn a_plus_in_the_path_of_what_is_read_may_be_a_space() {
     let gateway = TestGateway::with_bucket().await;
     put(&gateway, "/bucket/a%20b", "space").await;
     for method in ["GET", "HEAD"] {
-        assert_eq!(send(&gateway, Request::new(method, "/bucket/a+b")).await.header("content-length"), "5");
-        assert_eq!(send(&gateway, Request::new(method, "/bucket/a%2Bb")).await.status, 404);
+        assert_eq!(gateway.s3(Request::new(method, "/bucket/a+b")).await.header("content-length"), "5");
+        assert_eq!(gateway.s3(Request::new(method, "/bucket/a%2Bb")).await.status, 404);
     }
     put(&gateway, "/bucket/a+b", "plus").await;
-    assert_eq!(send(&gateway, Request::new("GET", "/bucket/a+b")).await.text(), "plus");
-    assert_eq!(send(&gateway, Request::new("GET", "/bucket/none+")).await.code(), "NoSuchKey");
+    assert_eq!(gateway.s3(Request::new("GET", "/bucket/a+b")).await.text(), "plus");
+    assert_eq!(gateway.s3(Request::new("GET", "/bucket/none+")).await.code(), "NoSuchKey");
 }
 
 #[tokio::test]
@@ -193,7 +185,7 @@ async fn stored_headers_may_be_any_text_and_come_several_times() {
         let answer = signed.with("x-amz-meta-a", "1").with("x-amz-meta-a", "2").send(gateway.s3).await;
         assert_eq!(answer.status, 200, "{}", answer.text());
     }
-    let found = send(&gateway, Request::new("HEAD", "/bucket/f")).await;
+    let found = gateway.s3(Request::new("HEAD", "/bucket/f")).await;
     let shown = ["content-disposition", "content-type", "x-amz-meta-a"].map(|name| found.header(name));
     assert_eq!(shown, [named, "text/plain; name=é", "1,2"]);
 }

@@ -17,7 +17,7 @@ async fn refused(gateway: &TestGateway, request: &Request, code: &str) {
     let answer = request.send(gateway.s3).await;
     assert_eq!(answer.code(), code, "{}", answer.text());
     assert!(answer.text().contains(&format!("<RequestId>{}</RequestId>", answer.header("x-amz-request-id"))));
-    assert_eq!(gateway.stored("key"), None, "{code}: something is visible");
+    assert_eq!(gateway.stored("key").await, None, "{code}: something is visible");
 }
 
 async fn stored(gateway: &TestGateway, request: &Request, body: &[u8]) -> Answer {
@@ -101,7 +101,7 @@ async fn a_body_shorter_or_longer_than_stated_is_refused() {
         writer.shutdown().await.unwrap();
         let mut rest = Vec::new();
         let _ = tokio::io::AsyncReadExt::read_to_end(&mut reader, &mut rest).await;
-        assert_eq!(gateway.stored("key"), None);
+        assert_eq!(gateway.stored("key").await, None);
     }
     let missing = Signer::default().sign(put().with("transfer-encoding", "chunked"), gateway.s3, "UNSIGNED-PAYLOAD");
     refused(&gateway, &missing.body("0\r\n\r\n"), "MissingContentLength").await;
@@ -130,7 +130,7 @@ async fn signed_chunks_are_checked_to_the_last() {
             bad[at] ^= 1;
             let answer = request.clone().body(bad).send(gateway.s3).await;
             assert!(matches!(answer.status, 400 | 403), "byte {at}: {}", answer.text());
-            assert_eq!(gateway.stored("key"), None, "byte {at}");
+            assert_eq!(gateway.stored("key").await, None, "byte {at}");
         }
         // Two chunks in each other's place, and chunks signed with another key or behind another head.
         let mut swapped = right.clone();
@@ -147,19 +147,19 @@ async fn signed_chunks_are_checked_to_the_last() {
         ] {
             let answer = request.clone().body(bad).send(gateway.s3).await;
             assert_eq!(answer.code(), "SignatureDoesNotMatch");
-            assert_eq!(gateway.stored("key"), None);
+            assert_eq!(gateway.stored("key").await, None);
         }
         // Without the last chunk, and cut anywhere.
         let last = right.windows(12).rposition(|window| window == b"\r\n0;chunk-si").unwrap() + 2;
         for end in [last, right.len() / 3, 50] {
             let cut = request.clone().body(&right[..end]).send(gateway.s3).await;
             assert_eq!(cut.code(), "IncompleteBody", "cut at {end} of {}", right.len());
-            assert_eq!(gateway.stored("key"), None);
+            assert_eq!(gateway.stored("key").await, None);
         }
         let trailing = request.clone().body([&right[..], b"more"].concat()).send(gateway.s3).await;
         assert_eq!(trailing.code(), "InvalidRequest");
         stored(&gateway, &request.body(right), &body).await;
-        assert_eq!(gateway.stored("key").unwrap().attributes.content_encoding, None);
+        assert_eq!(gateway.stored("key").await.unwrap().attributes.content_encoding, None);
         let delete = Signer::default().sign(Request::new("DELETE", "/bucket/key"), gateway.s3, &sha256(b""));
         assert_eq!(delete.send(gateway.s3).await.status, 204);
     }
@@ -181,7 +181,7 @@ async fn the_decoded_length_is_held() {
         let request = Signer::default().sign(request, gateway.s3, SIGNED);
         let answer = request.body("0\r\n\r\n").send(gateway.s3).await;
         assert_eq!(answer.status / 100, 4, "{bad}");
-        assert_eq!(gateway.stored("key"), None);
+        assert_eq!(gateway.stored("key").await, None);
     }
     let huge = chunked(&gateway, SIGNED, (5 << 30) + 1, None);
     refused(&gateway, &huge.body("0\r\n\r\n"), "EntityTooLarge").await;
@@ -279,5 +279,5 @@ async fn a_body_is_not_asked_for_when_it_would_be_refused() {
     let unmet = Signer::default().sign(unmet, gateway.s3, "UNSIGNED-PAYLOAD");
     assert_eq!(unmet.send(gateway.s3).await.code(), "NoSuchKey");
     // None of these has sent a byte of its body, and got its answer.
-    assert_eq!(gateway.stored("key"), None);
+    assert_eq!(gateway.stored("key").await, None);
 }

@@ -1,19 +1,12 @@
 //! Conditions and ranges over S3, as RFC 9110 has them: what is understood counts, and what is not is passed over.
 
 use crate::support::TestGateway;
-use crate::support::http::{Answer, Request};
-use crate::support::sign::{Signer, sha256};
+use crate::support::http::Request;
 
 const OLD: &str = "Thu, 01 Jan 2015 00:00:00 GMT";
 
-/// Sends a request all of whose headers are signed, as SDKs do.
-async fn send(gateway: &TestGateway, request: Request) -> Answer {
-    let payload = sha256(&request.body);
-    Signer::default().sign(request, gateway.s3, &payload).send(gateway.s3).await
-}
-
 async fn put(gateway: &TestGateway, key: &str, body: &str) -> String {
-    let answer = send(gateway, Request::new("PUT", &format!("/bucket/{key}")).body(body)).await;
+    let answer = gateway.s3(Request::new("PUT", &format!("/bucket/{key}")).body(body)).await;
     assert_eq!(answer.status, 200, "{}", answer.text());
     answer.header("etag").to_owned()
 }
@@ -23,7 +16,7 @@ async fn a_download_that_goes_on_never_mixes_two_versions() {
     let gateway = TestGateway::with_bucket().await;
     let old = put(&gateway, "f", "old").await;
     let now = put(&gateway, "f", "0123456789").await;
-    let modified = send(&gateway, Request::new("HEAD", "/bucket/f")).await.header("last-modified").to_owned();
+    let modified = gateway.s3(Request::new("HEAD", "/bucket/f")).await.header("last-modified").to_owned();
     let weak = format!("W/{now}");
     for (if_range, is_whole) in [
         (now.as_str(), false),
@@ -36,7 +29,7 @@ async fn a_download_that_goes_on_never_mixes_two_versions() {
     ] {
         for method in ["GET", "HEAD"] {
             let request = Request::new(method, "/bucket/f").with("range", "bytes=2-").with("if-range", if_range);
-            let answer = send(&gateway, request).await;
+            let answer = gateway.s3(request).await;
             let right = if is_whole { (200, "10", "") } else { (206, "8", "bytes 2-9/10") };
             let found = (answer.status, answer.header("content-length"), answer.find("content-range").unwrap_or(""));
             assert_eq!(found, right, "{method} {if_range}");
@@ -44,8 +37,8 @@ async fn a_download_that_goes_on_never_mixes_two_versions() {
     }
     // A range that the new version does not have is no error if the old one was meant.
     let beyond = |tag: &str| Request::new("GET", "/bucket/f").with("range", "bytes=50-").with("if-range", tag);
-    assert_eq!(send(&gateway, beyond(&now)).await.status, 416);
-    let whole = send(&gateway, beyond(&old)).await;
+    assert_eq!(gateway.s3(beyond(&now)).await.status, 416);
+    let whole = gateway.s3(beyond(&old)).await;
     assert_eq!((whole.status, whole.text().as_str()), (200, "0123456789"));
 }
 
@@ -54,7 +47,7 @@ async fn a_range_that_is_not_understood_is_the_whole_object() {
     let gateway = TestGateway::with_bucket().await;
     put(&gateway, "f", "0123456789").await;
     let status = async |method: &str, range: &str| {
-        let answer = send(&gateway, Request::new(method, "/bucket/f").with("range", range)).await;
+        let answer = gateway.s3(Request::new(method, "/bucket/f").with("range", range)).await;
         (answer.status, answer.header("content-length").to_owned())
     };
     for method in ["GET", "HEAD"] {
@@ -66,7 +59,7 @@ async fn a_range_that_is_not_understood_is_the_whole_object() {
         }
     }
     let part = Request::new("GET", "/bucket/f?partNumber=1").with("range", "bytes=0-1");
-    assert_eq!(send(&gateway, part).await.code(), "InvalidRequest");
+    assert_eq!(gateway.s3(part).await.code(), "InvalidRequest");
 }
 
 #[tokio::test]
@@ -92,10 +85,10 @@ async fn lists_and_weak_tags_are_compared_as_they_are_meant() {
             ("if-unmodified-since", OLD, 412),
             ("if-unmodified-since", "0", 200),
         ] {
-            let answer = send(&gateway, reads(method, target, name, value)).await;
+            let answer = gateway.s3(reads(method, target, name, value)).await;
             assert_eq!(answer.status, right, "{method} {target} {name}: {value}");
         }
-        let bad = send(&gateway, reads(method, target, "if-match", "\"x")).await;
+        let bad = gateway.s3(reads(method, target, "if-match", "\"x")).await;
         assert_eq!(bad.status, 400, "{method} {target}");
     }
     let copies = |name: &str, value: &str| {
@@ -118,7 +111,7 @@ async fn lists_and_weak_tags_are_compared_as_they_are_meant() {
         (Request::new("DELETE", "/bucket/f").with("if-match", &*list), 204),
     ] {
         let what = format!("{request:?}");
-        assert_eq!(send(&gateway, request).await.status, right, "{what}");
+        assert_eq!(gateway.s3(request).await.status, right, "{what}");
     }
 }
 
@@ -126,10 +119,10 @@ async fn lists_and_weak_tags_are_compared_as_they_are_meant() {
 async fn an_answer_without_the_object_has_what_a_cache_needs() {
     let gateway = TestGateway::with_bucket().await;
     let request = Request::new("PUT", "/bucket/f").with("cache-control", "max-age=5").with("expires", "0").body("x");
-    let tag = send(&gateway, request).await.header("etag").to_owned();
+    let tag = gateway.s3(request).await.header("etag").to_owned();
     for target in ["/bucket/f", "/bucket/f?response-cache-control=no-store"] {
         for method in ["GET", "HEAD"] {
-            let answer = send(&gateway, Request::new(method, target).with("if-none-match", &*tag)).await;
+            let answer = gateway.s3(Request::new(method, target).with("if-none-match", &*tag)).await;
             let cached = if target.contains('?') { "no-store" } else { "max-age=5" };
             let found = (answer.status, answer.header("cache-control"), answer.header("expires"));
             assert_eq!(found, (304, cached, "0"), "{method} {target}");

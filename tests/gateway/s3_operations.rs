@@ -1,9 +1,8 @@
 //! A request is served as the operation that it asks for, or refused: never as another one.
 
-use crate::support::TestGateway;
 use crate::support::http::{Answer, Request};
 use crate::support::sign::Signer;
-use cairn_common::name::BucketName;
+use crate::support::{TestGateway, bucket};
 
 /// Every sub-resource in Amazon's model of S3, and what chooses a part or a version.
 const SUBRESOURCES: &[&str] = &[
@@ -61,8 +60,7 @@ async fn signed(gateway: &TestGateway, request: Request) -> Answer {
 async fn no_subresource_makes_a_request_write_or_remove_what_it_is_about() {
     let gateway = TestGateway::with_bucket().await;
     assert_eq!(signed(&gateway, Request::new("PUT", "/bucket/key").body("kept")).await.status, 200);
-    let before = gateway.stored("key");
-    let bucket = BucketName::new("bucket").unwrap();
+    let before = gateway.stored("key").await;
     for name in SUBRESOURCES {
         for (method, path) in
             [("PUT", "/bucket/key"), ("DELETE", "/bucket/key"), ("POST", "/bucket/key"), ("DELETE", "/bucket")]
@@ -70,14 +68,14 @@ async fn no_subresource_makes_a_request_write_or_remove_what_it_is_about() {
             for value in ["", "=", "=1", "&prefix=a", "=&v=3"] {
                 let target = format!("{path}?{name}{value}");
                 let answer = signed(&gateway, Request::new(method, &target).body("<x/>")).await;
-                assert_eq!(gateway.stored("key"), before, "{method} {target}: {}", answer.status);
-                assert!(gateway.client.bucket(&bucket).await.is_ok(), "{method} {target}: {}", answer.status);
+                assert_eq!(gateway.stored("key").await, before, "{method} {target}: {}", answer.status);
+                assert!(gateway.admin.bucket(&bucket("bucket")).await.is_ok(), "{method} {target}: {}", answer.status);
             }
         }
         // Nor does one make a bucket.
         let target = format!("/other?{name}");
         signed(&gateway, Request::new("PUT", &target)).await;
-        assert!(gateway.client.bucket(&BucketName::new("other").unwrap()).await.is_err(), "{target}");
+        assert!(gateway.admin.bucket(&bucket("other")).await.is_err(), "{target}");
     }
 }
 
@@ -90,7 +88,7 @@ async fn a_refused_upload_is_not_received() {
         let request = Request::new("PUT", target).with(header, "ON").with("content-length", "1000000");
         // Nothing of the body is ever sent.
         assert_eq!(signed(&gateway, request).await.code(), "NotImplemented", "{target}");
-        assert_eq!(gateway.stored("key"), None);
+        assert_eq!(gateway.stored("key").await, None);
     }
 }
 
@@ -103,7 +101,7 @@ async fn headers_in_a_presigned_query_count() {
     };
     let sdk = "x-amz-checksum-crc32=AAAAAA%3D%3D&x-amz-sdk-checksum-algorithm=CRC32&x-id=PutObject";
     assert_eq!(put(&format!("{sdk}&x-amz-meta-owner=u7&x-amz-tagging=a%3Db")).await.status, 200);
-    let attributes = gateway.stored("key").unwrap().attributes;
+    let attributes = gateway.stored("key").await.unwrap().attributes;
     assert_eq!(attributes.user.get("owner").map(String::as_str), Some("u7"));
     assert_eq!(attributes.tags.get("a").map(String::as_str), Some("b"));
     for (query, code) in [

@@ -2,14 +2,10 @@
 
 use crate::support::http::Request;
 use crate::support::sign::{Signer, sha256, time};
-use crate::support::{ACCESS, TestGateway};
+use crate::support::{ACCESS, SECRET, TestGateway, TestKey, bucket};
 use cairn_common::listen::Readiness;
-use cairn_common::name::BucketName;
-use cairn_common::seam::SystemClock;
-use cairn_common::wire::command::{Grant, Rights};
-use cairn_common::wire::master::MasterError;
+use cairn_common::wire::master::{MasterError, MasterReply};
 use cairn_gateway::GatewayOptions;
-use std::sync::Arc;
 
 const EMPTY: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 
@@ -20,8 +16,7 @@ fn get(target: &str) -> Request {
 #[tokio::test]
 async fn every_kind_of_wrong_signature_is_refused() {
     let options = GatewayOptions { region: Some("us-east-1".to_owned()), ..GatewayOptions::default() };
-    let gateway = TestGateway::with(options, Arc::new(SystemClock::new())).await;
-    gateway.masters.make_bucket("bucket");
+    let gateway = TestGateway::with(options).await;
     let code = async |signer: Signer| signer.sign(get("/bucket"), gateway.s3, EMPTY).send(gateway.s3).await.code();
     let right = Signer::default();
     assert_eq!(right.sign(get("/bucket"), gateway.s3, EMPTY).send(gateway.s3).await.status, 200);
@@ -76,20 +71,16 @@ async fn presigned_urls_are_good_for_their_time_and_request_only() {
     assert_eq!(widened.send(gateway.s3).await.code(), "SignatureDoesNotMatch");
     let both = Signer::default().sign(read.clone(), gateway.s3, EMPTY);
     assert_eq!(both.send(gateway.s3).await.code(), "InvalidArgument");
-    assert!(gateway.stored("key").is_some());
+    assert!(gateway.stored("key").await.is_some());
 }
 
 #[tokio::test]
 async fn keys_may_do_what_they_were_granted_and_no_more() {
     let gateway = TestGateway::with_bucket().await;
-    gateway.masters.make_bucket("other");
-    let bucket = Some(BucketName::new("bucket").unwrap());
-    let rights = Rights { read: true, write: true, list: true, ..Rights::default() };
-    gateway.masters.add_key("AKSOME", "secret", false, vec![Grant { bucket, prefix: "mine".to_owned(), rights }]);
-    let some = Signer { access: "AKSOME".to_owned(), secret: "secret".to_owned(), ..Signer::default() };
+    gateway.make_bucket("other").await;
+    let some = gateway.add_key(TestKey::new("AKSOME").grant("bucket/mine=read,write,list")).await;
     let send = async |request: Request| {
-        let payload = sha256(&request.body);
-        let answer = some.sign(request, gateway.s3, &payload).send(gateway.s3).await;
+        let answer = gateway.s3_as(&some, request).await;
         if answer.status < 300 { "ok".to_owned() } else { answer.code() }
     };
     assert_eq!(send(Request::new("PUT", "/bucket/mine/a").body("x")).await, "ok");
@@ -118,21 +109,21 @@ async fn keys_may_do_what_they_were_granted_and_no_more() {
     let batch = some.sign(Request::new("POST", "/bucket?delete").body(batch), gateway.s3, &sha256(batch.as_bytes()));
     let answer = batch.send(gateway.s3).await;
     assert_eq!(answer.text().matches("<Code>AccessDenied</Code>").count(), 2, "{}", answer.text());
-    assert!(gateway.stored("mine/a").is_some());
+    assert!(gateway.stored("mine/a").await.is_some());
 }
 
 #[tokio::test]
 async fn a_removed_key_stops_working_and_a_new_one_works_at_once() {
     let gateway = TestGateway::with_bucket().await;
-    let new = Signer { access: "AKNEW".to_owned(), secret: "s".to_owned(), ..Signer::default() };
+    let new = Signer::of("AKNEW", SECRET);
     let request = new.sign(get("/"), gateway.s3, EMPTY);
     assert_eq!(request.send(gateway.s3).await.code(), "InvalidAccessKeyId");
-    gateway.masters.add_key("AKNEW", "s", false, Vec::new());
+    gateway.add_key(TestKey::new("AKNEW")).await;
     assert_eq!(request.send(gateway.s3).await.status, 200);
-    let asked = gateway.masters.asked("Credential");
+    gateway.master.take_calls();
     assert_eq!(request.send(gateway.s3).await.status, 200);
-    assert_eq!(gateway.masters.asked("Credential"), asked, "a credential is remembered for a moment");
-    gateway.masters.remove_key("AKNEW");
+    assert_eq!(gateway.master.take_calls().get("Credential"), None, "a credential is remembered for a moment");
+    gateway.admin.delete_key("AKNEW").await.unwrap();
     // The masters refuse what is asked in its name, even while it is remembered here.
     assert_eq!(request.send(gateway.s3).await.code(), "AccessDenied");
 }
@@ -140,13 +131,13 @@ async fn a_removed_key_stops_working_and_a_new_one_works_at_once() {
 #[tokio::test]
 async fn a_key_without_a_secret_is_no_key() {
     let gateway = TestGateway::with_bucket().await;
-    gateway.masters.add_key(
-        "AKEMPTY",
-        "",
-        true,
-        vec![Grant { bucket: None, prefix: String::new(), rights: Rights::ALL }],
-    );
-    let empty = Signer { access: "AKEMPTY".to_owned(), secret: String::new(), ..Signer::default() };
+    // The masters make no such key.
+    gateway.master.alter_replies(|reply| {
+        if let MasterReply::Credential(Some(credential)) = reply {
+            credential.secret.clear();
+        }
+    });
+    let empty = Signer::of(ACCESS, "");
     assert_eq!(empty.sign(get("/"), gateway.s3, EMPTY).send(gateway.s3).await.code(), "InvalidAccessKeyId");
     let nameless = Signer { access: String::new(), ..Signer::default() };
     assert_eq!(nameless.sign(get("/"), gateway.s3, EMPTY).send(gateway.s3).await.status / 100, 4);
@@ -161,8 +152,8 @@ async fn what_s3s_would_misunderstand_never_reaches_it() {
     };
     assert_eq!(send(Request::new("PUT", "/bucket/key?renameObject=")).await, "NotImplemented");
     assert_eq!(send(Request::new("DELETE", "/bucket?metadataConfiguration=")).await, "NotImplemented");
-    assert_eq!(gateway.stored("key"), None);
-    assert!(gateway.client.bucket(&BucketName::new("bucket").unwrap()).await.is_ok());
+    assert_eq!(gateway.stored("key").await, None);
+    assert!(gateway.admin.bucket(&bucket("bucket")).await.is_ok());
     let form =
         Request::new("POST", "/bucket/key").with("content-type", "multipart/form-data; boundary=x").body("--x--");
     assert_eq!(form.send(gateway.s3).await.code(), "NotImplemented");
@@ -189,7 +180,7 @@ async fn keys_are_utf8_of_1_to_1024_bytes_and_literal() {
         ("/bucket/both/below", "both/below"),
     ] {
         assert_eq!(put(target).await.status, 200, "{target}");
-        assert!(gateway.stored(key).is_some(), "{key}");
+        assert!(gateway.stored(key).await.is_some(), "{key}");
     }
     assert_eq!(put(&format!("/bucket/{}", "k".repeat(1024))).await.status, 200);
     assert_eq!(put(&format!("/bucket/{}", "k".repeat(1025))).await.code(), "KeyTooLongError");
@@ -234,7 +225,7 @@ async fn trouble_inside_is_told_as_trouble_and_nothing_more() {
     let gateway = TestGateway::with_bucket().await;
     let read = || Signer::default().sign(get("/bucket/key"), gateway.s3, EMPTY);
     assert_eq!(read().send(gateway.s3).await.code(), "NoSuchKey");
-    gateway.masters.fail_with(Some(MasterError::Bug("secret detail /var/lib".to_owned())));
+    gateway.master.fail_with(MasterError::Bug("secret detail /var/lib".to_owned()));
     let bug = read().send(gateway.s3).await;
     assert_eq!((bug.status, bug.code().as_str()), (500, "InternalError"));
     assert!(!bug.text().contains("secret"), "{}", bug.text());
@@ -243,7 +234,7 @@ async fn trouble_inside_is_told_as_trouble_and_nothing_more() {
 #[tokio::test]
 async fn requests_beyond_the_bound_are_told_to_come_back() {
     let options = GatewayOptions { requests_max: 0, ..GatewayOptions::default() };
-    let gateway = TestGateway::with(options, Arc::new(SystemClock::new())).await;
+    let gateway = TestGateway::with(options).await;
     let busy = Signer::default().sign(get("/"), gateway.s3, EMPTY).send(gateway.s3).await;
     assert_eq!((busy.status, busy.code().as_str(), busy.header("retry-after")), (503, "SlowDown", "1"));
     let busy = get("/v1/buckets").send(gateway.api).await;
@@ -254,8 +245,7 @@ async fn requests_beyond_the_bound_are_told_to_come_back() {
 #[tokio::test]
 async fn bodies_can_be_required_to_be_signed() {
     let options = GatewayOptions { require_signed_payload: true, ..GatewayOptions::default() };
-    let gateway = TestGateway::with(options, Arc::new(SystemClock::new())).await;
-    gateway.masters.make_bucket("bucket");
+    let gateway = TestGateway::with(options).await;
     let put = || Request::new("PUT", "/bucket/key").body("x");
     let unsigned = Signer::default().sign(put(), gateway.s3, "UNSIGNED-PAYLOAD");
     assert_eq!(unsigned.send(gateway.s3).await.code(), "AccessDenied");
@@ -266,11 +256,10 @@ async fn bodies_can_be_required_to_be_signed() {
 #[tokio::test]
 async fn buckets_can_be_named_in_the_host() {
     let options = GatewayOptions { base_domains: vec!["s3.test".to_owned()], ..GatewayOptions::default() };
-    let gateway = TestGateway::with(options, Arc::new(SystemClock::new())).await;
-    gateway.masters.make_bucket("bucket");
+    let gateway = TestGateway::with(options).await;
     let put = Request::new("PUT", "/dir/key").with("host", "bucket.s3.test:9000").body("x");
     assert_eq!(Signer::default().sign(put, gateway.s3, &sha256(b"x")).send(gateway.s3).await.status, 200);
-    assert!(gateway.stored("dir/key").is_some());
+    assert!(gateway.stored("dir/key").await.is_some());
     let path_style = get("/bucket/dir/key").with("host", "s3.test");
     assert_eq!(Signer::default().sign(path_style, gateway.s3, EMPTY).send(gateway.s3).await.text(), "x");
     let elsewhere = get("/bucket/dir/key").with("host", "other.example.org");
@@ -281,8 +270,7 @@ async fn buckets_can_be_named_in_the_host() {
 async fn a_load_balancer_asks_without_a_signature_and_hides_no_object() {
     let options = GatewayOptions { base_domains: vec!["s3.test".to_owned()], ..GatewayOptions::default() };
     let health = options.health.clone();
-    let gateway = TestGateway::with(options, Arc::new(SystemClock::new())).await;
-    gateway.masters.make_bucket("bucket");
+    let gateway = TestGateway::with(options).await;
     let ready = async || get("/-/readyz").send(gateway.s3).await;
     assert_eq!((get("/-/livez").send(gateway.s3).await.status, ready().await.status), (200, 503));
     assert!(ready().await.text().contains("starting"), "{}", ready().await.text());

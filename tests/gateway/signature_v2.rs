@@ -3,16 +3,12 @@
 
 use crate::support::http::Request;
 use crate::support::sign::{Signer, http_date, sha256};
-use crate::support::{ACCESS, SECRET, TestGateway};
-use cairn_common::seam::SystemClock;
+use crate::support::{ACCESS, SECRET, TestGateway, TestKey};
 use cairn_gateway::{GatewayOptions, SignatureVersion2};
-use std::sync::Arc;
 
 async fn taking(signature_version_2: SignatureVersion2) -> TestGateway {
     let options = GatewayOptions { signature_version_2, ..GatewayOptions::default() };
-    let gateway = TestGateway::with(options, Arc::new(SystemClock::new())).await;
-    gateway.masters.make_bucket("bucket");
-    gateway
+    TestGateway::with(options).await
 }
 
 /// A request that is signed in its header, `later_s` seconds from now.
@@ -34,7 +30,7 @@ async fn a_url_does_what_it_is_signed_for() {
     let wrong = Request { method: "DELETE".to_owned(), ..url("GET") };
     assert_eq!(wrong.send(gateway.s3).await.code(), "SignatureDoesNotMatch");
     assert_eq!(url("DELETE").send(gateway.s3).await.status, 204);
-    assert_eq!(gateway.stored("a b"), None);
+    assert_eq!(gateway.stored("a b").await, None);
 }
 
 #[tokio::test]
@@ -62,7 +58,7 @@ async fn what_is_wrong_is_answered_as_for_version_4() {
         assert_eq!(answer.code(), code, "{}: {}", request.target, answer.text());
     }
     // A key has the rights that it has.
-    gateway.masters.add_key("AKNONE", SECRET, false, Vec::new());
+    gateway.add_key(TestKey::new("AKNONE")).await;
     assert_eq!(of("AKNONE", SECRET, 60).send(gateway.s3).await.code(), "AccessDenied");
 }
 
@@ -94,5 +90,5 @@ async fn a_header_is_good_for_a_quarter_of_an_hour() {
     }
     let put = Request { body: b"hello".to_vec(), ..signed("PUT", "/bucket/key", 0) };
     assert_eq!(put.send(gateway.s3).await.status, 200);
-    assert_eq!(gateway.stored("key").unwrap().length, 5);
+    assert_eq!(gateway.stored("key").await.unwrap().length, 5);
 }

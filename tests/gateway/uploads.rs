@@ -2,17 +2,13 @@
 
 use crate::support::http::{Answer, Request};
 use crate::support::sign::Signer;
-use crate::support::{ACCESS, SECRET, TestGateway, noise};
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
-use cairn_common::wire::command::{Grant, Rights};
+use crate::support::{ACCESS, SECRET, TestGateway, TestKey, eventually, noise};
 use tokio::io::AsyncWriteExt as _;
 
 const FILE: &str = "/v1/objects/bucket/key";
 
 fn with_key(method: &str, target: &str, access: &str) -> Request {
-    let basic = format!("Basic {}", STANDARD.encode(format!("{access}:{SECRET}")));
-    Request::new(method, target).with("authorization", basic)
+    Request::new(method, target).with("authorization", Signer::of(access, SECRET).basic())
 }
 
 fn request(method: &str, target: &str) -> Request {
@@ -65,7 +61,7 @@ async fn a_file_is_sent_in_pieces_and_appears_with_the_last() {
         sent += piece;
         assert_eq!((answer.status, answer.header("upload-offset")), (204, sent.to_string().as_str()));
         assert_eq!(offset(&gateway, &at).await, sent);
-        assert_eq!(gateway.stored("key"), None);
+        assert_eq!(gateway.stored("key").await, None);
     }
     let head = send(&gateway, tus("HEAD", &at)).await;
     assert_eq!(head.header("upload-metadata"), "filetype dGV4dC9wbGFpbg==,author Wm/Dqw==");
@@ -94,14 +90,8 @@ async fn what_came_before_a_connection_broke_need_not_be_sent_again() {
     stream.write_all(&body[..2 << 20]).await.unwrap();
     stream.flush().await.unwrap();
     drop(stream);
-    let mut there = 0;
-    for _ in 0..1000 {
-        there = offset(&gateway, &at).await;
-        if there > 0 {
-            break;
-        }
-        tokio::task::yield_now().await;
-    }
+    eventually("the first bytes", async || offset(&gateway, &at).await > 0).await;
+    let there = offset(&gateway, &at).await;
     assert!(there > 0 && there <= 2 << 20, "{there}");
     let rest = send(&gateway, patch(&at, there, &body[there..])).await;
     assert_eq!(rest.status, 204, "{}", rest.text());
@@ -148,9 +138,7 @@ async fn only_what_belongs_at_the_end_of_an_upload_is_appended() {
 #[tokio::test]
 async fn an_upload_can_be_given_up_and_is_nobody_elses() {
     let gateway = TestGateway::with_bucket().await;
-    let rights = Rights { write: true, ..Rights::default() };
-    let grant = Grant { bucket: None, prefix: "other/".to_owned(), rights };
-    gateway.masters.add_key("AKOTHER", SECRET, false, vec![grant]);
+    gateway.add_key(TestKey::new("AKOTHER").grant("*/other/=write")).await;
     let at = begin(&gateway, 5).await;
     for method in ["HEAD", "PATCH", "DELETE"] {
         let stranger = with_key(method, &at, "AKOTHER").with("tus-resumable", "1.0.0");
@@ -212,7 +200,7 @@ async fn the_protocol_is_spoken_as_it_is_written() {
         tus("POST", "/v1/uploads/bucket").with("upload-length", "0").with("upload-metadata", "filename ZW1wdHk=");
     let empty = send(&gateway, empty).await;
     assert_eq!((empty.status, empty.header("x-replicas-durable")), (201, "1"));
-    assert_eq!(gateway.stored("empty").map(|info| info.length), Some(0));
+    assert_eq!(gateway.stored("empty").await.map(|info| info.length), Some(0));
     // A POST that stands for another method.
     let at = begin(&gateway, 5).await;
     let meant = |method: &str| {

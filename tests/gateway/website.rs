@@ -1,19 +1,16 @@
 //! Buckets as websites: what a browser gets from a port where nobody signs in.
 
 use crate::support::http::{Answer, Request};
-use crate::support::sign::{Signer, sha256};
-use crate::support::{ACCESS, SECRET, TestGateway};
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
+use crate::support::{TestGateway, bucket};
+use serde_json::json;
 
 const INDEX: &str = "<IndexDocument><Suffix>index.html</Suffix></IndexDocument>";
 const ERROR: &str = "<ErrorDocument><Key>error.html</Key></ErrorDocument>";
 
 async fn configure(gateway: &TestGateway, inner: &str) -> Answer {
     let document = format!("<WebsiteConfiguration>{inner}</WebsiteConfiguration>");
-    let hash = sha256(document.as_bytes());
     let request = Request::new("PUT", "/bucket?website=").body(document);
-    Signer::default().sign(request, gateway.s3, &hash).send(gateway.s3).await
+    gateway.s3(request).await
 }
 
 fn rule(condition: &str, redirect: &str) -> String {
@@ -23,7 +20,6 @@ fn rule(condition: &str, redirect: &str) -> String {
 /// A site with some files, all but those below `hidden` shown to everybody, and this configuration.
 async fn site(inner: &str) -> TestGateway {
     let gateway = TestGateway::with_bucket().await;
-    let basic = format!("Basic {}", STANDARD.encode(format!("{ACCESS}:{SECRET}")));
     for (key, kind) in [
         ("index.html", "text/html"),
         ("error.html", "text/html"),
@@ -33,11 +29,16 @@ async fn site(inner: &str) -> TestGateway {
         ("%2Fevil.example/index.html", "text/html"),
     ] {
         let put = Request::new("PUT", &format!("/v1/objects/bucket/{key}")).with("content-type", kind);
-        assert_eq!(put.with("authorization", basic.clone()).body(key).send(gateway.api).await.status, 201);
+        assert_eq!(gateway.api(put.body(key)).await.status, 201);
     }
     let public = r#"{"public": ["index.html", "error.html", "a", "/evil.example"]}"#;
-    let patch = Request::new("PATCH", "/v1/buckets/bucket").with("authorization", basic).body(public);
-    assert_eq!(patch.send(gateway.api).await.status, 200);
+    let patch = Request::new("PATCH", "/v1/buckets/bucket").body(public);
+    assert_eq!(gateway.api(patch).await.status, 200);
+    // Only those who may list learn that a file is missing.
+    let listing =
+        json!({"Effect": "Allow", "Principal": "*", "Action": "s3:ListBucket", "Resource": "arn:aws:s3:::bucket"});
+    let policy = json!({"Version": "2012-10-17", "Statement": listing});
+    gateway.admin.set_policy(&bucket("bucket"), Some(policy.to_string())).await.unwrap();
     let set = configure(&gateway, inner).await;
     assert_eq!(set.status, 200, "{}", set.text());
     gateway
@@ -69,6 +70,8 @@ async fn a_folder_is_its_index_document_and_a_missing_file_the_error_document() 
         let head = send(&gateway, Request::new("HEAD", target)).await;
         assert_eq!((head.status, head.header("content-length")), (status, "10"), "{target}");
     }
+    gateway.admin.set_policy(&bucket("bucket"), None).await.unwrap();
+    assert_eq!(get(&gateway, "/a/none").await.status, 403, "to those who may not list");
     // What is not asked for a file is answered in words of our own, in which nothing of the request stands.
     for (method, target, status) in
         [("POST", "/", 405), ("PUT", "/a", 405), ("OPTIONS", "/", 405), ("GET", "/%zzscript", 400)]
@@ -132,14 +135,14 @@ async fn a_file_may_send_its_visitors_elsewhere() {
     let gateway = site(&format!("{INDEX}{ERROR}")).await;
     for location in ["/a/b.txt", "https://new.example/x?y=1#z"] {
         let put = Request::new("PUT", "/bucket/a/moved").with("x-amz-website-redirect-location", location);
-        assert_eq!(Signer::default().sign(put, gateway.s3, &sha256(b"")).send(gateway.s3).await.status, 200);
+        assert_eq!(gateway.s3(put).await.status, 200);
         for method in ["GET", "HEAD"] {
             let answer = send(&gateway, Request::new(method, "/a/moved")).await;
             assert_eq!((answer.status, answer.header("location")), (301, location), "{method}");
         }
     }
     let hidden = Request::new("PUT", "/bucket/hidden/moved").with("x-amz-website-redirect-location", "/a/b.txt");
-    assert_eq!(Signer::default().sign(hidden, gateway.s3, &sha256(b"")).send(gateway.s3).await.status, 200);
+    assert_eq!(gateway.s3(hidden).await.status, 200);
     assert_eq!(get(&gateway, "/hidden/moved").await.status, 403, "where it leads is for those who may read it");
 }
 
@@ -157,8 +160,8 @@ async fn a_host_is_found_by_its_name_and_may_be_sent_elsewhere() {
     }
     // Taken off, it is none any more, at once where it was taken off.
     let delete = Request::new("DELETE", "/bucket?website=");
-    assert_eq!(Signer::default().sign(delete, gateway.s3, &sha256(b"")).send(gateway.s3).await.status, 204);
+    assert_eq!(gateway.s3(delete).await.status, 204);
     assert_eq!(host("bucket").send(gateway.website).await.status, 404);
-    let ask = Signer::default().sign(Request::new("GET", "/bucket?website="), gateway.s3, &sha256(b""));
-    assert_eq!(ask.send(gateway.s3).await.code(), "NoSuchWebsiteConfiguration");
+    let ask = Request::new("GET", "/bucket?website=");
+    assert_eq!(gateway.s3(ask).await.code(), "NoSuchWebsiteConfiguration");
 }

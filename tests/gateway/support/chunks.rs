@@ -1,121 +1,89 @@
-//! A chunkserver that keeps its chunks in memory and can be told to fail.
+//! A real chunkserver on a simulated disk. All its work runs on the test's thread.
 
-use async_trait::async_trait;
-use bytes::Bytes;
-use cairn_common::auth::{Mac, Receipt};
-use cairn_common::chunk::{ChunkAddress, GroupRange, Outboard, VerifiedChunk};
-use cairn_common::ids::{BootCount, KeyId, NodeId, Slot, TenantId, VolumeId};
-use cairn_common::manifest::Entry;
-use cairn_common::wire::chunk::{
-    ChunkError, ChunkService, ChunkSlice, ChunkStat, ConfirmChunk, GetChunk, HeldChunk, PutChunk, SlotDigest, StatChunk,
+use super::master::{ADDRESS, CLUSTER, GENERATION, NODE, ZONE, cluster_key};
+use super::time::ManualClock;
+use cairn_chunkserver::store::index::MemoryIndexes;
+use cairn_chunkserver::{
+    Chunkserver, ChunkserverConfig, ChunkserverIdentity, ChunkserverSeams, DiskConfig, UpkeepSettings,
 };
-use std::collections::BTreeMap;
-use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use cairn_client::LocalNode;
+use cairn_common::ids::KeyId;
+use cairn_common::seam::{Disk as _, OpenMode, OsRandom, Pool, Transport};
+use cairn_common::sim::SimDisk;
+use cairn_common::sim::disk::{DiskErrno, DiskFault, DiskOp};
+use cairn_common::wire::master::Master;
+use std::path::Path;
+use std::sync::Arc;
+
+const VOLUME: &str = "/disk";
+const PACKS: &str = "/disk/packs";
+/// Small, as [`TestChunkserver::damage`] reads whole packs.
+const PACK_BYTES: u32 = 16 << 20;
 
 /// See the module.
-#[derive(Default)]
-pub(crate) struct MemoryChunks {
-    chunks: Mutex<BTreeMap<ChunkAddress, VerifiedChunk>>,
-    damaged: Mutex<Vec<ChunkAddress>>,
-    /// Takes no more chunks.
-    pub(crate) full: AtomicBool,
-    /// Chunks that were given out.
-    pub(crate) reads: AtomicUsize,
+pub(crate) struct TestChunkserver {
+    server: Chunkserver,
+    disk: Arc<SimDisk>,
 }
 
-impl MemoryChunks {
-    /// Empty and well.
-    pub(crate) fn new() -> MemoryChunks {
-        MemoryChunks::default()
+impl TestChunkserver {
+    pub(super) async fn start(
+        master: Arc<dyn Master>,
+        clock: Arc<ManualClock>,
+        transport: Arc<dyn Transport>,
+    ) -> TestChunkserver {
+        let disk = Arc::new(SimDisk::new(1));
+        disk.create_dir_all(Path::new(VOLUME)).unwrap();
+        let identity = ChunkserverIdentity {
+            cluster: CLUSTER,
+            generation: GENERATION,
+            node: NODE,
+            key: cluster_key().node_key(GENERATION, NODE),
+            key_id: KeyId(GENERATION.0),
+        };
+        let config = ChunkserverConfig {
+            disks: vec![DiskConfig { path: VOLUME.into(), capacity_bytes: None }],
+            address: ADDRESS.to_owned(),
+            zone: ZONE.to_owned(),
+            weight: 1,
+            pack_bytes: Some(PACK_BYTES),
+            index_lag_bytes: None,
+            upkeep: UpkeepSettings::default(),
+        };
+        let seams = ChunkserverSeams {
+            clock,
+            random: Arc::new(OsRandom),
+            transport,
+            disk: Arc::clone(&disk) as _,
+            indexes: Arc::new(MemoryIndexes::default()),
+            reading: Pool::of_callers(),
+            computing: Pool::of_callers(),
+        };
+        TestChunkserver { server: Chunkserver::start(identity, config, seams, master).await.unwrap(), disk }
     }
 
-    /// How many chunks there are.
-    pub(crate) fn count(&self) -> usize {
-        self.chunks.lock().unwrap().len()
+    pub(super) fn local_node(&self) -> LocalNode {
+        LocalNode { node: NODE, chunkserver: Arc::clone(self.server.service()) as _ }
     }
 
-    /// Flips a bit in the chunk that holds `bytes` from its start on.
+    /// How many chunks it holds.
+    pub(crate) fn count(&self) -> u64 {
+        self.server.service().store().reports().iter().map(|report| report.chunks).sum()
+    }
+
+    /// Flips a bit on the disk, where it first holds `bytes`.
     pub(crate) fn damage(&self, bytes: &[u8]) {
-        let chunks = self.chunks.lock().unwrap();
-        let found = chunks.values().find(|chunk| chunk.data().starts_with(bytes)).expect("there is such a chunk");
-        self.damaged.lock().unwrap().push(found.address());
+        let mut packs = self.disk.list(Path::new(PACKS)).unwrap().into_iter().map(|name| Path::new(PACKS).join(name));
+        let found = packs.find_map(|pack| Some((memchr::memmem::find(&self.disk.read(&pack).unwrap(), bytes)?, pack)));
+        let (offset, pack) = found.expect("a pack holds these bytes");
+        self.disk.damage(&pack, offset as u64, 1);
+        self.disk.open(&pack, OpenMode::Read).unwrap().drop_cache(0, 0).unwrap();
     }
 
-    /// Keeps bytes as a chunk of the first tenant.
-    pub(crate) fn keep(&self, bytes: Bytes) -> Entry {
-        let chunk = VerifiedChunk::hash(TenantId::FIRST.domain(), bytes, |_| ());
-        let entry = Entry::chunk(chunk.address(), chunk.length());
-        self.chunks.lock().unwrap().insert(chunk.address(), chunk);
-        entry
-    }
-
-    fn receipt(&self, request: &PutChunk, length: u32) -> Receipt {
-        Receipt {
-            key: KeyId(1),
-            node: NodeId(1),
-            volume: VolumeId(1),
-            boot: BootCount(1),
-            window: request.token.window,
-            length,
-            mac: Mac([0; 16]),
+    /// From now on the disk has no space for chunks.
+    pub(crate) fn fill_disk(&self) {
+        for op in [DiskOp::Write, DiskOp::Allocate] {
+            self.disk.inject(DiskFault::forever(op, PACKS, DiskErrno::NoSpace));
         }
-    }
-}
-
-#[async_trait]
-impl ChunkService for MemoryChunks {
-    async fn put(&self, request: PutChunk, chunk: VerifiedChunk) -> Result<Receipt, ChunkError> {
-        if self.full.load(Ordering::SeqCst) {
-            return Err(ChunkError::Full);
-        }
-        let receipt = self.receipt(&request, chunk.length());
-        self.chunks.lock().unwrap().insert(request.address, chunk);
-        Ok(receipt)
-    }
-
-    async fn get(&self, request: GetChunk) -> Result<ChunkSlice, ChunkError> {
-        // Others have their turn first, as while a disk reads.
-        tokio::task::yield_now().await;
-        self.reads.fetch_add(1, Ordering::SeqCst);
-        let chunk = self.chunks.lock().unwrap().get(&request.address).cloned().ok_or(ChunkError::Absent)?;
-        let range = GroupRange::covering(request.start..request.end, chunk.length()).ok_or(ChunkError::BadRange)?;
-        let mut data = chunk.data().slice(range.start as usize..range.end as usize);
-        if self.damaged.lock().unwrap().contains(&request.address) {
-            let mut bad = data.to_vec();
-            bad[0] ^= 1;
-            data = Bytes::from(bad);
-        }
-        let outboard: &Outboard = chunk.outboard();
-        Ok(ChunkSlice { chunk_length: chunk.length(), outboard: outboard.values().clone(), start: range.start, data })
-    }
-
-    async fn touch(&self, request: PutChunk) -> Result<Receipt, ChunkError> {
-        let chunk = self.chunks.lock().unwrap().get(&request.address).cloned().ok_or(ChunkError::Absent)?;
-        Ok(self.receipt(&request, chunk.length()))
-    }
-
-    async fn stat(&self, _: StatChunk) -> Result<ChunkStat, ChunkError> {
-        Err(ChunkError::Absent)
-    }
-
-    async fn report_bad(&self, _: StatChunk) -> Result<(), ChunkError> {
-        Ok(())
-    }
-
-    async fn confirm(&self, _: ConfirmChunk) -> Result<u32, ChunkError> {
-        Err(ChunkError::Absent)
-    }
-
-    async fn digests(&self, _: Slot, _: u32) -> Result<Vec<SlotDigest>, ChunkError> {
-        Ok(Vec::new())
-    }
-
-    async fn inventory(&self, _: Slot, _: Option<ChunkAddress>) -> Result<Vec<HeldChunk>, ChunkError> {
-        Ok(Vec::new())
-    }
-
-    async fn whoami(&self) -> Result<(NodeId, BootCount), ChunkError> {
-        Ok((NodeId(1), BootCount(1)))
     }
 }

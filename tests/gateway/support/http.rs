@@ -90,8 +90,20 @@ impl Request {
             let _ = writer.write_all(head.as_bytes()).await;
             let _ = writer.write_all(&self.body).await;
         };
+        if self.withholds_body() {
+            // The gateway waits for the rest of a body that it has refused, until the client hangs up.
+            send.await;
+            let _ = reader.peek(&mut [0]).await;
+            let _ = writer.shutdown().await;
+            return read_answer(&mut reader, &self.method).await;
+        }
         let (answer, ()) = tokio::join!(read_answer(&mut reader, &self.method), send);
         answer
+    }
+
+    fn withholds_body(&self) -> bool {
+        let stated = self.find("content-length").and_then(|length| length.parse::<usize>().ok());
+        stated.is_some_and(|stated| stated > self.body.len())
     }
 
     /// The bytes before the body.

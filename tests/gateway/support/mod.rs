@@ -1,83 +1,158 @@
-//! A cluster in memory, a gateway before it on real sockets, and a client that sends exactly what it is told to.
+//! A gateway on real sockets before a real master and chunkserver in this process, and a client that sends exactly what it is told to.
+//!
+//! ```ignore
+//! let gateway = TestGateway::with_bucket().await;
+//! let reader = gateway.add_key(TestKey::new("AKREADER").grant("bucket/open=read")).await;
+//! let stranger = gateway.add_key(TestKey::new("AKSTRANGER").tenant(2).grant("*=all")).await;
+//! gateway.s3(Request::new("PUT", "/bucket/open/a").body("hello")).await;
+//! assert_eq!(gateway.api_as(&reader, Request::new("GET", "/v1/objects/bucket/open/a")).await.text(), "hello");
+//! assert_eq!(gateway.s3_as(&stranger, Request::new("GET", "/bucket/open/a")).await.code(), "AccessDenied");
+//! ```
+//!
+//! Every [`TestGateway`] is a new cluster. Its time stands still until [`TestGateway::advance`]: what the gateway has cached stays
+//! cached, and the periodic tasks of master and chunkserver wait. Only the client library and requests to other stores go by the
+//! machine's clock.
 
-pub(crate) mod chunks;
+mod chunks;
 pub(crate) mod http;
-pub(crate) mod masters;
+mod keys;
+mod master;
 pub(crate) mod sign;
-pub(crate) mod time;
+mod spy;
+mod stored;
+mod time;
 
-use cairn_client::{Client, ClientConfig, LocalNode};
-use cairn_common::ids::NodeId;
+pub(crate) use keys::TestKey;
+pub(crate) use stored::bucket;
+pub(crate) use time::eventually;
+
+use self::http::{Answer, Request};
+use cairn_client::{Client, ClientConfig};
 use cairn_common::listen::{ListenOptions, Listener, Shutdown};
-use cairn_common::seam::{Clock, HttpTransport, OsRandom, SystemClock, TlsTrust};
+use cairn_common::seam::{Clock as _, HttpTransport, OsRandom, TlsTrust, Transport};
 use cairn_common::wire::master::{Caller, Master};
 use cairn_gateway::{Gateway, GatewayOptions};
-use chunks::MemoryChunks;
-use masters::MemoryMasters;
+use chunks::TestChunkserver;
+use master::MasterThread;
+use sign::{Signer, sha256};
+use spy::MasterSpy;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
+use time::ManualClock;
 
 /// The first access key of every test cluster: it may do everything.
 pub(crate) const ACCESS: &str = "AKROOT";
 /// Its secret.
 pub(crate) const SECRET: &str = "wJalrXUtnFEMI/K7MDENG+bPxRfiCYEXAMPLEKEY";
 
-/// A gateway that serves a cluster in memory.
+/// A gateway and its cluster. Dropping it stops both, and removes their files.
 pub(crate) struct TestGateway {
-    pub s3: SocketAddr,
+    pub(crate) s3: SocketAddr,
     pub(crate) api: SocketAddr,
     pub(crate) website: SocketAddr,
-    pub(crate) masters: Arc<MemoryMasters>,
-    pub(crate) chunks: Arc<MemoryChunks>,
-    pub(crate) client: Client,
+    /// A client with the key [`ACCESS`] that goes around the gateway.
+    pub(crate) admin: Client,
+    /// The gateway's calls to the master.
+    pub(crate) master: Arc<MasterSpy>,
+    pub(crate) chunks: TestChunkserver,
     pub(crate) gateway: Gateway,
+    /// The gateway's clock.
+    pub(crate) clock: Arc<ManualClock>,
+    /// It shows the same time. It is another one so that [`ManualClock::sleeper`] sees only the gateway.
+    cluster_clock: Arc<ManualClock>,
     shutdown: Shutdown,
+    _master_thread: MasterThread,
 }
 
 impl TestGateway {
-    /// With settings that nobody chose.
+    /// With default options, and no bucket.
     pub(crate) async fn start() -> TestGateway {
-        TestGateway::with(GatewayOptions::default(), Arc::new(SystemClock::new())).await
+        TestGateway::without_bucket(GatewayOptions::default()).await
     }
 
-    /// With settings and a clock.
-    pub(crate) async fn with(options: GatewayOptions, clock: Arc<dyn Clock>) -> TestGateway {
-        TestGateway::at(options, clock, ["127.0.0.1:0", "127.0.0.1:0"]).await
-    }
-
-    /// On these addresses: S3, then the native API. Websites are somewhere else.
-    pub(crate) async fn at(options: GatewayOptions, clock: Arc<dyn Clock>, addresses: [&str; 2]) -> TestGateway {
-        let chunks = Arc::new(MemoryChunks::new());
-        let masters = Arc::new(MemoryMasters::new(ACCESS, SECRET, Arc::clone(&chunks)));
-        let local = LocalNode { node: NodeId(1), chunkserver: Arc::clone(&chunks) as _ };
-        let transport = Arc::new(HttpTransport::new(&TlsTrust::System).unwrap());
-        let config = ClientConfig::new(["http://127.0.0.1:1"]);
-        let master = Arc::clone(&masters) as Arc<dyn Master>;
-        let client =
-            Client::embedded(master, None, Caller::Node(NodeId(1)), Some(local), transport, &config).await.unwrap();
-        let gateway = Gateway::with_seams(client.clone(), options, clock, Arc::new(OsRandom));
-        let shutdown = Shutdown::new();
-        let mut bound = Vec::new();
-        let routers = [gateway.s3_router(), gateway.native_router(), gateway.website_router()];
-        for (router, address) in routers.into_iter().zip(addresses.into_iter().chain(["127.0.0.1:0"])) {
-            let listener = Listener::bind(address, ListenOptions::default()).await.unwrap();
-            bound.push(listener.local_addr().unwrap());
-            tokio::spawn(listener.serve(router, shutdown.clone(), Duration::from_secs(5)));
-        }
-        TestGateway { s3: bound[0], api: bound[1], website: bound[2], masters, chunks, client, gateway, shutdown }
-    }
-
-    /// A gateway with a bucket called `bucket`.
+    /// With default options, and a bucket called `bucket`.
     pub(crate) async fn with_bucket() -> TestGateway {
-        let gateway = TestGateway::start().await;
-        gateway.masters.make_bucket("bucket");
+        TestGateway::with(GatewayOptions::default()).await
+    }
+
+    /// With these options, and a bucket called `bucket`.
+    pub(crate) async fn with(options: GatewayOptions) -> TestGateway {
+        let gateway = TestGateway::without_bucket(options).await;
+        gateway.make_bucket("bucket").await;
         gateway
     }
 
-    /// What the cluster has under a key; `None`: nothing.
-    pub(crate) fn stored(&self, key: &str) -> Option<cairn_common::file::FileInfo> {
-        self.masters.file("bucket", key)
+    async fn without_bucket(options: GatewayOptions) -> TestGateway {
+        let (clock, cluster_clock) = (ManualClock::new(), ManualClock::new());
+        let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(&TlsTrust::System).unwrap());
+        let (master_thread, master) = MasterThread::start(cluster_clock.clone(), transport.clone()).await;
+        let chunks = TestChunkserver::start(master.clone(), cluster_clock.clone(), transport.clone()).await;
+        let connect = async |master: Arc<dyn Master>, caller| {
+            let config = ClientConfig::new(Vec::<String>::new());
+            Client::embedded(master, None, caller, Some(chunks.local_node()), transport.clone(), &config).await.unwrap()
+        };
+        let admin = connect(master.clone(), Caller::Key(ACCESS.to_owned())).await;
+        let master = MasterSpy::new(master);
+        let client = connect(master.clone(), Caller::Node(master::NODE)).await;
+        let gateway = Gateway::with_seams(client, options, clock.clone(), Arc::new(OsRandom));
+        let shutdown = Shutdown::new();
+        let serve = async |router| {
+            let listener = Listener::bind("127.0.0.1:0", ListenOptions::default()).await.unwrap();
+            let address = listener.local_addr().unwrap();
+            tokio::spawn(listener.serve(router, shutdown.clone(), Duration::from_secs(5)));
+            address
+        };
+        TestGateway {
+            s3: serve(gateway.s3_router()).await,
+            api: serve(gateway.native_router()).await,
+            website: serve(gateway.website_router()).await,
+            admin,
+            master,
+            chunks,
+            gateway,
+            clock,
+            cluster_clock,
+            shutdown,
+            _master_thread: master_thread,
+        }
+    }
+
+    /// Moves the time of gateway, master and chunkserver.
+    pub(crate) fn advance(&self, by: Duration) {
+        self.cluster_clock.advance(by);
+        self.clock.advance(by);
+    }
+
+    /// Moves time second by second until something has happened: for what periodic tasks do, to which any one step is one turn.
+    pub(crate) async fn advance_until(&self, what: &str, has_happened: impl AsyncFn() -> bool) {
+        let step = async || {
+            self.advance(Duration::from_secs(1));
+            has_happened().await
+        };
+        eventually(what, step).await;
+    }
+
+    /// Sends a request to S3, signed with its body by the key [`ACCESS`].
+    pub(crate) async fn s3(&self, request: Request) -> Answer {
+        self.s3_as(&Signer::default(), request).await
+    }
+
+    /// The same by another key. It signs at the gateway's time.
+    pub(crate) async fn s3_as(&self, key: &Signer, request: Request) -> Answer {
+        let signer = Signer { time: sign::time(self.clock.monotonic().as_secs().cast_signed()), ..key.clone() };
+        let payload = sha256(&request.body);
+        signer.sign(request, self.s3, &payload).send(self.s3).await
+    }
+
+    /// Sends a request to the HTTP API with the key [`ACCESS`].
+    pub(crate) async fn api(&self, request: Request) -> Answer {
+        self.api_as(&Signer::default(), request).await
+    }
+
+    /// The same with another key.
+    pub(crate) async fn api_as(&self, key: &Signer, request: Request) -> Answer {
+        request.with("authorization", key.basic()).send(self.api).await
     }
 }
 

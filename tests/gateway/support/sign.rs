@@ -1,10 +1,10 @@
 //! Signature Version 4 as a client makes it, with every step open to being done wrong.
 
 use super::http::Request;
+use super::time::START_MS;
 use super::{ACCESS, SECRET};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use cairn_common::seam::{Clock as _, SystemClock};
 use ring::{digest, hmac};
 use std::net::SocketAddr;
 
@@ -20,13 +20,13 @@ pub(crate) struct Signer {
 
 impl Default for Signer {
     fn default() -> Signer {
-        Signer { access: ACCESS.to_owned(), secret: SECRET.to_owned(), region: "us-east-1".to_owned(), time: time(0) }
+        Signer::of(ACCESS, SECRET)
     }
 }
 
-/// The time now, and so many seconds later.
+/// The time so many seconds after the start of a test.
 pub(crate) fn time(later_s: i64) -> String {
-    let seconds = (SystemClock::new().wall_ms() / 1000) as i64 + later_s;
+    let seconds = (*START_MS / 1000) as i64 + later_s;
     let days = seconds.div_euclid(86_400);
     let second = seconds.rem_euclid(86_400);
     // Civil date from days since 1970 (H. Hinnant, "chrono-compatible low-level date algorithms").
@@ -44,7 +44,7 @@ pub(crate) fn time(later_s: i64) -> String {
 
 /// The same as HTTP writes it.
 pub(crate) fn http_date(later_s: i64) -> String {
-    let seconds = (SystemClock::new().wall_ms() / 1000).saturating_add_signed(later_s);
+    let seconds = (*START_MS / 1000).saturating_add_signed(later_s);
     httpdate::fmt_http_date(std::time::UNIX_EPOCH + std::time::Duration::from_secs(seconds))
 }
 
@@ -54,6 +54,15 @@ pub(crate) fn sha256(bytes: &[u8]) -> String {
 }
 
 impl Signer {
+    pub(crate) fn of(access: &str, secret: &str) -> Signer {
+        Signer { access: access.to_owned(), secret: secret.to_owned(), region: "us-east-1".to_owned(), time: time(0) }
+    }
+
+    /// The key as the HTTP API takes it in `Authorization`.
+    pub(crate) fn basic(&self) -> String {
+        format!("Basic {}", STANDARD.encode(format!("{}:{}", self.access, self.secret)))
+    }
+
     fn date(&self) -> &str {
         &self.time[..8]
     }
@@ -129,9 +138,9 @@ impl Signer {
         STANDARD.encode(hmac::sign(&key, text.as_bytes()))
     }
 
-    /// A URL by Signature Version 2, without sub-resources, that is good until so many seconds from now.
+    /// A URL by Signature Version 2, without sub-resources, that is good until so many seconds after the start.
     pub(crate) fn presign_v2(&self, method: &str, target: &str, seconds: i64) -> Request {
-        let expires = (SystemClock::new().wall_ms() / 1000).saturating_add_signed(seconds);
+        let expires = (*START_MS / 1000).saturating_add_signed(seconds);
         let signature = self.hmac_v2(&format!("{method}\n\n\n{expires}\n{target}"));
         let signature = signature.replace('+', "%2B").replace('/', "%2F").replace('=', "%3D");
         Request::new(
