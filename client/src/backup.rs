@@ -1,13 +1,13 @@
 //! Fetching the whole state of the masters, as of one point in time, as the bytes of a backup.
 
-use crate::client::{Client, wrong_reply};
+use crate::client::Client;
 use crate::error::Error;
 use bytes::Bytes;
 use cairn_common::backup::{BackupHeader, BackupWriter};
 use cairn_common::ids::Stamp;
 use cairn_common::wire;
 use cairn_common::wire::command::Command;
-use cairn_common::wire::master::{BackupPage, MasterError, MasterReply, MasterRequest};
+use cairn_common::wire::master::{BackupPage, MasterError, call};
 use futures::Stream;
 use futures::stream;
 use std::time::Duration;
@@ -30,9 +30,7 @@ enum At {
 impl Client {
     /// Begins a backup of the masters' state. Requires cluster admin rights: it holds all of the cluster's secrets.
     pub async fn begin_backup(&self) -> Result<Backup, Error> {
-        let MasterReply::BackupBegun { id, header: encoded } = self.ask(MasterRequest::BeginBackup).await? else {
-            return Err(wrong_reply().into());
-        };
+        let (id, encoded) = self.call(call::BeginBackup).await?;
         let header = wire::decode(&encoded).map_err(|error| MasterError::Bug(error.to_string()))?;
         Ok(Backup { client: self.clone(), id, header, encoded })
     }
@@ -77,11 +75,7 @@ impl Backup {
 
     /// A page; `None` after the last.
     async fn page(&self, page: u64) -> Result<Option<Bytes>, Error> {
-        let MasterReply::BackupPage(answer) = self.client.ask(MasterRequest::BackupPage { id: self.id, page }).await?
-        else {
-            return Err(wrong_reply().into());
-        };
-        match answer {
+        match self.client.call(call::BackupPage { id: self.id, page }).await? {
             BackupPage::Rows(rows, hash) if *blake3::hash(&rows).as_bytes() == hash => Ok(Some(rows)),
             BackupPage::Rows(..) => {
                 Err(MasterError::Bug("a page of the backup was altered on the way".to_owned()).into())

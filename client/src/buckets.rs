@@ -1,6 +1,6 @@
 //! Buckets.
 
-use crate::client::{Client, wrong_reply};
+use crate::client::Client;
 use crate::error::Error;
 use cairn_common::bucket::BucketChange;
 use cairn_common::cors::CorsRule;
@@ -10,10 +10,8 @@ use cairn_common::logging::{BucketLogging, LoggedBucket};
 use cairn_common::name::BucketName;
 use cairn_common::policy::Action;
 use cairn_common::website::Website;
-use cairn_common::wire::command::{AclChange, Command, CommandOutput};
-use cairn_common::wire::master::{
-    BucketAccess, BucketInfo, BucketsPage, GatewayEncryption, MasterReply, MasterRequest, Right,
-};
+use cairn_common::wire::command::{AclChange, Command};
+use cairn_common::wire::master::{BucketAccess, BucketInfo, BucketsPage, GatewayEncryption, Right, call};
 
 impl Client {
     /// Creates a bucket. `replicas`: its replica count; `None`: follows the cluster's default. The bucket belongs to the
@@ -30,10 +28,7 @@ impl Client {
     async fn make_bucket(&self, name: &BucketName, replicas: Option<u8>, lock: bool) -> Result<BucketId, Error> {
         // The masters fill in the caller's tenant.
         let command = Command::CreateBucket { name: name.clone(), tenant: TenantId::FIRST, replicas, lock };
-        match self.write(command).await? {
-            CommandOutput::Bucket { bucket } => Ok(bucket),
-            _ => Err(wrong_reply().into()),
-        }
+        Ok(self.write(command).await?.try_into()?)
     }
 
     /// Removes an empty bucket.
@@ -50,51 +45,33 @@ impl Client {
 
     /// A bucket with its exact counts.
     pub async fn bucket(&self, name: &BucketName) -> Result<BucketInfo, Error> {
-        match self.ask(MasterRequest::Bucket { name: name.clone() }).await? {
-            MasterReply::Bucket(info) => Ok(info),
-            _ => Err(wrong_reply().into()),
-        }
+        Ok(self.call(call::Bucket { name: name.clone() }).await?)
     }
 
     /// Gateways only: what to encrypt with, and whether everything that is stored in a bucket must be encrypted.
     pub async fn gateway_encryption(&self, bucket: Option<&BucketName>) -> Result<GatewayEncryption, Error> {
-        match self.ask(MasterRequest::Encryption { bucket: bucket.cloned() }).await? {
-            MasterReply::Encryption(encrypting) => Ok(*encrypting),
-            _ => Err(wrong_reply().into()),
-        }
+        Ok(self.call(call::Encryption { bucket: bucket.cloned() }).await?)
     }
 
     /// Gateways only: the CORS rules of a bucket; none if it does not exist.
     pub async fn cors(&self, name: &BucketName) -> Result<Vec<CorsRule>, Error> {
-        match self.ask(MasterRequest::Cors { bucket: name.clone() }).await? {
-            MasterReply::Cors(rules) => Ok(rules),
-            _ => Err(wrong_reply().into()),
-        }
+        Ok(self.call(call::Cors { bucket: name.clone() }).await?)
     }
 
     /// Gateways only: the website configuration of a bucket; `None` if it does not exist.
     pub async fn website(&self, name: &BucketName) -> Result<Option<Website>, Error> {
-        match self.ask(MasterRequest::Website { bucket: name.clone() }).await? {
-            MasterReply::Website(website) => Ok(website),
-            _ => Err(wrong_reply().into()),
-        }
+        Ok(self.call(call::Website { bucket: name.clone() }).await?)
     }
 
     /// Who owns a bucket and its objects, and whom ACLs expose it to; `None` if it does not exist.
     pub async fn bucket_access(&self, name: &BucketName) -> Result<Option<BucketAccess>, Error> {
-        match self.ask(MasterRequest::BucketAccess { bucket: name.clone() }).await? {
-            MasterReply::BucketAccess(access) => Ok(access.map(|access| *access)),
-            _ => Err(wrong_reply().into()),
-        }
+        Ok(self.call(call::BucketAccess { bucket: name.clone() }).await?)
     }
 
     /// Where a bucket's access logs go, if it exists and has logging; and, for gateways, whether any bucket has logging. Masters
     /// of earlier releases answer only gateways.
     pub async fn logging(&self, name: &BucketName) -> Result<(Option<LoggedBucket>, bool), Error> {
-        match self.ask(MasterRequest::Logging { bucket: name.clone() }).await? {
-            MasterReply::Logging { logged, any } => Ok((logged.map(|logged| *logged), any)),
-            _ => Err(wrong_reply().into()),
-        }
+        Ok(self.call(call::Logging { bucket: name.clone() }).await?)
     }
 
     /// Changes access control lists of a bucket or of a file in it, or whether they count. In force for every request that begins afterwards.
@@ -112,18 +89,12 @@ impl Client {
 
     /// Gateways only: the lifecycle rules of a bucket; none if it does not exist.
     pub async fn lifecycle(&self, name: &BucketName) -> Result<Vec<LifecycleRule>, Error> {
-        match self.ask(MasterRequest::Lifecycle { bucket: name.clone() }).await? {
-            MasterReply::Lifecycle(rules) => Ok(rules),
-            _ => Err(wrong_reply().into()),
-        }
+        Ok(self.call(call::Lifecycle { bucket: name.clone() }).await?)
     }
 
     /// The policy of a bucket, as it was given, if it has one.
     pub async fn policy(&self, name: &BucketName) -> Result<Option<String>, Error> {
-        match self.ask(MasterRequest::Policy { bucket: name.clone() }).await? {
-            MasterReply::Policy(policy) => Ok(policy),
-            _ => Err(wrong_reply().into()),
-        }
+        Ok(self.call(call::Policy { bucket: name.clone() }).await?)
     }
 
     /// Sets or removes a bucket's policy. In force for every request that begins afterwards.
@@ -142,10 +113,7 @@ impl Client {
         action: Action,
     ) -> Result<Option<TenantId>, Error> {
         let (bucket, key) = (name.clone(), key.map(str::to_owned));
-        match self.ask(MasterRequest::CheckAccess { bucket, key, right, action }).await? {
-            MasterReply::Allowed(owner) => Ok(owner),
-            _ => Err(wrong_reply().into()),
-        }
+        Ok(self.call(call::CheckAccess { bucket, key, right, action }).await?)
     }
 
     /// The buckets that the key may see, by name, as many as there are.
@@ -161,9 +129,6 @@ impl Client {
 
     /// A page of the buckets that the key may see, by name: those after `after`.
     pub async fn buckets_after(&self, after: Option<BucketName>) -> Result<BucketsPage, Error> {
-        match self.ask(MasterRequest::Buckets { after }).await? {
-            MasterReply::Buckets(page) => Ok(page),
-            _ => Err(wrong_reply().into()),
-        }
+        Ok(self.call(call::Buckets { after }).await?)
     }
 }

@@ -16,11 +16,10 @@ use cairn_common::net::RemoteMaster;
 use cairn_common::net::handshake::{PeerCredential, key_secret};
 use cairn_common::seam::{Clock, HttpTransport, OsRandom, Pool, Random, SystemClock, Transport};
 use cairn_common::version::VersionSelector;
-use cairn_common::wire::DecodeError;
 use cairn_common::wire::chunk::ChunkService;
 use cairn_common::wire::command::{Command, CommandOutput, Origin, Refusal};
 use cairn_common::wire::master::{
-    Actor, Caller, ListingDetails, Master, MasterCall, MasterError, MasterReply, MasterRequest,
+    Actor, Call, Caller, ListingDetails, Master, MasterCall, MasterError, MasterReply, MasterRequest, call,
 };
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -184,10 +183,8 @@ impl Client {
         directory: ChunkserverConnections,
         config: &ClientConfig,
     ) -> Result<Client, ConnectError> {
-        let call = MasterCall { actor: None, request: MasterRequest::Membership { revision: 0 } };
-        let MasterReply::Membership(Some(membership)) = master.call(&caller, call).await? else {
-            return Err(ConnectError::Master(wrong_reply()));
-        };
+        let membership = call::Membership { revision: 0 }.send(master.as_ref(), &caller).await?;
+        let membership = membership.ok_or_else(MasterError::wrong_reply)?;
         let view = ClusterView::new(*membership, None).map_err(|error| ConnectError::Config(error.to_string()))?;
         let pool = Pool::for_computing();
         let inner = Arc::new(ClientInner {
@@ -301,18 +298,19 @@ impl Client {
         self.inner.sessions.end(&self.inner).await;
     }
 
-    /// Sends a read-only or idempotent request; retried for a while if no master can be reached.
-    pub(crate) async fn ask(&self, request: MasterRequest) -> Result<MasterReply, MasterError> {
+    /// Sends a request, and retries it for a while if no master can be reached. One that is not idempotent is retried only while it has had
+    /// no effect. Commands go through [`Client::write`].
+    pub(crate) async fn call<C: Call>(&self, call: C) -> Result<C::Reply, MasterError> {
+        let request = call.into();
         if !(self.dry_run && request.has_dry_run()) {
-            return self.inner.ask(&self.asker, request).await;
+            return C::reply(self.inner.send_with_retries(&self.asker, request).await?);
         }
-        let cannot_read = DecodeError::Malformed.to_string();
-        match self.inner.ask(&self.asker, request.dry_run()).await {
-            Err(MasterError::BadRequest(reason)) if reason == cannot_read => {
+        match self.inner.send_with_retries(&self.asker, request.dry_run()).await {
+            Err(error) if error.is_unknown_request() => {
                 let reason = "the masters cannot say whether this would be done before all of them run this release";
                 Err(Refusal::Unsupported(reason.to_owned()).into())
             }
-            answer => answer,
+            reply => C::reply(reply?),
         }
     }
 
@@ -327,18 +325,24 @@ impl Client {
             (None, None) => command,
         };
         if self.dry_run {
-            return match self.ask(MasterRequest::Write { session: None, command }).await? {
-                MasterReply::Done(output) => Ok(output),
-                _ => Err(wrong_reply()),
-            };
+            return self.call(call::Write { session: None, command }).await;
         }
         self.inner.sessions.write(&self.inner, &self.asker, command).await
     }
 }
 
 impl ClientInner {
+    /// As [`Client::call`], on behalf of `asker`, and never as a dry run.
+    pub(crate) async fn call<C: Call>(&self, asker: &Asker, call: C) -> Result<C::Reply, MasterError> {
+        C::reply(self.send_with_retries(asker, call.into()).await?)
+    }
+
     /// One call to a master, not repeated.
-    pub(crate) async fn call(&self, asker: &Asker, request: MasterRequest) -> Result<MasterReply, MasterError> {
+    pub(crate) async fn call_once<C: Call>(&self, asker: &Asker, call: C) -> Result<C::Reply, MasterError> {
+        C::reply(self.send(asker, call.into()).await?)
+    }
+
+    async fn send(&self, asker: &Asker, request: MasterRequest) -> Result<MasterReply, MasterError> {
         let call = MasterCall { actor: asker.actor.clone(), request };
         let (reply, by_acl) = self.master.call(&self.caller, call).await?.without_acl_note()?;
         if let Some(noted) = asker.by_acl.as_ref().filter(|_| by_acl) {
@@ -352,12 +356,13 @@ impl ClientInner {
         Ok(page.into())
     }
 
-    pub(crate) async fn ask(&self, asker: &Asker, request: MasterRequest) -> Result<MasterReply, MasterError> {
+    async fn send_with_retries(&self, asker: &Asker, request: MasterRequest) -> Result<MasterReply, MasterError> {
         let mut patience = Backoff::new(self.clock.as_ref(), ASK_PATIENCE);
         loop {
-            match self.call(asker, request.clone()).await {
+            match self.send(asker, request.clone()).await {
+                Err(MasterError::Unknown) if !request.is_idempotent() => return Err(MasterError::Unknown),
                 Err(error) if error.kind().is_retryable() && patience.wait().await => {}
-                // Nothing was changed, so nothing is unknown.
+                // Sending it again does no harm, so nothing is unknown.
                 Err(MasterError::Unknown) => return Err(MasterError::Unavailable("the answer was lost".to_owned())),
                 answer => return answer,
             }
@@ -371,11 +376,8 @@ impl ClientInner {
     /// Fetches the membership if there is a newer one.
     pub(crate) async fn refresh(&self) -> Result<(), MasterError> {
         let before = self.view();
-        let request = MasterRequest::Membership { revision: before.membership().revision };
-        let MasterReply::Membership(newer) = self.call(&Asker::default(), request).await? else {
-            return Err(wrong_reply());
-        };
-        let Some(newer) = newer else { return Ok(()) };
+        let request = call::Membership { revision: before.membership().revision };
+        let Some(newer) = self.call_once(&Asker::default(), request).await? else { return Ok(()) };
         match ClusterView::new(*newer, Some(&before)) {
             Ok(view) => {
                 tracing::debug!(epoch = %view.epoch(), revision = view.membership().revision, "the membership has changed");
@@ -441,11 +443,6 @@ impl<'a> Backoff<'a> {
         self.pause = (self.pause * 2).min(PAUSE_MAX);
         true
     }
-}
-
-/// A master's reply does not match the request: a bug on one side.
-pub(crate) fn wrong_reply() -> MasterError {
-    MasterError::Bug("the answer is to another question".to_owned())
 }
 
 /// Whether an error says that nothing was done and trying again may help.

@@ -3,7 +3,7 @@
 //! Nodes are tried in the order the masters gave, those that failed recently last. A slow read is hedged on the next node. A
 //! node whose bytes do not match the chunk's hash is notified, and the next is tried. Nothing unverified leaves here (P3).
 
-use crate::client::{Asker, Backoff, ClientInner, wrong_reply};
+use crate::client::{Asker, Backoff, ClientInner};
 use crate::error::GetError;
 use bytes::Bytes;
 use cairn_common::auth::{OpenTicket, ReadToken};
@@ -13,7 +13,7 @@ use cairn_common::ids::NodeId;
 use cairn_common::name::FilePath;
 use cairn_common::seam::seeded_bug;
 use cairn_common::wire::chunk::{ChunkError, ChunkSlice, GetChunk, StatChunk};
-use cairn_common::wire::master::{MasterError, MasterReply, MasterRequest};
+use cairn_common::wire::master::{MasterError, call};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use std::collections::BTreeMap;
@@ -71,10 +71,9 @@ fn is_final(error: &ChunkError) -> bool {
 }
 
 async fn every_node(inner: &Arc<ClientInner>, wanted: &ChunkRead) -> Result<Vec<(NodeId, ReadToken)>, GetError> {
-    let request = MasterRequest::ReadTokens { ticket: wanted.ticket.as_ref().clone(), offset: wanted.file_offset };
-    match inner.ask(&Asker::default(), request).await {
-        Ok(MasterReply::ReadTokens(tokens)) => Ok(tokens),
-        Ok(_) => Err(wrong_reply().into()),
+    let request = call::ReadTokens { ticket: wanted.ticket.as_ref().clone(), offset: wanted.file_offset };
+    match inner.call(&Asker::default(), request).await {
+        Ok(tokens) => Ok(tokens),
         // The masters cannot be asked now; the nodes known so far are all there are.
         Err(MasterError::Unavailable(_) | MasterError::NotLeader { .. }) => Ok(wanted.replicas.as_ref().clone()),
         Err(error) => Err(error.into()),

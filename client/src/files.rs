@@ -1,6 +1,6 @@
 //! Metadata operations on files: stat, list, delete, copy, rename, and chunk locations.
 
-use crate::client::{ASK_PATIENCE, Backoff, Client, wrong_reply};
+use crate::client::{ASK_PATIENCE, Backoff, Client};
 use crate::error::Error;
 use cairn_common::auth::ReadToken;
 use cairn_common::bucket::Tags;
@@ -12,8 +12,7 @@ use cairn_common::version::{VersionId, VersionSelector};
 use cairn_common::wire::chunk::{ChunkError, ChunkStat, StatChunk};
 use cairn_common::wire::command::{BatchItem, Command, CommandOutput, Committed, CopyFile, DeleteOutcome};
 use cairn_common::wire::master::{
-    ChunkLocation, ChunkLocationsPage, FilePartsPage, FilesPage, ListAfter, ListRequest, MasterReply, MasterRequest,
-    ReadOutcome,
+    ChunkLocation, ChunkLocationsPage, FilePartsPage, FilesPage, ListAfter, ListRequest, MasterError, ReadOutcome, call,
 };
 use futures::Stream;
 
@@ -31,10 +30,7 @@ impl Client {
         condition: Condition,
     ) -> Result<ReadOutcome<FileInfo>, Error> {
         let version = self.wanted(which.into());
-        match self.ask(MasterRequest::Stat { path: path.clone(), version, condition }).await? {
-            MasterReply::File(found) => Ok(*found),
-            _ => Err(wrong_reply().into()),
-        }
+        Ok(self.call(call::Stat { path: path.clone(), version, condition }).await?)
     }
 
     /// Lengths of the parts that a version of a file (`None`: the current one) was made of, after number `after`, at most `limit`
@@ -46,19 +42,13 @@ impl Client {
         after: u32,
         limit: u32,
     ) -> Result<FilePartsPage, Error> {
-        match self.ask(MasterRequest::FileParts { path: path.clone(), version, after, limit }).await? {
-            MasterReply::FileParts(page) => Ok(*page),
-            _ => Err(wrong_reply().into()),
-        }
+        Ok(self.call(call::FileParts { path: path.clone(), version, after, limit }).await?)
     }
 
     /// One page of a bucket's files. Shows every change that was acknowledged before it began (P2).
     pub async fn list(&self, request: ListRequest) -> Result<FilesPage, Error> {
         let request = ListRequest { at: request.at.or(self.as_of_stamp()), ..request };
-        match self.ask(MasterRequest::List(request)).await? {
-            MasterReply::Listed(listed) => Ok(listed),
-            _ => Err(wrong_reply().into()),
-        }
+        Ok(self.call(call::List(request)).await?)
     }
 
     /// The pages of a listing from `request` on, one after the other as they are taken. Memory: one page.
@@ -77,10 +67,7 @@ impl Client {
     /// Deletes up to 1,000 files of one bucket, each independently; results are in the order of the files. In a versioned
     /// bucket, the versions stay under a delete marker.
     pub async fn delete(&self, bucket: &BucketName, files: Vec<(Key, Condition)>) -> Result<Vec<DeleteOutcome>, Error> {
-        match self.write(Command::DeleteFiles { bucket: bucket.clone(), files }).await? {
-            CommandOutput::Deleted(deleted) => Ok(deleted),
-            _ => Err(wrong_reply().into()),
-        }
+        Ok(self.write(Command::DeleteFiles { bucket: bucket.clone(), files }).await?.try_into()?)
     }
 
     /// Removes files of one bucket, at most 1,000, with all that its history keeps of them, so that their space is freed when the read grace ends. Requires the right to
@@ -89,7 +76,7 @@ impl Client {
     pub async fn purge(&self, bucket: &BucketName, keys: Vec<Key>) -> Result<(Vec<DeleteOutcome>, bool), Error> {
         match self.write(Command::Purge { bucket: bucket.clone(), keys }).await? {
             CommandOutput::Purged { files, more } => Ok((files, more)),
-            _ => Err(wrong_reply().into()),
+            _ => Err(MasterError::wrong_reply().into()),
         }
     }
 
@@ -144,7 +131,7 @@ impl Client {
     ) -> Result<(Stamp, Vec<CommandOutput>), Error> {
         match self.write(Command::AtomicBatch { bucket: bucket.clone(), changes }).await? {
             CommandOutput::Together { stamp, each } => Ok((stamp, each)),
-            _ => Err(wrong_reply().into()),
+            _ => Err(MasterError::wrong_reply().into()),
         }
     }
 
@@ -156,17 +143,8 @@ impl Client {
 
     /// Where the chunks of a file are, at most 1,000 entries from `offset` on.
     pub async fn locate(&self, path: &FilePath, offset: u64) -> Result<ChunkLocationsPage, Error> {
-        match self
-            .ask(MasterRequest::LocateChunks {
-                path: path.clone(),
-                version: self.wanted(VersionSelector::Current),
-                offset,
-            })
-            .await?
-        {
-            MasterReply::ChunkLocations(page) => Ok(page),
-            _ => Err(wrong_reply().into()),
-        }
+        let version = self.wanted(VersionSelector::Current);
+        Ok(self.call(call::LocateChunks { path: path.clone(), version, offset }).await?)
     }
 
     /// What the nodes that may hold a chunk report about it, for an entry of [`Client::locate`]; in the order of its tokens.
@@ -188,9 +166,6 @@ impl Client {
     }
 
     async fn committed(&self, command: Command) -> Result<Committed, Error> {
-        match self.write(command).await? {
-            CommandOutput::Committed(committed) => Ok(committed),
-            _ => Err(wrong_reply().into()),
-        }
+        Ok(self.write(command).await?.try_into()?)
     }
 }

@@ -1,6 +1,6 @@
 //! Reading a file: open a version once, then stream its chunks, some ahead, each byte verified.
 
-use crate::client::{Asker, Client, ClientInner, wrong_reply};
+use crate::client::{Asker, Client, ClientInner};
 use crate::error::GetError;
 use crate::fetch::{self, ChunkRead};
 use crate::options::GetOptions;
@@ -12,7 +12,7 @@ use cairn_common::ids::NodeId;
 use cairn_common::manifest::{Extent, ManifestHead};
 use cairn_common::name::FilePath;
 use cairn_common::wire::master::{
-    FileContent, ManifestPage, MasterReply, MasterRequest, Opened, PartsInRange, PlacedEntry, ReadOutcome,
+    FileContent, ManifestPage, MasterError, Opened, PartsInRange, PlacedEntry, ReadOutcome, call,
 };
 use futures::stream::{BoxStream, StreamExt as _};
 use std::collections::VecDeque;
@@ -45,7 +45,7 @@ impl GetOutcome {
     pub fn into_file(self) -> Result<FileReader, GetError> {
         match self {
             GetOutcome::File(reader) => Ok(reader),
-            GetOutcome::NotModified(_) => Err(wrong_reply().into()),
+            GetOutcome::NotModified(_) => Err(MasterError::wrong_reply().into()),
         }
     }
 }
@@ -102,9 +102,8 @@ impl Client {
     pub async fn get(&self, path: &FilePath, options: GetOptions) -> Result<GetOutcome, GetError> {
         let GetOptions { range, version, condition, sealed } = options;
         let version = self.wanted(version);
-        let request = MasterRequest::Open { path: path.clone(), version, condition, range };
-        let MasterReply::Opened(opened) = self.ask(request).await? else { return Err(wrong_reply().into()) };
-        let Opened { info, range, parts, content } = match *opened {
+        let request = call::Open { path: path.clone(), version, condition, range };
+        let Opened { info, range, parts, content } = match *self.call(request).await? {
             ReadOutcome::NotModified(info) => return Ok(GetOutcome::NotModified(*info)),
             ReadOutcome::Here(opened) => opened,
         };
@@ -305,11 +304,8 @@ impl ManifestReader {
 
     async fn turn_to_next_entry(&mut self) -> Result<(), GetError> {
         if self.entries.is_empty() {
-            let request = MasterRequest::Page { ticket: self.ticket.as_ref().clone(), offset: self.at, end: self.end };
-            let MasterReply::Page(page) = self.inner.ask(&Asker::default(), request).await? else {
-                return Err(wrong_reply().into());
-            };
-            self.entries = page.entries.into();
+            let request = call::Page { ticket: self.ticket.as_ref().clone(), offset: self.at, end: self.end };
+            self.entries = self.inner.call(&Asker::default(), request).await?.entries.into();
         }
         let mut next = self.entries.pop_front().ok_or_else(|| self.damaged())?;
         let replicas = Arc::new(std::mem::take(&mut next.replicas));

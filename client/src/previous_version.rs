@@ -15,7 +15,7 @@ use cairn_common::limits::CHUNK_MAX_BYTES;
 use cairn_common::manifest::Extent;
 use cairn_common::name::FilePath;
 use cairn_common::version::VersionSelector;
-use cairn_common::wire::master::{FileContent, GetRange, MasterReply, MasterRequest, PlacedEntry, ReadOutcome};
+use cairn_common::wire::master::{FileContent, GetRange, PlacedEntry, ReadOutcome, call};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -43,9 +43,8 @@ impl Client {
             return None;
         }
         let (path, condition) = (path.clone(), Condition::default());
-        let request = MasterRequest::Open { path, version: VersionSelector::Current, condition, range: GetRange::All };
-        let Ok(MasterReply::Opened(opened)) = self.ask(request).await else { return None };
-        let ReadOutcome::Here(opened) = *opened else { return None };
+        let request = call::Open { path, version: VersionSelector::Current, condition, range: GetRange::All };
+        let ReadOutcome::Here(opened) = *self.call(request).await.ok()? else { return None };
         let FileContent::Chunks { ticket, head, page } = opened.content else { return None };
         if head.chunking != Some(chunking) {
             return None;
@@ -64,9 +63,9 @@ impl PreviousVersion {
         if self.coming.chunks.len() >= FEW || at >= end {
             return;
         }
-        let request = MasterRequest::Page { ticket: self.ticket.clone(), offset: at, end };
-        match self.inner.ask(&Asker::default(), request).await {
-            Ok(MasterReply::Page(page)) if !page.entries.is_empty() => self.coming.add(page.entries),
+        let request = call::Page { ticket: self.ticket.clone(), offset: at, end };
+        match self.inner.call(&Asker::default(), request).await {
+            Ok(page) if !page.entries.is_empty() => self.coming.add(page.entries),
             _ => self.coming.end = at,
         }
     }

@@ -5,7 +5,7 @@
 
 use crate::budget::MemoryPermit;
 use crate::chunking::{BodyChunk, BodyChunker, BodyDigest, BodyReader, Digests, verdict};
-use crate::client::{Client, ClientInner, wrong_reply};
+use crate::client::{Client, ClientInner};
 use crate::error::PutError;
 use crate::options::{Encryptor, Inspector, Progress, PutOptions};
 use crate::replicas::{self, DurableChunk, ReplicaTarget};
@@ -65,10 +65,7 @@ impl Client {
                 posted,
             }))
         };
-        match self.commit_stored(&path.bucket, stored, commit).await? {
-            CommandOutput::Committed(committed) => Ok(committed),
-            _ => Err(wrong_reply().into()),
-        }
+        Ok(self.commit_stored(&path.bucket, stored, commit).await?.try_into()?)
     }
 
     /// The dry run of [`Client::put`]: a commit without chunks, of which the masters evaluate everything else.
@@ -85,10 +82,7 @@ impl Client {
             condition,
             posted,
         };
-        match self.write(Command::CommitFile(Box::new(commit))).await? {
-            CommandOutput::Committed(committed) => Ok(committed),
-            _ => Err(wrong_reply().into()),
-        }
+        Ok(self.write(Command::CommitFile(Box::new(commit))).await?.try_into()?)
     }
 
     /// Reads a body to its end and brings it to where a commit can name it.
@@ -322,9 +316,7 @@ impl Upload<'_> {
             Some(staging) => staging,
             None => {
                 let command = Command::BeginStaging { bucket: self.target.bucket.clone(), chunking: self.chunking };
-                let CommandOutput::Upload(staging) = self.client.write(command).await? else {
-                    return Err(wrong_reply().into());
-                };
+                let staging = self.client.write(command).await?.try_into()?;
                 *self.staging.insert(staging)
             }
         };
@@ -336,7 +328,7 @@ impl Upload<'_> {
             let command = Command::AppendSegment { staging, index, entries: entries.clone(), receipts };
             let refusal = match self.client.write(command).await {
                 Ok(CommandOutput::Appended { .. }) => break,
-                Ok(_) => return Err(wrong_reply().into()),
+                Ok(_) => return Err(MasterError::wrong_reply().into()),
                 Err(MasterError::Refused(refusal)) if renewals < RECEIPT_RENEWALS => refusal,
                 Err(error) => return Err(error.into()),
             };

@@ -1,13 +1,13 @@
 //! The session with the masters: numbered commands, so that a retry is never executed twice, and the standing upload
 //! window, so that a small file costs one commit and nothing before it.
 
-use crate::client::{Asker, Backoff, ClientInner, is_transient, wrong_reply};
+use crate::client::{Asker, Backoff, ClientInner, is_transient};
 use cairn_common::auth::WriteToken;
 use cairn_common::ids::{NodeId, SessionId, WindowId};
 use cairn_common::limits::{SESSION_TTL_MS, SESSION_UNANSWERED_MAX, WINDOW_CHUNKS_MAX, WINDOW_REPLACE_MS};
 use cairn_common::name::BucketName;
 use cairn_common::wire::command::{Command, CommandOutput, Refusal, SessionSequence};
-use cairn_common::wire::master::{Caller, MasterError, MasterReply, MasterRequest};
+use cairn_common::wire::master::{Caller, MasterError, call};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -134,7 +134,7 @@ impl Sessions {
                     windows.replaced.extend(replaced);
                     return Ok(window);
                 }
-                Ok(Ok(_)) => return Err(wrong_reply()),
+                Ok(Ok(_)) => return Err(MasterError::wrong_reply()),
                 Ok(Err(error)) => return Err(error),
                 Err(SessionEnded { .. }) => {
                     drop(windows);
@@ -181,8 +181,8 @@ impl Sessions {
     /// Prolongs the session, if there is one.
     pub(crate) async fn renew(&self, inner: &ClientInner) {
         let Some(session) = self.current.lock().await.clone() else { return };
-        let request = MasterRequest::Write { session: None, command: Command::RenewSession { session: session.id } };
-        match inner.call(&Asker::default(), request).await {
+        let request = call::Write { session: None, command: Command::RenewSession { session: session.id } };
+        match inner.call_once(&Asker::default(), request).await {
             Ok(_) => {}
             Err(MasterError::Refused(Refusal::SessionEnded)) => self.forget(&session).await,
             Err(error) => tracing::debug!(%error, "cannot renew the session"),
@@ -195,8 +195,8 @@ impl Sessions {
         let command = Command::EndSession { session: session.id };
         let mut patience = Backoff::new(inner.clock.as_ref(), END_PATIENCE);
         loop {
-            let request = MasterRequest::Write { session: None, command: command.clone() };
-            match inner.call(&Asker::default(), request).await {
+            let request = call::Write { session: None, command: command.clone() };
+            match inner.call_once(&Asker::default(), request).await {
                 Ok(_) => return,
                 // Ending a session is idempotent.
                 Err(error) if error.kind().is_retryable() && patience.wait().await => {}
@@ -212,9 +212,9 @@ impl Sessions {
         }
         let command = Command::OpenSession { ttl_ms: SESSION_TTL_MS, owner: Caller::Anonymous };
         loop {
-            let request = MasterRequest::Write { session: None, command: command.clone() };
-            match inner.call(&Asker::default(), request).await {
-                Ok(MasterReply::Done(CommandOutput::Session { session, .. })) => {
+            let request = call::Write { session: None, command: command.clone() };
+            match inner.call_once(&Asker::default(), request).await {
+                Ok(CommandOutput::Session { session, .. }) => {
                     let session = Arc::new(Session {
                         id: session,
                         numbers: Mutex::default(),
@@ -224,7 +224,7 @@ impl Sessions {
                     *current = Some(Arc::clone(&session));
                     return Ok(session);
                 }
-                Ok(_) => return Err(wrong_reply()),
+                Ok(_) => return Err(MasterError::wrong_reply()),
                 // A session whose reply was lost expires automatically.
                 Err(error) if error.kind().is_retryable() && patience.wait().await => {}
                 Err(MasterError::Unknown) => return Err(MasterError::Unavailable("the answer was lost".to_owned())),
@@ -257,10 +257,9 @@ async fn write_in(
     let number = session.number();
     let mut maybe_executed = false;
     loop {
-        let request = MasterRequest::Write { session: Some(number.place()), command: command.clone() };
-        let error = match inner.call(asker, request).await {
-            Ok(MasterReply::Done(done)) => return Ok(Ok(done)),
-            Ok(_) => return Ok(Err(wrong_reply())),
+        let request = call::Write { session: Some(number.place()), command: command.clone() };
+        let error = match inner.call_once(asker, request).await {
+            Ok(output) => return Ok(Ok(output)),
             Err(MasterError::Refused(Refusal::SessionEnded)) => return Err(SessionEnded { maybe_executed }),
             Err(error @ MasterError::Refused(_)) => return Ok(Err(error)),
             Err(error) => error,
@@ -296,8 +295,8 @@ impl Window {
         if let Some(tokens) = known.get(bucket).filter(|_| !newest) {
             return Ok(Arc::clone(tokens));
         }
-        let request = MasterRequest::WriteTokens { window: self.id, bucket: bucket.clone() };
-        let MasterReply::WriteTokens { tokens } = inner.ask(asker, request).await? else { return Err(wrong_reply()) };
+        let request = call::WriteTokens { window: self.id, bucket: bucket.clone() };
+        let tokens = inner.call(asker, request).await?;
         let tokens: Arc<BTreeMap<_, _>> = Arc::new(tokens.into_iter().collect());
         known.insert(bucket.clone(), Arc::clone(&tokens));
         Ok(tokens)

@@ -1,14 +1,12 @@
 //! A bucket's history: snapshots and changes. [`Client::as_of`] reads past states.
 
-use crate::client::{Client, wrong_reply};
+use crate::client::Client;
 use crate::error::Error;
 use cairn_common::event::EventPosition;
 use cairn_common::ids::{Stamp, TenantId};
 use cairn_common::name::{BucketName, SnapshotName};
 use cairn_common::wire::command::{Command, Refusal};
-use cairn_common::wire::master::{
-    ChangesPage, EventsPage, KeptHistory, MasterError, MasterReply, MasterRequest, Snapshot, UndoHistoryPage,
-};
+use cairn_common::wire::master::{ChangesPage, EventsPage, KeptHistory, MasterError, Snapshot, UndoHistoryPage, call};
 use std::str::FromStr;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
@@ -54,10 +52,7 @@ impl FromStr for PointInTime {
 impl Client {
     /// How far the history of a bucket goes back, and when something of it ends next. Linearizable (P2).
     pub async fn kept_history(&self, bucket: &BucketName) -> Result<KeptHistory, Error> {
-        match self.ask(MasterRequest::KeptHistory { bucket: bucket.clone() }).await? {
-            MasterReply::KeptHistory(kept) => Ok(kept),
-            _ => Err(wrong_reply().into()),
-        }
+        Ok(self.call(call::KeptHistory { bucket: bucket.clone() }).await?)
     }
 
     /// Keeps what is in a bucket now until the snapshot is removed. Takes constant time.
@@ -88,10 +83,7 @@ impl Client {
 
     /// The snapshots of a bucket, the oldest first.
     pub async fn snapshots(&self, bucket: &BucketName) -> Result<Vec<Snapshot>, Error> {
-        match self.ask(MasterRequest::Snapshots { bucket: bucket.clone() }).await? {
-            MasterReply::Snapshots(snapshots) => Ok(snapshots),
-            _ => Err(wrong_reply().into()),
-        }
+        Ok(self.call(call::Snapshots { bucket: bucket.clone() }).await?)
     }
 
     /// The stamp of a point in time of a bucket, for [`Client::as_of`].
@@ -115,10 +107,7 @@ impl Client {
         limit: u32,
     ) -> Result<EventsPage, Error> {
         let (bucket, prefix) = (bucket.clone(), prefix.to_owned());
-        match self.ask(MasterRequest::Events { bucket, prefix, after, limit }).await? {
-            MasterReply::Events(page) => Ok(page),
-            _ => Err(wrong_reply().into()),
-        }
+        Ok(self.call(call::Events { bucket, prefix, after, limit }).await?)
     }
 
     /// What happened to the files of a bucket that have a prefix, the newest first, before a change that was shown already; at most
@@ -131,10 +120,7 @@ impl Client {
         limit: u32,
     ) -> Result<ChangesPage, Error> {
         let (bucket, prefix) = (bucket.clone(), prefix.to_owned());
-        match self.ask(MasterRequest::Changes { bucket, prefix, before, limit }).await? {
-            MasterReply::Changes(page) => Ok(page),
-            _ => Err(wrong_reply().into()),
-        }
+        Ok(self.call(call::Changes { bucket, prefix, before, limit }).await?)
     }
 
     /// The same, and for each undo the stamp it rolled back to ([`Client::taking_back_to`]).
@@ -146,10 +132,7 @@ impl Client {
         limit: u32,
     ) -> Result<UndoHistoryPage, Error> {
         let (bucket, prefix) = (bucket.clone(), prefix.to_owned());
-        match self.ask(MasterRequest::UndoHistory { bucket, prefix, before, limit }).await? {
-            MasterReply::UndoHistory(page) => Ok(page),
-            _ => Err(wrong_reply().into()),
-        }
+        Ok(self.call(call::UndoHistory { bucket, prefix, before, limit }).await?)
     }
 }
 

@@ -1,6 +1,6 @@
 //! Multipart uploads: parts in any order and in parallel, then one commit.
 
-use crate::client::{Client, wrong_reply};
+use crate::client::Client;
 use crate::error::{Error, PutError};
 use crate::options::PutOptions;
 use crate::put::BodyOptions;
@@ -10,7 +10,7 @@ use cairn_common::ids::UploadId;
 use cairn_common::name::{BucketName, FilePath};
 use cairn_common::version::VersionId;
 use cairn_common::wire::command::{Command, CommandOutput, CommitPart, Committed, CompleteMultipart, MultipartRef};
-use cairn_common::wire::master::{MasterReply, MasterRequest, PartInfo, PartsPage, UploadsPage};
+use cairn_common::wire::master::{MasterError, PartInfo, PartsPage, UploadsPage, call};
 use std::collections::BTreeMap;
 
 impl Client {
@@ -44,10 +44,7 @@ impl Client {
         (length, condition): (Option<u64>, Condition),
     ) -> Result<UploadId, Error> {
         let (path, condition) = (path.clone(), Box::new(condition));
-        match self.write(Command::BeginMultipart { path, attributes, checksum, length, condition }).await? {
-            CommandOutput::Upload(upload) => Ok(upload),
-            _ => Err(wrong_reply().into()),
-        }
+        Ok(self.write(Command::BeginMultipart { path, attributes, checksum, length, condition }).await?.try_into()?)
     }
 
     /// Stores a part, or replaces the one of that number. Durable when it returns. Of `options`, those that concern the body
@@ -69,7 +66,7 @@ impl Client {
                 BodyOptions { replaces: None, chunking, length, md5: true, inspector, progress, sealer },
             )
             .await?;
-        let md5 = stored.md5.ok_or_else(wrong_reply)?;
+        let md5 = stored.md5.ok_or_else(MasterError::wrong_reply)?;
         let (root, length, checksums) = (stored.root, stored.length, stored.checksums.clone());
         let commit = |content| {
             let (upload, checksums) = (upload.clone(), checksums.clone());
@@ -77,7 +74,7 @@ impl Client {
         };
         match self.commit_stored(bucket, stored, commit).await? {
             CommandOutput::Part { md5, length, stamp } => Ok(PartInfo { number, stamp, length, md5, checksums }),
-            _ => Err(wrong_reply().into()),
+            _ => Err(MasterError::wrong_reply().into()),
         }
     }
 
@@ -95,7 +92,7 @@ impl Client {
             CommandOutput::Part { md5, length, stamp } => {
                 Ok(PartInfo { number, stamp, length, md5, checksums: BTreeMap::new() })
             }
-            _ => Err(wrong_reply().into()),
+            _ => Err(MasterError::wrong_reply().into()),
         }
     }
 
@@ -108,10 +105,7 @@ impl Client {
         checksums: BTreeMap<String, Checksum>,
     ) -> Result<Committed, Error> {
         let complete = CompleteMultipart { upload: upload.clone(), parts, condition, checksums };
-        match self.write(Command::CompleteMultipart(Box::new(complete))).await? {
-            CommandOutput::Committed(committed) => Ok(committed),
-            _ => Err(wrong_reply().into()),
-        }
+        Ok(self.write(Command::CompleteMultipart(Box::new(complete))).await?.try_into()?)
     }
 
     /// Aborts an upload and releases its parts.
@@ -122,11 +116,8 @@ impl Client {
 
     /// Parts of an upload after number `after`, at most `limit` (0: all).
     pub async fn parts(&self, upload: &MultipartRef, after: u32, limit: u32) -> Result<PartsPage, Error> {
-        let request = MasterRequest::Parts { path: upload.path.clone(), upload: upload.upload, after, limit };
-        match self.ask(request).await? {
-            MasterReply::Parts(page) => Ok(page),
-            _ => Err(wrong_reply().into()),
-        }
+        let request = call::Parts { path: upload.path.clone(), upload: upload.upload, after, limit };
+        Ok(self.call(request).await?)
     }
 
     /// Open multipart uploads of a bucket.
@@ -139,9 +130,6 @@ impl Client {
         limit: u32,
     ) -> Result<UploadsPage, Error> {
         let (bucket, prefix) = (bucket.clone(), prefix.to_owned());
-        match self.ask(MasterRequest::Uploads { bucket, prefix, delimiter, after, limit }).await? {
-            MasterReply::Uploads(page) => Ok(page),
-            _ => Err(wrong_reply().into()),
-        }
+        Ok(self.call(call::Uploads { bucket, prefix, delimiter, after, limit }).await?)
     }
 }

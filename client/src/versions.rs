@@ -1,22 +1,19 @@
 //! Versions: listed, removed permanently, locked.
 
-use crate::client::{Client, wrong_reply};
+use crate::client::Client;
 use crate::error::Error;
 use cairn_common::file::Condition;
 use cairn_common::limits::LIST_MAX_KEYS;
 use cairn_common::name::{BucketName, FilePath, Key};
 use cairn_common::version::{LockChange, VersionId, Versioning};
-use cairn_common::wire::command::{Command, CommandOutput, DeleteOutcome};
-use cairn_common::wire::master::{ListVersions, MasterReply, MasterRequest, VersionsPage};
+use cairn_common::wire::command::{Command, DeleteOutcome};
+use cairn_common::wire::master::{ListVersions, VersionsPage, call};
 
 impl Client {
     /// One page of all versions of a bucket's files, including delete markers. Shows every change that was acknowledged
     /// before it began (P2).
     pub async fn list_versions(&self, request: ListVersions) -> Result<VersionsPage, Error> {
-        match self.ask(MasterRequest::ListVersions(request)).await? {
-            MasterReply::Versions(page) => Ok(page),
-            _ => Err(wrong_reply().into()),
-        }
+        Ok(self.call(call::ListVersions(request)).await?)
     }
 
     /// Removes versions permanently, at most 1,000, each independently and on its own condition; results are in their order. `bypass`: also those that
@@ -27,10 +24,7 @@ impl Client {
         versions: Vec<(Key, VersionId, Condition)>,
         bypass: bool,
     ) -> Result<Vec<DeleteOutcome>, Error> {
-        match self.write(Command::DeleteVersions { bucket: bucket.clone(), versions, bypass }).await? {
-            CommandOutput::Deleted(deleted) => Ok(deleted),
-            _ => Err(wrong_reply().into()),
-        }
+        Ok(self.write(Command::DeleteVersions { bucket: bucket.clone(), versions, bypass }).await?.try_into()?)
     }
 
     /// Removes files of one bucket, at most 1,000, with all of their versions that are not locked and all that the history keeps of them, so that their

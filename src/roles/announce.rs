@@ -5,7 +5,7 @@ use anyhow::bail;
 use cairn_common::error::ErrorKind;
 use cairn_common::ids::{BootCount, NodeId};
 use cairn_common::wire::command::{Command, CommandOutput};
-use cairn_common::wire::master::{Caller, Master, MasterCall, MasterError, MasterReply, MasterRequest};
+use cairn_common::wire::master::{Call as _, Caller, Master, MasterError, call};
 use std::time::Duration;
 
 /// Pause before the masters are asked again.
@@ -37,10 +37,9 @@ async fn say(
     command: Command,
 ) -> Result<CommandOutput, MasterError> {
     loop {
-        let request = MasterRequest::Write { session: None, command: command.clone() };
-        match master.call(&Caller::Node(node), MasterCall { actor: None, request }).await {
-            Ok(MasterReply::Done(done)) => return Ok(done),
-            Ok(_) => return Err(MasterError::Bug("a command was answered with something else".to_owned())),
+        let request = call::Write { session: None, command: command.clone() };
+        match request.send(master, &Caller::Node(node)).await {
+            Ok(output) => return Ok(output),
             Err(error) if matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::Unknown) => {
                 tracing::info!(%error, "waiting for the masters");
                 shared.clock.sleep(RETRY).await;

@@ -12,9 +12,7 @@ use cairn_common::net::handshake::PeerCredential;
 use cairn_common::seam::{Disk as _, RealDisk};
 use cairn_common::text::read_text;
 use cairn_common::wire::command::Refusal;
-use cairn_common::wire::master::{
-    Caller, JoinResponse, Master as _, MasterCall, MasterError, MasterReply, MasterRequest,
-};
+use cairn_common::wire::master::{Call as _, Caller, JoinResponse, MasterError, call};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -55,16 +53,15 @@ pub(super) async fn join(shared: &Shared, masters: &[String]) -> anyhow::Result<
         None,
     );
     let settings = &shared.settings;
-    let request = MasterRequest::Join {
+    let request = call::Join {
         name: settings.name.clone(),
         zone: settings.zone.clone(),
         weight: if settings.roles.chunkserver { settings.weight()? } else { 0 },
         address: shared.address.clone(),
         roles: settings.roles,
     };
-    match master.call(&Caller::Anonymous, MasterCall { actor: None, request }).await {
-        Ok(MasterReply::Joined(joined)) => admitted(&token, joined),
-        Ok(_) => bail!("the master answered something else"),
+    match request.send(&master, &Caller::Anonymous).await {
+        Ok(joined) => admitted(&token, joined),
         Err(MasterError::Denied | MasterError::Refused(Refusal::BadJoinToken)) => bail!(
             "the masters at {} do not accept this token: another machine has joined with it, it is older than 24 hours, or it is of another \
              cluster. Each new node needs a token of its own: make one with `cairn admin join-token create`, or `cairn admin node replace` if this \

@@ -9,7 +9,9 @@ use cairn_common::net::handshake::{SecretLookup, Verifier, key_secret};
 use cairn_common::net::{FrameHandler, Peer, RemoteMaster};
 use cairn_common::wire::encode;
 use cairn_common::wire::frame::Service;
-use cairn_common::wire::master::{Caller, Master, MasterCall, MasterError, MasterReply, MasterRequest};
+use cairn_common::wire::master::{
+    Call as _, Caller, Master, MasterCall, MasterError, MasterReply, MasterRequest, call,
+};
 use cairn_master::{MasterFrames, MasterServer};
 use std::sync::Arc;
 
@@ -93,11 +95,11 @@ impl Verifier for LocalMasterFrames {
         if known.is_ok() || !self.own.is_waiting() {
             return known;
         }
-        let request = MasterRequest::Credential { access: access.clone() };
-        match self.others.call(&Caller::Node(self.node), MasterCall { actor: None, request }).await {
-            Ok(MasterReply::Credential(found)) => Ok(found.map(|found| key_secret(&found.secret))),
+        let request = call::Credential { access: access.clone() };
+        match request.send(self.others.as_ref(), &Caller::Node(self.node)).await {
+            Ok(found) => Ok(found.map(|found| key_secret(&found.secret))),
             // No master answers.
-            _ => known,
+            Err(_) => known,
         }
     }
 

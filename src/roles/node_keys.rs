@@ -7,12 +7,12 @@ use super::cluster;
 use super::identity::{DataFolder, Identity};
 use super::server::Shared;
 use super::tls;
-use anyhow::{Context as _, bail};
+use anyhow::Context as _;
 use cairn_chunkserver::Chunkserver;
 use cairn_common::auth::{NodeKey, Secret};
 use cairn_common::limits::NODE_KEYS_PAUSE_MS;
 use cairn_common::seam::{Disk as _, RealDisk};
-use cairn_common::wire::master::{Caller, Master, MasterCall, MasterReply, MasterRequest, NodeKeys};
+use cairn_common::wire::master::{Call as _, Caller, Master, NodeKeys, call};
 use cairn_master::MasterServer;
 use std::time::Duration;
 
@@ -47,11 +47,7 @@ impl NodeKeysFollower<'_> {
     /// Takes over what the masters say. Answers whether this node has another key.
     async fn look(&mut self, left_since: &mut Option<Duration>) -> anyhow::Result<bool> {
         let next = self.identity.next_key.as_ref().map(|key| *blake3::hash(key.expose()).as_bytes());
-        let call = MasterCall { actor: None, request: MasterRequest::NodeKeys { next } };
-        let keys = match self.master.call(&Caller::Node(self.identity.node), call).await? {
-            MasterReply::NodeKeys(keys) => *keys,
-            _ => bail!("the masters answered something else"),
-        };
+        let keys = call::NodeKeys { next }.send(self.master, &Caller::Node(self.identity.node)).await?;
         if let Some((present, next)) = keys.cluster {
             self.keep_cluster_key(present, next).await?;
         }

@@ -15,7 +15,7 @@ use cairn_common::net::RemoteMaster;
 use cairn_common::net::handshake::{PeerCredential, key_secret};
 use cairn_common::seam::Clock;
 use cairn_common::telemetry::Exposition;
-use cairn_common::wire::master::{Caller, Master as _, MasterCall, MasterError, MasterReply, MasterRequest};
+use cairn_common::wire::master::{Call as _, Caller, MasterError, call};
 use cairn_gateway::{MetricsRefusal, MetricsSource, access_and_secret};
 use http::{HeaderMap, StatusCode, header};
 use std::collections::BTreeMap;
@@ -126,14 +126,14 @@ impl NodeMetrics {
         let masters = self.masters.get().ok_or(MasterError::Unknown)?;
         let credential = PeerCredential { identity: Caller::Key(access), secret: key_secret(secret) };
         let masters = masters.asked_by(credential, self.own.clone());
-        let call = |request| masters.call(&Caller::Anonymous, MasterCall { actor: None, request });
         let asked = async {
-            match call(MasterRequest::Metrics).await {
-                Ok(MasterReply::Metrics(text)) => Ok(text.into()),
+            match call::Metrics.send(&masters, &Caller::Anonymous).await {
+                Ok(text) => Ok(text.into()),
                 // The leader runs the previous release, which has no cluster metrics. A key that may list the masters may see this
                 // process's metrics.
-                Err(MasterError::BadRequest(_)) => call(MasterRequest::Masters).await.map(|_| "".into()),
-                Ok(_) => Err(MasterError::Bug("the masters answered something else".to_owned())),
+                Err(MasterError::BadRequest(_)) => {
+                    call::Masters.send(&masters, &Caller::Anonymous).await.map(|_| "".into())
+                }
                 Err(error) => Err(error),
             }
         };

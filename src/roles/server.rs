@@ -33,7 +33,7 @@ use cairn_common::net::RemoteMaster;
 use cairn_common::net::handshake::{PeerCredential, SecretSlot};
 use cairn_common::seam::{Clock, Disk, OsRandom, Pool, Random, RealDisk, SystemClock, Transport};
 use cairn_common::wire::chunk::ChunkService;
-use cairn_common::wire::master::{Caller, Master, MasterCall, MasterMember, MasterReply, MasterRequest, MasterRole};
+use cairn_common::wire::master::{Call as _, Caller, Master, MasterMember, MasterRole, call};
 use cairn_gateway::{Gateway, GatewayOptions};
 use cairn_master::{MasterConfig, MasterSeams, MasterServer};
 use std::path::Path;
@@ -401,8 +401,7 @@ async fn start_with_masters(
 async fn wait_for_group(shared: &Shared, own: &MasterServer, node: NodeId, master: &dyn Master) -> bool {
     let until = shared.clock.monotonic() + SETTLE_PATIENCE;
     while shared.clock.monotonic() < until {
-        let call = MasterCall { actor: None, request: MasterRequest::Masters };
-        if let Ok(MasterReply::Masters(group)) = master.call(&Caller::Node(node), call).await
+        if let Ok(group) = call::Masters.send(master, &Caller::Node(node)).await
             && group.settled
         {
             let waits = |member: &MasterMember| member.node == node && member.role == MasterRole::Waiting;

@@ -23,7 +23,7 @@ use cairn_common::seam::{
     check_system_certificates,
 };
 use cairn_common::text::read_text;
-use cairn_common::wire::master::{Caller, Master, MasterCall, MasterReply, MasterRequest};
+use cairn_common::wire::master::{Call as _, Caller, Master, call};
 use serde::{Deserialize, Serialize};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
@@ -316,14 +316,10 @@ impl OwnCertificates {
             }
             Issuer::Masters(masters) => {
                 let public_key = bytes::Bytes::copy_from_slice(key.public());
-                let request = MasterRequest::Certificate { names: self.names.clone(), public_key };
-                match masters.call(&self.caller, MasterCall { actor: None, request }).await? {
-                    MasterReply::Certificate { authority, certificate } => {
-                        trust_as_well(data, &authority)?;
-                        Ok(certificate)
-                    }
-                    _ => bail!("the masters answered something else"),
-                }
+                let request = call::Certificate { names: self.names.clone(), public_key };
+                let (authority, certificate) = request.send(masters.as_ref(), &self.caller).await?;
+                trust_as_well(data, &authority)?;
+                Ok(certificate)
             }
         }
     }

@@ -7,7 +7,7 @@ use crate::tasks::Signals;
 use cairn_common::error::ErrorKind;
 use cairn_common::ids::{BootCount, NodeId, Stamp, VolumeId};
 use cairn_common::wire::command::{Command, CommandOutput, Refusal};
-use cairn_common::wire::master::{Caller, Master, MasterCall, MasterError, MasterReply, MasterRequest};
+use cairn_common::wire::master::{Call, Caller, Master, MasterError, call};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -31,11 +31,9 @@ pub(super) async fn boot(
     faults: &mut Vec<FailedDisk>,
 ) -> Result<Booted, StartError> {
     if disks.iter().any(Candidate::may_be_unmounted) {
-        let request = MasterRequest::Membership { revision: 0 };
-        let answer = until_answered(seams, master, identity.node, request).await.map_err(StartError::Refused)?;
-        let MasterReply::Membership(Some(membership)) = answer else {
-            return Err(StartError::Refused(MasterError::Bug(format!("Membership was answered with {answer:?}"))));
-        };
+        let membership = until_answered(seams, master, identity.node, call::Membership { revision: 0 }).await;
+        let membership = membership.and_then(|membership| membership.ok_or_else(MasterError::wrong_reply));
+        let membership = membership.map_err(StartError::Refused)?;
         let known = membership.nodes.get(&identity.node).map(|node| &node.volumes);
         disks = set_apart(disks, known.into_iter().flatten(), faults);
         if disks.is_empty() {
@@ -164,18 +162,18 @@ async fn command_until_answered(
     node: NodeId,
     command: Command,
 ) -> Result<CommandOutput, MasterError> {
-    done(until_answered(seams, master, node, MasterRequest::Write { session: None, command }).await?)
+    until_answered(seams, master, node, call::Write { session: None, command }).await
 }
 
 /// Asks until there is an answer.
-async fn until_answered(
+async fn until_answered<C: Call + Clone>(
     seams: &ChunkserverSeams,
     master: &dyn Master,
     node: NodeId,
-    request: MasterRequest,
-) -> Result<MasterReply, MasterError> {
+    request: C,
+) -> Result<C::Reply, MasterError> {
     loop {
-        match master.call(&Caller::Node(node), MasterCall { actor: None, request: request.clone() }).await {
+        match request.clone().send(master, &Caller::Node(node)).await {
             Err(error) if matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::Unknown) => {
                 tracing::info!(%error, "waiting for the masters");
                 seams.clock.sleep(RETRY).await;
@@ -187,13 +185,5 @@ async fn until_answered(
 
 /// Sends a command once, as the node itself.
 pub(crate) async fn call(master: &dyn Master, node: NodeId, command: Command) -> Result<CommandOutput, MasterError> {
-    let request = MasterRequest::Write { session: None, command };
-    done(master.call(&Caller::Node(node), MasterCall { actor: None, request }).await?)
-}
-
-fn done(answer: MasterReply) -> Result<CommandOutput, MasterError> {
-    match answer {
-        MasterReply::Done(done) => Ok(done),
-        other => Err(MasterError::Bug(format!("a command was answered with {other:?}"))),
-    }
+    call::Write { session: None, command }.send(master, &Caller::Node(node)).await
 }

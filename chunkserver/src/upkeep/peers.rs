@@ -7,7 +7,7 @@ use cairn_common::net::RemoteChunkserver;
 use cairn_common::net::handshake::PeerCredential;
 use cairn_common::seam::{Clock, Random, Transport};
 use cairn_common::wire::chunk::ChunkService;
-use cairn_common::wire::master::{Caller, Master, MasterCall, MasterError, MasterReply, MasterRequest};
+use cairn_common::wire::master::{Call, Caller, Master, MasterError, call};
 use cairn_common::wire::repair::{CompareSlots, Placement, ReferencePage, SlotsDiff};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -77,15 +77,12 @@ impl Peers {
         Some(self.chunkservers.at(node, address))
     }
 
-    async fn ask(&self, request: MasterRequest) -> Result<MasterReply, MasterError> {
-        self.master.call(&Caller::Node(self.node), MasterCall { actor: None, request }).await
+    async fn call<C: Call>(&self, call: C) -> Result<C::Reply, MasterError> {
+        call.send(self.master.as_ref(), &Caller::Node(self.node)).await
     }
 
     pub(super) async fn compare(&self, asked: CompareSlots) -> Result<SlotsDiff, MasterError> {
-        match self.ask(MasterRequest::Compare(asked)).await? {
-            MasterReply::Compared(compared) => Ok(compared),
-            other => Err(wrong(&other)),
-        }
+        self.call(call::Compare(asked)).await
     }
 
     pub(super) async fn references(
@@ -93,30 +90,19 @@ impl Peers {
         slot: Slot,
         after: Option<ChunkAddress>,
     ) -> Result<ReferencePage, MasterError> {
-        match self.ask(MasterRequest::References { slot, after }).await? {
-            MasterReply::References(page) => Ok(page),
-            other => Err(wrong(&other)),
-        }
+        self.call(call::References { slot, after }).await
     }
 
     pub(super) async fn placement(&self, chunks: Vec<ChunkAddress>) -> Result<Placement, MasterError> {
         let wanted = chunks.len();
-        match self.ask(MasterRequest::Placement { chunks }).await? {
-            MasterReply::Placement(placement) if placement.chunks.len() == wanted => Ok(placement),
-            other => Err(wrong(&other)),
-        }
+        let placement = self.call(call::Placement { chunks }).await?;
+        if placement.chunks.len() == wanted { Ok(placement) } else { Err(MasterError::wrong_reply()) }
     }
 
     /// Of each chunk, whether it is known that what referred to it was removed.
     pub(super) async fn released(&self, chunks: Vec<ChunkAddress>) -> Result<Vec<bool>, MasterError> {
         let wanted = chunks.len();
-        match self.ask(MasterRequest::Released { chunks }).await? {
-            MasterReply::Released(released) if released.len() == wanted => Ok(released),
-            other => Err(wrong(&other)),
-        }
+        let released = self.call(call::Released { chunks }).await?;
+        if released.len() == wanted { Ok(released) } else { Err(MasterError::wrong_reply()) }
     }
-}
-
-fn wrong(reply: &MasterReply) -> MasterError {
-    MasterError::Bug(format!("an answer to another question: {reply:?}"))
 }

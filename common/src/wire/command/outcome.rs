@@ -8,6 +8,7 @@ use crate::manifest::ManifestError;
 use crate::name::{BucketName, FilePath, SnapshotName, WebhookName};
 use crate::policy::PolicyError;
 use crate::version::VersionId;
+use crate::wire::master::MasterError;
 use serde::{Deserialize, Serialize};
 
 /// What applying a command came to. Kept in the session until the client has it.
@@ -97,6 +98,27 @@ pub enum CommandOutput {
         /// The history still keeps some of them, as it was too much for one command, or a webhook was not notified yet: call again.
         more: bool,
     },
+}
+
+/// Takes the value from the output that a command's documentation names. Any other output is [`MasterError::Bug`].
+macro_rules! output_values {
+    ($($pattern:pat => $value:ident: $type:ty,)*) => {$(
+        impl TryFrom<CommandOutput> for $type {
+            type Error = MasterError;
+
+            fn try_from(output: CommandOutput) -> Result<$type, MasterError> {
+                let $pattern = output else { return Err(MasterError::wrong_reply()) };
+                Ok($value)
+            }
+        }
+    )*};
+}
+
+output_values! {
+    CommandOutput::Bucket { bucket } => bucket: BucketId,
+    CommandOutput::Committed(committed) => committed: Committed,
+    CommandOutput::Deleted(outcomes) => outcomes: Vec<DeleteOutcome>,
+    CommandOutput::Upload(upload) => upload: UploadId,
 }
 
 /// A version that was made: the receipt of a write.

@@ -6,6 +6,17 @@ use super::{MasterError, MasterRequest, UpgradeOrder};
 use crate::wire::{DecodeError, decode, encode};
 use bytes::Bytes;
 
+/// What a request changes on behalf of users.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Effect {
+    /// Nothing: it reads, or a node speaks for itself.
+    None,
+    /// Something, with the same result and reply however often it is sent.
+    IdempotentChange,
+    /// Something that a repetition would do again, or be refused for.
+    Change,
+}
+
 impl MasterRequest {
     /// The question what this request would be answered now.
     pub fn dry_run(&self) -> MasterRequest {
@@ -24,26 +35,90 @@ impl MasterRequest {
 
     /// Whether it changes something on behalf of users, so that there is a dry run of it.
     pub fn has_dry_run(&self) -> bool {
+        self.effect() != Effect::None
+    }
+
+    /// Whether a client may send it again as it is when its reply was lost.
+    pub fn is_idempotent(&self) -> bool {
+        self.effect() != Effect::Change
+    }
+
+    /// There is no default: a new change that passed for a read would be executed by a dry run.
+    #[deny(clippy::wildcard_enum_match_arm)]
+    fn effect(&self) -> Effect {
         match self {
             MasterRequest::Write { .. }
             | MasterRequest::CreateKey { .. }
             | MasterRequest::DeleteKey { .. }
             | MasterRequest::CreateJoinToken
+            | MasterRequest::RemoveNode { .. }
+            | MasterRequest::SetWebhook { .. }
+            | MasterRequest::RemoveWebhook { .. }
             | MasterRequest::CreateJoinTokenFor(_)
             | MasterRequest::ApproveCertificateNames { .. }
             | MasterRequest::RotateClusterKey
             | MasterRequest::RetireClusterKey { .. }
-            | MasterRequest::SetWebhook { .. }
             | MasterRequest::MoveWebhook { .. }
-            | MasterRequest::RemoveWebhook { .. }
-            | MasterRequest::TransferLeader { .. }
-            | MasterRequest::RemoveNode { .. }
-            | MasterRequest::ReplaceNode { .. }
-            | MasterRequest::SetOldStore { .. } => true,
-            MasterRequest::Upgrade(order) => *order != UpgradeOrder::Show,
+            | MasterRequest::ReplaceNode { .. } => Effect::Change,
+            MasterRequest::TransferLeader { .. }
+            | MasterRequest::SetOldStore { .. }
+            | MasterRequest::Upgrade(UpgradeOrder::Hold | UpgradeOrder::Resume | UpgradeOrder::Finish)
+            | MasterRequest::Drain { what_if: false, .. } => Effect::IdempotentChange,
             // It is a dry run of its own, which masters of 0.1.0 know.
-            MasterRequest::Drain { what_if, .. } => !what_if,
-            _ => false,
+            MasterRequest::Drain { what_if: true, .. }
+            | MasterRequest::Upgrade(UpgradeOrder::Show)
+            | MasterRequest::Membership { .. }
+            | MasterRequest::WriteTokens { .. }
+            | MasterRequest::Bucket { .. }
+            | MasterRequest::Buckets { .. }
+            | MasterRequest::Stat { .. }
+            | MasterRequest::Open { .. }
+            | MasterRequest::Page { .. }
+            | MasterRequest::ReadTokens { .. }
+            | MasterRequest::List(_)
+            | MasterRequest::Parts { .. }
+            | MasterRequest::Uploads { .. }
+            | MasterRequest::Credential { .. }
+            | MasterRequest::Keys
+            | MasterRequest::Join { .. }
+            | MasterRequest::Heartbeat(_)
+            | MasterRequest::LocateChunks { .. }
+            | MasterRequest::Status
+            | MasterRequest::Certificate { .. }
+            | MasterRequest::Masters
+            | MasterRequest::Compare(_)
+            | MasterRequest::References { .. }
+            | MasterRequest::Placement { .. }
+            | MasterRequest::Audit { .. }
+            | MasterRequest::BeginBackup
+            | MasterRequest::BackupPage { .. }
+            | MasterRequest::Cors { .. }
+            | MasterRequest::ListVersions(_)
+            | MasterRequest::FileParts { .. }
+            | MasterRequest::Policy { .. }
+            | MasterRequest::CheckAccess { .. }
+            | MasterRequest::Encryption { .. }
+            | MasterRequest::Lifecycle { .. }
+            | MasterRequest::Snapshots { .. }
+            | MasterRequest::Changes { .. }
+            | MasterRequest::Events { .. }
+            | MasterRequest::Webhooks
+            | MasterRequest::Website { .. }
+            | MasterRequest::CertificateNames
+            | MasterRequest::ClusterKey
+            | MasterRequest::NodeKeys { .. }
+            | MasterRequest::Metrics
+            | MasterRequest::UndoHistory { .. }
+            | MasterRequest::BucketAccess { .. }
+            | MasterRequest::Logging { .. }
+            | MasterRequest::DryRun(_)
+            | MasterRequest::Released { .. }
+            | MasterRequest::KeptHistory { .. }
+            | MasterRequest::RunningImportJobs
+            | MasterRequest::Running { .. }
+            | MasterRequest::OldStore { .. }
+            | MasterRequest::ChangedNames { .. }
+            | MasterRequest::ImportJob { .. } => Effect::None,
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use super::super::command::Refusal;
 use crate::error::ErrorKind;
+use crate::wire::DecodeError;
 use serde::{Deserialize, Serialize};
 
 /// Why a master did not carry out a request.
@@ -43,6 +44,17 @@ pub enum MasterError {
 }
 
 impl MasterError {
+    /// A master's reply does not match the request: a bug on one side.
+    #[cold]
+    pub fn wrong_reply() -> MasterError {
+        MasterError::Bug("the answer is to another question".to_owned())
+    }
+
+    /// Whether the master could not decode the call, as one of an earlier release cannot decode what came later. Nothing was done.
+    pub fn is_unknown_request(&self) -> bool {
+        matches!(self, MasterError::BadRequest(reason) if *reason == DecodeError::Malformed.to_string())
+    }
+
     /// What the caller can do.
     pub fn kind(&self) -> ErrorKind {
         match self {

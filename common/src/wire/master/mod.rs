@@ -2,6 +2,7 @@
 
 mod access;
 mod acl_note;
+pub mod call;
 mod dry_run;
 mod error;
 mod listing_details;
@@ -10,25 +11,18 @@ mod sealed;
 mod status;
 mod upgrade;
 
-use super::command::{Command, Grant, Rights, SessionSequence};
-use super::repair::CompareSlots;
-use crate::auth::OpenTicket;
-use crate::chunk::ChunkAddress;
-use crate::event::EventPosition;
-use crate::file::Condition;
-use crate::ids::{NodeId, Slot, Stamp, TenantId, UploadId, WindowId};
+use crate::ids::{NodeId, Stamp, TenantId};
 use crate::limits::{AUDIT_ANSWER_MS, AUDIT_RECOUNT_MS, MASTER_ANSWER_MS};
-use crate::membership::Roles;
-use crate::name::{BucketName, FilePath, WebhookName};
-use crate::old_store::OldStore;
+use crate::name::BucketName;
 use crate::policy::{Action, ConditionKey};
-use crate::version::{VersionId, VersionSelector};
+use crate::version::VersionId;
+use crate::wire::command::Rights;
 use async_trait::async_trait;
-use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 pub use crate::old_names::wire_master::*;
 pub use access::{ClusterKeyStatus, Credential, JoinResponse, KeyInfo, NodeKeys};
+pub use call::MasterRequest;
 pub use error::MasterError;
 pub use listing_details::{EntryDetails, ListingDetails, ListingPage};
 pub use reply::{
@@ -52,6 +46,25 @@ pub trait Master: Send + Sync {
     /// An error of kind `Unknown` means that a command may or may not have been executed: send it again with the same
     /// session and sequence. Dropping the future has the same meaning.
     async fn call(&self, caller: &Caller, call: MasterCall) -> Result<MasterReply, MasterError>;
+}
+
+/// A request that names its reply. Most are rows of the table in [`call`].
+pub trait Call: Into<MasterRequest> {
+    /// What the caller gets.
+    type Reply;
+
+    /// Takes that from a master's reply. The reply to another request is [`MasterError::Bug`].
+    fn reply(reply: MasterReply) -> Result<Self::Reply, MasterError>;
+
+    /// Sends the request once, for `caller` itself. Errors and cancellation are those of [`Master::call`].
+    fn send<'a>(
+        self,
+        master: &'a dyn Master,
+        caller: &'a Caller,
+    ) -> impl Future<Output = Result<Self::Reply, MasterError>> + Send {
+        let reply = master.call(caller, MasterCall { actor: None, request: self.into() });
+        async { Self::reply(reply.await?) }
+    }
 }
 
 /// The identity of a connection's peer: what it claims in the handshake, and then proves. Variants are only ever appended: they travel by
@@ -122,421 +135,6 @@ pub struct MasterCall {
     pub actor: Option<Actor>,
     /// What.
     pub request: MasterRequest,
-}
-
-/// A request to a master. Variants are only ever appended.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum MasterRequest {
-    /// Changes the state. Answer: [`MasterReply::Done`].
-    Write {
-        /// Place in the caller's session; `None` only for opening one.
-        session: Option<SessionSequence>,
-        /// What to do.
-        command: Command,
-    },
-    /// The cluster's membership, if it is newer than `revision`. Answer: [`MasterReply::Membership`].
-    Membership {
-        /// What the caller has; 0 for nothing.
-        revision: u64,
-    },
-    /// Tokens for writing under a window, one for every chunkserver. Answer: [`MasterReply::WriteTokens`].
-    WriteTokens {
-        /// An open window of the caller's session.
-        window: WindowId,
-        /// Where the chunks will belong.
-        bucket: BucketName,
-    },
-    /// What is known about a bucket. Answer: [`MasterReply::Bucket`].
-    Bucket {
-        /// Which.
-        name: BucketName,
-    },
-    /// Buckets of the actor's tenant, by name, a page of them. Answer: [`MasterReply::Buckets`].
-    Buckets {
-        /// Those after this name; `None`: from the first on.
-        after: Option<BucketName>,
-    },
-    /// A file without its bytes. Answer: [`MasterReply::File`].
-    Stat {
-        /// Which.
-        path: FilePath,
-        /// Which version.
-        version: VersionSelector,
-        /// On that version.
-        condition: Condition,
-    },
-    /// A file and how to read it, from `offset` on. Answer: [`MasterReply::Opened`].
-    Open {
-        /// Which.
-        path: FilePath,
-        /// Which version.
-        version: VersionSelector,
-        /// On that version.
-        condition: Condition,
-        /// Which bytes will be read.
-        range: GetRange,
-    },
-    /// More of an opened file's manifest. Answer: [`MasterReply::Page`].
-    Page {
-        /// From the answer that opened it.
-        ticket: OpenTicket,
-        /// First byte that is wanted.
-        offset: u64,
-        /// One past the last byte that is wanted; a page may end before.
-        end: u64,
-    },
-    /// Tokens to read a chunk of an opened file from other nodes than the page named. Answer: [`MasterReply::ReadTokens`].
-    ReadTokens {
-        /// From the answer that opened it.
-        ticket: OpenTicket,
-        /// Any byte of the entry whose chunk is wanted.
-        offset: u64,
-    },
-    /// A page of a listing. Answer: [`MasterReply::Listed`].
-    List(ListRequest),
-    /// The parts of a multipart upload. Answer: [`MasterReply::Parts`].
-    Parts {
-        /// Its file.
-        path: FilePath,
-        /// Which.
-        upload: UploadId,
-        /// Parts after this number.
-        after: u32,
-        /// At most this many, up to 1,000 (0: all that a Complete may need, 10,000).
-        limit: u32,
-    },
-    /// Open multipart uploads of a bucket, by key and then by id. Answer: [`MasterReply::Uploads`].
-    Uploads {
-        /// Where.
-        bucket: BucketName,
-        /// Only keys that start with this.
-        prefix: String,
-        /// Fold keys at this, after the prefix.
-        delimiter: Option<String>,
-        /// After this key, and after this upload of it if one is given.
-        after: Option<(String, Option<UploadId>)>,
-        /// At most this many, up to 1,000.
-        limit: u32,
-    },
-    /// Gateways only: an access key with its secret, to check a signature. Answer: [`MasterReply::Credential`].
-    Credential {
-        /// Its id.
-        access: String,
-    },
-    /// Makes an access key. Answer: [`MasterReply::NewKey`].
-    CreateKey {
-        /// Its display name.
-        name: String,
-        /// A given id and secret (import); `None`: made at random.
-        given: Option<(String, String)>,
-        /// Whether it has admin rights on the cluster.
-        cluster_admin: bool,
-        /// What it may do.
-        grants: Vec<Grant>,
-        /// Whose buckets it sees; `None`: those of its creator.
-        tenant: Option<TenantId>,
-        /// When it expires, in milliseconds since 1970; `None`: never.
-        expires_ms: Option<u64>,
-    },
-    /// Removes an access key. Answer: [`MasterReply::Done`].
-    DeleteKey {
-        /// Its id.
-        access: String,
-    },
-    /// All access keys of all tenants, without secrets. Answer: [`MasterReply::Keys`].
-    Keys,
-    /// Makes a join token. Answer: [`MasterReply::JoinToken`].
-    CreateJoinToken,
-    /// Admits the calling process as a node. Answer: [`MasterReply::Joined`].
-    Join {
-        /// Its name.
-        name: String,
-        /// Its failure domain.
-        zone: String,
-        /// Its capacity, in GiB.
-        weight: u32,
-        /// Where it will be reached.
-        address: String,
-        /// What it will do.
-        roles: Roles,
-    },
-    /// A node reports its state. Answer: [`MasterReply::HeartbeatAck`].
-    Heartbeat(Heartbeat),
-    /// Replicas of each chunk of a file and their reported locations. Answer: [`MasterReply::ChunkLocations`].
-    LocateChunks {
-        /// Which file.
-        path: FilePath,
-        /// Which version.
-        version: VersionSelector,
-        /// First byte that is wanted; a page has at most 1,000 entries.
-        offset: u64,
-    },
-    /// The cluster's status. Answer: [`MasterReply::Status`].
-    Status,
-    /// A node's TLS certificate by the cluster's own authority. Answer: [`MasterReply::Certificate`].
-    Certificate {
-        /// Host names and addresses that the node is reached under; at most
-        /// [`CERTIFICATE_NAMES_MAX`](crate::limits::CERTIFICATE_NAMES_MAX).
-        names: Vec<String>,
-        /// Its public key: an uncompressed point of P-256.
-        public_key: Bytes,
-    },
-    /// The masters' group, as its leader sees it. Answer: [`MasterReply::Masters`].
-    Masters,
-    /// Asks the leader to hand over to another master. Answer: [`MasterReply::Masters`], with the group before; whether it comes
-    /// to that is seen by asking again.
-    TransferLeader {
-        /// The new leader.
-        to: NodeId,
-    },
-    /// A chunkserver compares what it holds in a group of slots with what it should hold. Answer: [`MasterReply::Compared`].
-    Compare(CompareSlots),
-    /// References of a slot, for chunkservers. Answer: [`MasterReply::References`].
-    References {
-        /// Of which slot.
-        slot: Slot,
-        /// After this chunk.
-        after: Option<ChunkAddress>,
-    },
-    /// Where chunks belong, for the chunkserver that asks. Answer: [`MasterReply::Placement`].
-    Placement {
-        /// Which; at most [`PLACEMENT_MAX`](crate::limits::PLACEMENT_MAX).
-        chunks: Vec<ChunkAddress>,
-    },
-    /// Takes a node out of the ring, or back in. Answer: [`MasterReply::Done`].
-    Drain {
-        /// Which.
-        node: NodeId,
-        /// Back in.
-        undo: bool,
-        /// Do nothing, and say whether it would be refused.
-        what_if: bool,
-    },
-    /// Forgets a node that no longer holds anything. Answer: [`MasterReply::Done`].
-    RemoveNode {
-        /// Which.
-        node: NodeId,
-        /// Even if it may still hold data that no other node has.
-        force: bool,
-    },
-    /// Checks a range of the state against what nodes hold. Answer: [`MasterReply::Audited`].
-    Audit {
-        /// Where to begin; at the beginning the counters of the state are recomputed as well.
-        from: AuditCursor,
-        /// Read and hash every replica.
-        deep: bool,
-        /// List the unreferenced replicas.
-        unreferenced: bool,
-    },
-    /// Begins a backup of the whole state as it is now. Answer: [`MasterReply::BackupBegun`].
-    BeginBackup,
-    /// A page of a backup, in order from 0 on; the last one may be asked for again. Answer: [`MasterReply::BackupPage`].
-    BackupPage {
-        /// From the answer that began it.
-        id: u64,
-        /// Which page.
-        page: u64,
-    },
-    /// Gateways only: the rules for cross-origin access of a bucket; none, if it is not there. Answer: [`MasterReply::Cors`].
-    Cors {
-        /// Which bucket.
-        bucket: BucketName,
-    },
-    /// A page of all versions of files. Answer: [`MasterReply::Versions`].
-    ListVersions(ListVersions),
-    /// The lengths of the parts that a file was made of. Answer: [`MasterReply::FileParts`].
-    FileParts {
-        /// Which file.
-        path: FilePath,
-        /// Which version; `None`: the current one.
-        version: Option<VersionId>,
-        /// Parts after this number.
-        after: u32,
-        /// At most this many, up to 1,000.
-        limit: u32,
-    },
-    /// The policy of a bucket, as it was given. Answer: [`MasterReply::Policy`].
-    Policy {
-        /// Which bucket.
-        bucket: BucketName,
-    },
-    /// Whether the actor may do something. Answer: [`MasterReply::Allowed`], or [`MasterError::Denied`].
-    CheckAccess {
-        /// In which bucket.
-        bucket: BucketName,
-        /// With this file, or below this prefix; `None`: with the bucket itself.
-        key: Option<String>,
-        /// What.
-        right: Right,
-        /// The same in the words of policies.
-        action: Action,
-    },
-    /// Gateways only: what to encrypt with. Answer: [`MasterReply::Encryption`].
-    Encryption {
-        /// The bucket that something is to be stored in.
-        bucket: Option<BucketName>,
-    },
-    /// Gateways only: a bucket's lifecycle rules; none, if it does not exist. Answer: [`MasterReply::Lifecycle`].
-    Lifecycle {
-        /// Which bucket.
-        bucket: BucketName,
-    },
-    /// The snapshots of a bucket. Answer: [`MasterReply::Snapshots`].
-    Snapshots {
-        /// Which bucket.
-        bucket: BucketName,
-    },
-    /// What happened in a bucket, as far back as its history goes, the newest first. Answer: [`MasterReply::Changes`].
-    Changes {
-        /// Where.
-        bucket: BucketName,
-        /// Only of keys that start with this.
-        prefix: String,
-        /// Before this change; `None`: from the last one on.
-        before: Option<(Stamp, String)>,
-        /// At most this many, up to 1,000. A page may have fewer, and none, and still not be the last.
-        limit: u32,
-    },
-    /// What happened in a bucket since a position, the oldest first. Answer: [`MasterReply::Events`].
-    Events {
-        /// Where.
-        bucket: BucketName,
-        /// Only to keys that start with this.
-        prefix: String,
-        /// How far the caller is; `None`: it wants to know what happens from now on.
-        after: Option<EventPosition>,
-        /// At most this many, up to 1,000.
-        limit: u32,
-    },
-    /// Makes a webhook, or changes it. Answer: [`MasterReply::Done`].
-    SetWebhook {
-        /// Its name.
-        name: WebhookName,
-        /// Where it is.
-        url: String,
-        /// The token that authenticates calls to it.
-        token: Option<String>,
-    },
-    /// Removes a webhook. Answer: [`MasterReply::Done`].
-    RemoveWebhook {
-        /// Its name.
-        name: WebhookName,
-    },
-    /// All webhooks. Answer: [`MasterReply::Webhooks`].
-    Webhooks,
-    /// Gateways only: what a bucket shows as a website; nothing, if it is not there. Answer: [`MasterReply::Website`].
-    Website {
-        /// Which bucket.
-        bucket: BucketName,
-    },
-    /// Makes a join token for nodes with these roles, or some of them. Answer: [`MasterReply::JoinToken`].
-    CreateJoinTokenFor(Roles),
-    /// The names that nodes want certificates for, beside those that every node gets. Answer: [`MasterReply::CertificateNames`].
-    CertificateNames,
-    /// Lets a node have a certificate for more names. Answer: [`MasterReply::Done`].
-    ApproveCertificateNames {
-        /// Which node.
-        node: NodeId,
-        /// Which of the names that it wants one for.
-        names: Vec<String>,
-    },
-    /// Progress of the cluster key rotation. Answer: [`MasterReply::ClusterKey`].
-    ClusterKey,
-    /// Begins to replace the cluster's key. Answer: [`MasterReply::Done`].
-    RotateClusterKey,
-    /// Ends it: from now on the old key is invalid. Answer: [`MasterReply::Done`].
-    RetireClusterKey {
-        /// Also before all that was made with the old key has run out.
-        now: bool,
-    },
-    /// A node asks for its keys, and what it trusts. Answer: [`MasterReply::NodeKeys`].
-    NodeKeys {
-        /// Hash of the next key that it keeps, if it has one: BLAKE3.
-        next: Option<[u8; 32]>,
-    },
-    /// Gives a webhook another address, and leaves its token as it is. Answer: [`MasterReply::Done`].
-    MoveWebhook {
-        /// Its name.
-        name: WebhookName,
-        /// Where it is now.
-        url: String,
-    },
-    /// The metrics of the cluster. Answer: [`MasterReply::Metrics`]. Masters of 0.1.0 refuse it as one that they cannot read.
-    Metrics,
-    /// As [`MasterRequest::Changes`], and which of them took others back. Answer: [`MasterReply::UndoHistory`].
-    UndoHistory {
-        /// Where.
-        bucket: BucketName,
-        /// Only of keys that start with this.
-        prefix: String,
-        /// Before this change; `None`: from the last one on.
-        before: Option<(Stamp, String)>,
-        /// At most this many, up to 1,000. A page may have fewer, and none, and still not be the last.
-        limit: u32,
-    },
-    /// Whose a bucket and its objects are, and whom it is shown to. Answer: [`MasterReply::BucketAccess`].
-    BucketAccess {
-        /// Which bucket.
-        bucket: BucketName,
-    },
-    /// A bucket's access log target; none, if it does not exist. Answer: [`MasterReply::Logging`].
-    Logging {
-        /// Which bucket.
-        bucket: BucketName,
-    },
-    /// What a request that changes something would be answered now; nothing is changed. Made by [`MasterRequest::dry_run`]. Masters of 0.1.0
-    /// refuse it as one that they cannot read.
-    DryRun(Bytes),
-    /// Of which chunks it is known that what referred to them was removed, for chunkservers. Answer: [`MasterReply::Released`]. Masters of 0.1.0
-    /// refuse this and all that follows as something that they cannot read.
-    Released {
-        /// Which; at most [`PLACEMENT_MAX`](crate::limits::PLACEMENT_MAX).
-        chunks: Vec<ChunkAddress>,
-    },
-    /// How far the history of a bucket goes back. Answer: [`MasterReply::KeptHistory`].
-    KeptHistory {
-        /// Which bucket.
-        bucket: BucketName,
-    },
-    /// Gateways only: the first few imports that are theirs to make. Answer: [`MasterReply::ImportJobs`].
-    RunningImportJobs,
-    /// A node reports which release it runs. Answer: [`MasterReply::Done`].
-    Running {
-        /// Its version.
-        version: String,
-    },
-    /// Reports or controls the progress of an upgrade. Answer: [`MasterReply::Upgrade`].
-    Upgrade(UpgradeOrder),
-    /// Makes a join token for a node that replaces an unresponsive one. Answer: [`MasterReply::JoinToken`].
-    ReplaceNode {
-        /// Which.
-        node: NodeId,
-    },
-    /// A bucket's old store; none, if the bucket does not exist. Answer: [`MasterReply::OldStore`], with the secret for gateways alone.
-    OldStore {
-        /// Which bucket.
-        bucket: BucketName,
-    },
-    /// Gateways only: which names applications have changed in a bucket since its old store was set. Answer:
-    /// [`MasterReply::ChangedNames`].
-    ChangedNames {
-        /// Which bucket.
-        bucket: BucketName,
-        /// At most [`CHANGED_NAMES_MAX`](crate::limits::CHANGED_NAMES_MAX): keys, or with `true` prefixes of which any key counts.
-        names: Vec<(String, bool)>,
-    },
-    /// Sets or clears the old store that a bucket continues from. Answer: [`MasterReply::Done`].
-    SetOldStore {
-        /// Which bucket.
-        bucket: BucketName,
-        /// The store with its secret as it is; `None`: no more.
-        store: Option<Box<OldStore>>,
-    },
-    /// The last import that gateways made into a bucket, or make. Answer: [`MasterReply::ImportJobs`], with one at most.
-    ImportJob {
-        /// Which bucket.
-        bucket: BucketName,
-    },
 }
 
 /// A right on files.
