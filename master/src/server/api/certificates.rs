@@ -5,7 +5,7 @@
 //! address that the node calls from, for the host that it joined as, and, if it is a gateway, for the names that its clients use; but for no host
 //! of another node. Everything else waits for an administrator, and the node gets a certificate for the rest.
 
-use super::execute::Authorization;
+use super::request::Request;
 use crate::query;
 use crate::server::MasterServer;
 use cairn_common::ids::NodeId;
@@ -14,24 +14,23 @@ use cairn_common::listen::IssueError;
 use cairn_common::membership::{Membership, NodeState};
 use cairn_common::policy::ConditionKey;
 use cairn_common::wire::command::{CertificateName, Command, Refusal, SecretChange};
-use cairn_common::wire::master::{Caller, MasterError, MasterReply, RequestContext};
+use cairn_common::wire::master::{Caller, MasterError, MasterReply};
 use std::net::IpAddr;
 
 impl MasterServer {
     /// A certificate for those of `names` that the node may have one for.
     pub(super) async fn certificate(
         &self,
-        caller: &Caller,
-        asking: &RequestContext,
+        request: &Request<'_>,
         names: &[String],
         public_key: &[u8],
     ) -> Result<MasterReply, MasterError> {
-        let Caller::Node(node) = caller else { return Err(MasterError::Denied) };
+        let Caller::Node(node) = request.caller else { return Err(MasterError::Denied) };
         let bad = |error: IssueError| MasterError::BadRequest(error.to_string());
         if names.len() > CERTIFICATE_NAMES_MAX {
             return Err(bad(IssueError::Names(names.len())));
         }
-        let source = asking.facts.iter().find(|(fact, _)| *fact == ConditionKey::SourceIp);
+        let source = request.context.facts.iter().find(|(fact, _)| *fact == ConditionKey::SourceIp);
         let source = source.and_then(|(_, address)| address.parse::<IpAddr>().ok());
         let names = names.iter().map(|name| name.to_ascii_lowercase());
         let (mut good, wanted): (Vec<_>, Vec<_>) =
@@ -81,7 +80,7 @@ impl MasterServer {
 
     pub(super) async fn approve_certificate_names(
         &self,
-        authorization: Authorization,
+        request: &Request<'_>,
         node: NodeId,
         names: &[String],
     ) -> Result<MasterReply, MasterError> {
@@ -91,7 +90,7 @@ impl MasterServer {
         }
         let names = names.iter().map(|name| name.to_ascii_lowercase()).collect();
         let approve = SecretChange::ApproveCertificateNames { node, names };
-        self.execute_for(authorization, Command::ChangeSecret(Box::new(approve))).await.map(MasterReply::Done)
+        self.execute_for(request, Command::ChangeSecret(Box::new(approve))).await.map(MasterReply::Done)
     }
 }
 

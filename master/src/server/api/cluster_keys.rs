@@ -8,7 +8,7 @@
 //! 3. **End.** When every node has its part, and tokens by the old key have run out, an administrator has it forgotten. What is stored was sealed
 //!    under the next key before.
 
-use super::execute::Authorization;
+use super::request::Request;
 use crate::query;
 use crate::server::MasterServer;
 use crate::store::key::ClusterKeysRow;
@@ -50,7 +50,7 @@ impl MasterServer {
         }))
     }
 
-    pub(super) async fn rotate_cluster_key(&self, authorization: Authorization) -> Result<MasterReply, MasterError> {
+    pub(super) async fn rotate_cluster_key(&self, request: &Request<'_>) -> Result<MasterReply, MasterError> {
         self.must_lead()?;
         // A master that dies before it has stored the last one could not open what is sealed under the next.
         if let Some(row) = self.cluster_keys_row()?.filter(|row| !row.is_rotating)
@@ -61,9 +61,8 @@ impl MasterServer {
         }
         let keys = self.keyring.new_cluster_key(self.random.as_ref());
         let begin = SecretChange::BeginKeyRotation(Box::new(keys));
-        let dry_run = authorization.dry_run;
-        let done = self.execute_for(authorization, Command::ChangeSecret(Box::new(begin))).await?;
-        if !dry_run {
+        let done = self.execute_for(request, Command::ChangeSecret(Box::new(begin))).await?;
+        if !request.dry_run {
             tracing::info!("the cluster's key is being replaced");
         }
         Ok(MasterReply::Done(done))
@@ -71,7 +70,7 @@ impl MasterServer {
 
     pub(super) async fn retire_cluster_key(
         &self,
-        authorization: Authorization,
+        request: &Request<'_>,
         now: bool,
     ) -> Result<MasterReply, MasterError> {
         self.must_lead()?;
@@ -93,13 +92,12 @@ impl MasterServer {
                 "downloads and uploads that began before the next key existed may continue for {hours} more hours. To have them fail, give --now"
             )));
         }
-        let dry_run = authorization.dry_run;
-        if !dry_run {
+        if !request.dry_run {
             self.reseal().await?;
         }
         let end = Command::ChangeSecret(Box::new(SecretChange::EndKeyRotation));
-        let done = self.execute_for(authorization, end).await?;
-        if !dry_run {
+        let done = self.execute_for(request, end).await?;
+        if !request.dry_run {
             tracing::info!("the cluster's old key is no longer valid");
         }
         Ok(MasterReply::Done(done))
@@ -123,10 +121,10 @@ impl MasterServer {
     /// Returns a node's keys, and records that it has stored the next one.
     pub(super) async fn keys_of_node(
         &self,
-        caller: &Caller,
+        request: &Request<'_>,
         kept: Option<[u8; 32]>,
     ) -> Result<MasterReply, MasterError> {
-        let Caller::Node(node) = caller else { return Err(MasterError::Denied) };
+        let Caller::Node(node) = request.caller else { return Err(MasterError::Denied) };
         let members = self.members()?;
         let is_master = members.membership.nodes.get(node).is_some_and(|member| member.roles.master);
         let (key, next) = self.keyring.node_keys(*node);

@@ -1,7 +1,7 @@
 //! Draining and removing nodes at an operator's request. Heartbeats show what the state cannot: whether the other nodes have enough free space,
 //! and whether the node is empty.
 
-use super::execute::Authorization;
+use super::request::Request;
 use crate::query;
 use crate::server::MasterServer;
 use cairn_common::ids::{Epoch, NodeId};
@@ -14,7 +14,7 @@ impl MasterServer {
     /// Takes a node out of the ring if the others have space for what it holds, or back in. `what_if`: only reports whether it would.
     pub(super) async fn drain(
         &self,
-        authorization: Authorization,
+        request: &Request<'_>,
         node: NodeId,
         undo: bool,
         what_if: bool,
@@ -25,14 +25,14 @@ impl MasterServer {
         if !undo {
             self.check_room_without(node)?;
         }
-        let authorization = Authorization { dry_run: authorization.dry_run || what_if, ..authorization };
-        self.execute_for(authorization, Command::DrainNode { node, undo }).await.map(MasterReply::Done)
+        let request = &Request { dry_run: request.dry_run || what_if, ..*request };
+        self.execute_for(request, Command::DrainNode { node, undo }).await.map(MasterReply::Done)
     }
 
     /// Forgets a node that is out of the ring and has reported that it holds nothing which others need.
     pub(super) async fn remove_node(
         &self,
-        authorization: Authorization,
+        request: &Request<'_>,
         node: NodeId,
         force: bool,
     ) -> Result<MasterReply, MasterError> {
@@ -47,7 +47,7 @@ impl MasterServer {
         }
         let in_ring = known.roles.chunkserver && known.state == NodeState::Live;
         if in_ring && force {
-            return self.forget_node(authorization, node).await;
+            return self.forget_node(request, node).await;
         }
         let emptied = self.emptied(node) >= members.membership.epoch();
         let was_needed = known.roles.chunkserver && known.state == NodeState::Draining;
@@ -56,11 +56,11 @@ impl MasterServer {
                           drained, or give --force if it will never return";
             return Err(Refusal::Invalid(reason.to_owned()).into());
         }
-        self.execute_for(authorization, Command::RemoveNode { node }).await.map(MasterReply::Done)
+        self.execute_for(request, Command::RemoveNode { node }).await.map(MasterReply::Done)
     }
 
     /// Forgets a node of the ring immediately, if it is gone.
-    async fn forget_node(&self, authorization: Authorization, node: NodeId) -> Result<MasterReply, MasterError> {
+    async fn forget_node(&self, request: &Request<'_>, node: NodeId) -> Result<MasterReply, MasterError> {
         if !self.is_silent(node)? {
             let reason = format!(
                 "node {} runs, or did some seconds ago, and holds chunks: if it has just died, repeat this in a moment. Otherwise move them to other nodes first with `cairn admin node drain`, or stop it if it is never to \
@@ -69,15 +69,11 @@ impl MasterServer {
             );
             return Err(Refusal::Invalid(reason).into());
         }
-        self.execute_for(authorization, Command::ForgetNode { node }).await.map(MasterReply::Done)
+        self.execute_for(request, Command::ForgetNode { node }).await.map(MasterReply::Done)
     }
 
     /// Makes a join token for a node that replaces one that is gone. The old one stays until the other has joined: it may still return.
-    pub(super) async fn replace_node(
-        &self,
-        authorization: Authorization,
-        node: NodeId,
-    ) -> Result<MasterReply, MasterError> {
+    pub(super) async fn replace_node(&self, request: &Request<'_>, node: NodeId) -> Result<MasterReply, MasterError> {
         self.must_lead()?;
         let members = self.members()?;
         let known = members.membership.nodes.get(&node).filter(|known| known.state != NodeState::Removed);
@@ -94,15 +90,14 @@ impl MasterServer {
         if known.state == NodeState::Joining
             && let Some((old, _)) = self.read(query::replaced_nodes)?.into_iter().find(|(_, new)| *new == node)
         {
-            let dry_run = authorization.dry_run;
-            let token = Box::pin(self.replace_node(authorization, old)).await?;
+            let token = Box::pin(self.replace_node(request, old)).await?;
             // Afterwards: the caller would have to be authorized again.
-            if !dry_run {
+            if !request.dry_run {
                 self.execute(Command::ForgetNode { node }).await?;
             }
             return Ok(token);
         }
-        self.create_join_token(authorization, Some(known.roles), Some(node)).await
+        self.create_join_token(request, Some(known.roles), Some(node)).await
     }
 
     /// The newest ring at which a node has reported that it holds nothing for others.

@@ -1,5 +1,6 @@
 //! Answers about files: the state's answer, and tokens to read with.
 
+use super::request::Request;
 use crate::query::{self, ExtentPage, FileBytes, FileExtent, OpenedFile, PageLimits};
 use crate::server::MasterServer;
 use crate::store::MetaView;
@@ -9,11 +10,11 @@ use cairn_common::ids::NodeId;
 use cairn_common::limits::{OPEN_TICKET_TTL_MS, PAGE_ENTRIES_MAX, PAGE_NODES_MAX, READ_TOKEN_TTL_MS};
 use cairn_common::manifest::Extent;
 use cairn_common::name::{BucketName, FilePath};
-use cairn_common::policy::{Action, Context, Principal, Resource, Scope, authorize};
+use cairn_common::policy::{Action, Context, Resource, Scope, authorize};
 use cairn_common::version::VersionSelector;
 use cairn_common::wire::master::{
     BucketInfo, BucketsPage, ChunkLocation, ChunkLocationsPage, FileContent, GatewayEncryption, GetRange, ManifestPage,
-    MasterError, MasterReply, Opened, PlacedEntry, ReadOutcome, RequestContext,
+    MasterError, MasterReply, Opened, PlacedEntry, ReadOutcome,
 };
 
 /// Entries of an answer about where a file is.
@@ -102,22 +103,22 @@ impl MasterServer {
     /// Buckets of the caller's tenant in which the caller has any right.
     pub(super) fn buckets(
         &self,
-        (who, asking): (&Principal, &RequestContext),
+        request: &Request<'_>,
         after: Option<&BucketName>,
     ) -> Result<MasterReply, MasterError> {
-        let Some(tenant) = who.tenant else {
+        let Some(tenant) = request.principal.tenant else {
             // A monitoring-only caller has no buckets, but may list them.
             let none = BucketsPage { buckets: Vec::new(), next: None };
-            return if who.monitors { Ok(MasterReply::Buckets(none)) } else { Err(MasterError::Denied) };
+            return if request.principal.monitors { Ok(MasterReply::Buckets(none)) } else { Err(MasterError::Denied) };
         };
         let members = self.members()?;
         let BucketsPage { buckets, next } = self.read(|view| query::buckets(view, &members, tenant, after))?;
         let nothing = Context::new([]);
         let reaches = |info: &BucketInfo| {
             let bucket = Resource { bucket: &info.name, scope: Scope::Any, rules: None, acl: None };
-            authorize(who, Action::ListBucket, &bucket, &nothing).is_allowed()
+            authorize(request.principal, Action::ListBucket, &bucket, &nothing).is_allowed()
         };
-        let buckets = buckets.into_iter().filter(reaches).map(|info| self.visible(who, asking, info));
+        let buckets = buckets.into_iter().filter(reaches).map(|info| self.visible(request, info));
         Ok(MasterReply::Buckets(BucketsPage { buckets: buckets.collect::<Result<_, _>>()?, next }))
     }
 

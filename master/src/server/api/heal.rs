@@ -1,17 +1,17 @@
 //! Answers to chunkservers about where chunks belong: the state's answer, and tokens to act on it with.
 
+use super::request::Request;
 use crate::query::{self, ChunkOwners};
 use crate::server::MasterServer;
 use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::{NodeId, Slot};
 use cairn_common::limits::{COMPARED_SLOTS_MAX, INVENTORY_PAGE_MAX, PLACEMENT_MAX, READ_TOKEN_TTL_MS};
-use cairn_common::policy::Principal;
 use cairn_common::wire::master::{Caller, MasterError, MasterReply};
 use cairn_common::wire::repair::{ChunkPlacement, CompareSlots, Placement};
 
 impl MasterServer {
-    pub(super) async fn compare(&self, who: &Principal, asked: CompareSlots) -> Result<MasterReply, MasterError> {
-        let node = node_of(who)?;
+    pub(super) async fn compare(&self, request: &Request<'_>, asked: CompareSlots) -> Result<MasterReply, MasterError> {
+        let node = node_of(request)?;
         if asked.count > COMPARED_SLOTS_MAX {
             return Err(MasterError::BadRequest(format!("at most {COMPARED_SLOTS_MAX} slots at a time")));
         }
@@ -32,10 +32,10 @@ impl MasterServer {
     /// node reads nothing that it need not hold.
     pub(super) async fn placement(
         &self,
-        who: &Principal,
+        request: &Request<'_>,
         chunks: Vec<ChunkAddress>,
     ) -> Result<MasterReply, MasterError> {
-        let node = node_of(who)?;
+        let node = node_of(request)?;
         if chunks.len() > PLACEMENT_MAX {
             return Err(MasterError::BadRequest(format!("at most {PLACEMENT_MAX} chunks at a time")));
         }
@@ -71,8 +71,8 @@ impl MasterServer {
     }
 }
 
-fn node_of(who: &Principal) -> Result<NodeId, MasterError> {
-    match who.user {
+fn node_of(request: &Request<'_>) -> Result<NodeId, MasterError> {
+    match request.principal.user {
         Caller::Node(node) => Ok(node),
         _ => Err(MasterError::Denied),
     }

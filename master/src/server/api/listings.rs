@@ -1,5 +1,6 @@
 //! The listings that S3 has, with the details that a gateway may want of their entries.
 
+use super::request::Request;
 use crate::query::{self, QueryError, Shown};
 use crate::server::MasterServer;
 use crate::store::MetaView;
@@ -8,13 +9,9 @@ use cairn_common::wire::master::{ListingDetails, ListingPage, MasterError, Maste
 
 impl MasterServer {
     /// Answers a request for files, versions, uploads or parts.
-    pub(super) async fn listing(
-        &self,
-        request: MasterRequest,
-        shown: Shown,
-        detailed: bool,
-    ) -> Result<MasterReply, MasterError> {
-        let reply = self.read_on_pool(move |view| page(view, request, shown, detailed)).await?;
+    pub(super) async fn listing(&self, request: &Request<'_>, body: MasterRequest) -> Result<MasterReply, MasterError> {
+        let (shown, detailed) = (request.shown, request.context.wants_details());
+        let reply = self.read_on_pool(move |view| page(view, body, shown, detailed)).await?;
         reply.ok_or_else(|| MasterError::Bug("a request was taken for a listing".to_owned()))
     }
 }

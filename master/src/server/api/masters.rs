@@ -1,6 +1,6 @@
 //! The Raft group, for operators. Only the leader knows the other members' progress.
 
-use super::execute::Authorization;
+use super::request::Request;
 use crate::group_plan;
 use crate::query;
 use crate::server::MasterServer;
@@ -79,13 +79,13 @@ impl MasterServer {
     }
 
     /// Transfers leadership to a voter.
-    pub(super) fn hand_over(&self, authorization: &Authorization, to: NodeId) -> Result<MasterReply, MasterError> {
+    pub(super) fn hand_over(&self, request: &Request<'_>, to: NodeId) -> Result<MasterReply, MasterError> {
         let before = self.masters()?;
         if !self.group_members().conf.voters.contains(&u64::from(to.0)) {
             let to = self.called(to);
             return Err(Refusal::Invalid(format!("node {to} does not vote in the Raft group")).into());
         }
-        if to != self.node && !authorization.dry_run {
+        if to != self.node && !request.dry_run {
             self.transfer_leader(to)?;
         }
         Ok(before)

@@ -3,7 +3,7 @@
 //! Every request comes through [`Master::call`], whether from this process or in a frame: first a barrier, so that everything that was acknowledged
 //! is known; then authentication ([`authenticate`]) and authorization ([`access`]); then the request itself. Commands that a leader finds allowed
 //! need no barrier ([`MasterServer::authorize_without_barrier`]). A command goes into the log with what its authorization was based on, and is
-//! refused there if that has changed; the caller retries. A dry run takes the same path, up to the log ([`execute`]).
+//! refused there if that has changed; the caller retries. A dry run takes the same path, up to the log ([`request`]).
 
 mod access;
 mod acl;
@@ -13,7 +13,6 @@ mod backup;
 mod certificates;
 mod cluster_keys;
 mod drain;
-mod execute;
 mod files;
 mod frames;
 mod heal;
@@ -26,6 +25,7 @@ mod old_store;
 mod past;
 mod policy;
 mod policy_actions;
+mod request;
 mod sealed;
 mod sessions;
 mod settings;
@@ -43,6 +43,7 @@ pub(crate) use upgrade::RunningReleases;
 use crate::query::{self, Names, Shown};
 use crate::server::MasterServer;
 use crate::store::MetaView;
+use access::Requirement;
 use async_trait::async_trait;
 use audit::AuditOptions;
 use cairn_common::limits::CHANGED_NAMES_MAX;
@@ -53,9 +54,9 @@ use cairn_common::wire::master::{
     Actor, Caller, ChangesPage, Master, MasterCall, MasterError, MasterReply, MasterRequest, RequestContext,
     UndoHistoryPage,
 };
-use execute::Authorization;
 use nodes::NewKey;
 use policy::{AccessQuery, Grounds};
+use request::Request;
 
 #[async_trait]
 impl Master for MasterServer {
@@ -81,58 +82,59 @@ impl MasterServer {
         caller: &Caller,
         call: MasterCall,
     ) -> Result<MasterReply, MasterError> {
-        let MasterCall { actor, request } = call;
-        let (request, dry_run) = match request {
+        let MasterCall { actor, request: body } = call;
+        let (body, dry_run) = match body {
             MasterRequest::DryRun(encoded) => (MasterRequest::of_dry_run(&encoded)?, true),
-            request => (request, false),
+            body => (body, false),
         };
         // A gateway's own connection says nothing about those of its clients.
         let facts = peer.filter(|_| actor.is_none()).map(Peer::facts).unwrap_or_default();
         let direct = RequestContext { access: None, action: None, owner: None, facts };
-        let asking = actor.as_ref().and_then(Actor::context).unwrap_or(&direct);
+        let context = actor.as_ref().and_then(Actor::context).unwrap_or(&direct);
         let Judgement { who, judged, shown, by_acl } =
-            match self.authorize_without_barrier(caller, (actor.as_ref(), asking), &request) {
+            match self.authorize_without_barrier(caller, actor.as_ref(), context, &body) {
                 Some(judgement) => judgement,
                 None => {
                     self.barrier().await?;
-                    self.authorize(caller, (actor.as_ref(), asking), &request)?
+                    self.authorize(caller, actor.as_ref(), context, &body)?
                 }
             };
-        self.check_has_passed(&request)?;
+        let request = &Request { caller, principal: &who, context, authorization: &judged, shown, dry_run };
+        self.check_has_passed(&body)?;
         if dry_run {
             // Only the leader knows what it would refuse.
             self.must_lead()?;
         } else {
-            self.prepare_events(&who, asking, &request).await;
+            self.prepare_events(request, &body).await;
         }
-        let authorization = Authorization { judged, dry_run };
-        let answer = self.answer(caller, (&who, asking), (authorization, shown), request).await;
+        let answer = self.answer(request, body).await;
         if let Err(MasterError::Refused(refusal)) = &answer
             && let Some(path) = refusal.missing()
-            && !self.may_list(&who, asking, path)?
+            && !self.may_list(request, path)?
         {
             // A caller that may not list a bucket does not learn what is not in it.
             return Err(MasterError::Denied);
         }
         let reply = match answer? {
-            MasterReply::Bucket(info) => MasterReply::Bucket(self.visible(&who, asking, info)?),
-            reply => sealed::shown(&who, asking, reply)?,
+            MasterReply::Bucket(info) => MasterReply::Bucket(self.visible(request, info)?),
+            reply => sealed::shown(request, reply)?,
         };
-        Ok(if by_acl && asking.wants_acl_note() { reply.with_acl_note() } else { reply })
+        Ok(if by_acl && context.wants_acl_note() { reply.with_acl_note() } else { reply })
     }
 
     /// Returns the caller, and what its authorization was based on.
     fn authorize(
         &self,
         caller: &Caller,
-        (actor, asking): (Option<&Actor>, &RequestContext),
+        actor: Option<&Actor>,
+        context: &RequestContext,
         request: &MasterRequest,
     ) -> Result<Judgement, MasterError> {
         // Before reading anything that the decision is based on.
         let at = self.seen.stamp();
         let who = self.authenticate(caller, actor)?;
         let by_gateway = actor.is_some_and(|actor| actor.context().is_some());
-        let question = AccessQuery { who: &who, asking, by_gateway, request };
+        let question = AccessQuery { who: &who, asking: context, by_gateway, request };
         let mut grounds = Grounds::default();
         let decision = self.decide(question, &mut grounds)?;
         let shown = match decision {
@@ -150,36 +152,32 @@ impl MasterServer {
     fn authorize_without_barrier(
         &self,
         caller: &Caller,
-        actor: (Option<&Actor>, &RequestContext),
+        actor: Option<&Actor>,
+        context: &RequestContext,
         request: &MasterRequest,
     ) -> Option<Judgement> {
         let MasterRequest::Write { session: Some(place), command } = request else { return None };
         if !self.leads() || !self.time.is_agreed() {
             return None;
         }
-        let judgement = self.authorize(caller, actor, request).ok()?;
+        let judgement = self.authorize(caller, actor, context, request).ok()?;
         let may = self.check_owner(caller, place.session).is_ok() && self.check_encryption(caller, command).is_ok();
         may.then_some(judgement)
     }
 
-    async fn answer(
-        &self,
-        caller: &Caller,
-        (who, asking): (&Principal, &RequestContext),
-        (authorization, shown): (Authorization, Shown),
-        request: MasterRequest,
-    ) -> Result<MasterReply, MasterError> {
-        match request {
+    async fn answer(&self, request: &Request<'_>, body: MasterRequest) -> Result<MasterReply, MasterError> {
+        let shown = request.shown;
+        match body {
             MasterRequest::Write { session, command } => {
-                self.write(caller, (who, asking), authorization, session, command).await.map(MasterReply::Done)
+                self.write(request, session, command).await.map(MasterReply::Done)
             }
             MasterRequest::Membership { revision } => self.membership(revision),
-            MasterRequest::WriteTokens { window, bucket } => self.write_tokens(caller, (who, asking), window, &bucket),
+            MasterRequest::WriteTokens { window, bucket } => self.write_tokens(request, window, &bucket),
             MasterRequest::Bucket { name } => {
                 let members = self.members()?;
                 Ok(MasterReply::Bucket(self.read(|view| query::bucket(view, &members, &name))?))
             }
-            MasterRequest::Buckets { after } => self.buckets((who, asking), after.as_ref()),
+            MasterRequest::Buckets { after } => self.buckets(request, after.as_ref()),
             MasterRequest::Stat { path, version, condition } => self.stat(path, version, condition).await,
             MasterRequest::Open { path, version, condition, range } => self.open((&path, version), &condition, range),
             MasterRequest::Page { ticket, offset, end } => self.page(&ticket, offset, end),
@@ -187,7 +185,7 @@ impl MasterServer {
             MasterRequest::List(_)
             | MasterRequest::ListVersions(_)
             | MasterRequest::Uploads { .. }
-            | MasterRequest::Parts { .. } => self.listing(request, shown, asking.wants_details()).await,
+            | MasterRequest::Parts { .. } => self.listing(request, body).await,
             MasterRequest::Encryption { bucket } => self.encryption(bucket.as_ref()),
             MasterRequest::Cors { bucket } => Ok(MasterReply::Cors(self.read(|view| query::cors(view, &bucket))?)),
             MasterRequest::Website { bucket } => Ok(MasterReply::Website(
@@ -200,7 +198,7 @@ impl MasterServer {
             MasterRequest::Logging { bucket } => self.read(|view| {
                 let logged = query::logging(view, &bucket)?.map(Box::new);
                 // Only gateways learn that another owner's bucket has a log.
-                let is_gateway = who.roles.gateway || who.roles.master;
+                let is_gateway = Requirement::Gateway.is_met_by(request.principal);
                 let any = logged.is_some() || (is_gateway && query::is_any_logged(view)?);
                 Ok(MasterReply::Logging { logged, any })
             }),
@@ -213,7 +211,7 @@ impl MasterServer {
             }
             MasterRequest::Snapshots { bucket } => {
                 let mut snapshots = self.read(|view| query::snapshots(view, &bucket))?;
-                if !self.sees_size(who, asking, &bucket)? {
+                if !self.sees_size(request, &bucket)? {
                     snapshots.iter_mut().for_each(|snapshot| (snapshot.files, snapshot.bytes) = (0, 0));
                 }
                 Ok(MasterReply::Snapshots(snapshots))
@@ -238,9 +236,9 @@ impl MasterServer {
                 };
                 self.read_on_pool(events).await.map(MasterReply::Events)
             }
-            MasterRequest::SetWebhook { name, url, token } => self.set_webhook(authorization, name, url, token).await,
-            MasterRequest::MoveWebhook { name, url } => self.move_webhook(authorization, name, url).await,
-            MasterRequest::RemoveWebhook { name } => self.remove_webhook(authorization, name).await,
+            MasterRequest::SetWebhook { name, url, token } => self.set_webhook(request, name, url, token).await,
+            MasterRequest::MoveWebhook { name, url } => self.move_webhook(request, name, url).await,
+            MasterRequest::RemoveWebhook { name } => self.remove_webhook(request, name).await,
             MasterRequest::Webhooks => Ok(MasterReply::Webhooks(self.read(query::webhooks)?)),
             MasterRequest::Policy { bucket } => {
                 Ok(MasterReply::Policy(self.read(|view| query::policy(view, &bucket))?))
@@ -252,38 +250,36 @@ impl MasterServer {
             MasterRequest::Credential { access } => self.credential(&access),
             MasterRequest::CreateKey { name, given, cluster_admin, grants, tenant, expires_ms } => {
                 let new = NewKey { name, given, cluster_admin, grants, tenant, expires_ms };
-                self.create_key(who, authorization, new).await
+                self.create_key(request, new).await
             }
-            MasterRequest::DeleteKey { access } => self.delete_key(authorization, access).await,
+            MasterRequest::DeleteKey { access } => self.delete_key(request, access).await,
             MasterRequest::Keys => self.keys(),
-            MasterRequest::CreateJoinToken => self.create_join_token(authorization, None, None).await,
-            MasterRequest::CreateJoinTokenFor(roles) => self.create_join_token(authorization, Some(roles), None).await,
+            MasterRequest::CreateJoinToken => self.create_join_token(request, None, None).await,
+            MasterRequest::CreateJoinTokenFor(roles) => self.create_join_token(request, Some(roles), None).await,
             MasterRequest::Join { name, zone, weight, address, roles } => {
-                self.join(who, name, zone, weight, address, roles).await
+                self.join(request, name, zone, weight, address, roles).await
             }
-            MasterRequest::Heartbeat(heartbeat) => self.heard(caller, heartbeat),
+            MasterRequest::Heartbeat(heartbeat) => self.heard(request, heartbeat),
             MasterRequest::LocateChunks { path, version, offset } => self.chunk_locations((&path, version), offset),
             MasterRequest::Status => self.cluster_status().await,
-            MasterRequest::Certificate { names, public_key } => {
-                self.certificate(caller, asking, &names, &public_key).await
-            }
+            MasterRequest::Certificate { names, public_key } => self.certificate(request, &names, &public_key).await,
             MasterRequest::CertificateNames => self.certificate_names(),
             MasterRequest::ApproveCertificateNames { node, names } => {
-                self.approve_certificate_names(authorization, node, &names).await
+                self.approve_certificate_names(request, node, &names).await
             }
             MasterRequest::ClusterKey => self.cluster_key_status(),
-            MasterRequest::RotateClusterKey => self.rotate_cluster_key(authorization).await,
-            MasterRequest::RetireClusterKey { now } => self.retire_cluster_key(authorization, now).await,
-            MasterRequest::NodeKeys { next } => self.keys_of_node(caller, next).await,
+            MasterRequest::RotateClusterKey => self.rotate_cluster_key(request).await,
+            MasterRequest::RetireClusterKey { now } => self.retire_cluster_key(request, now).await,
+            MasterRequest::NodeKeys { next } => self.keys_of_node(request, next).await,
             MasterRequest::Masters => self.masters(),
             MasterRequest::Metrics => self.metrics().await,
-            MasterRequest::TransferLeader { to } => self.hand_over(&authorization, to),
-            MasterRequest::Compare(asked) => self.compare(who, asked).await,
+            MasterRequest::TransferLeader { to } => self.hand_over(request, to),
+            MasterRequest::Compare(asked) => self.compare(request, asked).await,
             MasterRequest::References { slot, after } => self.references(slot, after).await,
-            MasterRequest::Placement { chunks } => self.placement(who, chunks).await,
+            MasterRequest::Placement { chunks } => self.placement(request, chunks).await,
             MasterRequest::Released { chunks } => self.released(chunks).await,
-            MasterRequest::OldStore { bucket } => self.old_store(who, &bucket),
-            MasterRequest::SetOldStore { bucket, store } => self.set_old_store(who, authorization, bucket, store).await,
+            MasterRequest::OldStore { bucket } => self.old_store(request, &bucket),
+            MasterRequest::SetOldStore { bucket, store } => self.set_old_store(request, bucket, store).await,
             MasterRequest::ChangedNames { bucket, names } => {
                 if names.len() > CHANGED_NAMES_MAX {
                     return Err(MasterError::BadRequest("too many names in one request".to_owned()));
@@ -294,14 +290,14 @@ impl MasterServer {
                 Ok(MasterReply::ImportJobs(Vec::from_iter(self.read(|view| query::import_job(view, &bucket))?)))
             }
             MasterRequest::RunningImportJobs => Ok(MasterReply::ImportJobs(self.read(query::running_import_jobs)?)),
-            MasterRequest::Running { version } => self.note_running(caller, version),
-            MasterRequest::Upgrade(order) => self.upgrade(authorization, order).await,
-            MasterRequest::ReplaceNode { node } => self.replace_node(authorization, node).await,
+            MasterRequest::Running { version } => self.note_running(request, version),
+            MasterRequest::Upgrade(order) => self.upgrade(request, order).await,
+            MasterRequest::ReplaceNode { node } => self.replace_node(request, node).await,
             MasterRequest::KeptHistory { bucket } => {
                 Ok(MasterReply::KeptHistory(self.read(|view| query::kept_history(view, &bucket))?))
             }
-            MasterRequest::Drain { node, undo, what_if } => self.drain(authorization, node, undo, what_if).await,
-            MasterRequest::RemoveNode { node, force } => self.remove_node(authorization, node, force).await,
+            MasterRequest::Drain { node, undo, what_if } => self.drain(request, node, undo, what_if).await,
+            MasterRequest::RemoveNode { node, force } => self.remove_node(request, node, force).await,
             MasterRequest::Audit { from, deep, unreferenced } => {
                 self.audit(from, AuditOptions { deep, unreferenced }).await.map(MasterReply::Audited)
             }

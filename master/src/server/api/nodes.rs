@@ -1,13 +1,12 @@
 //! Nodes, access keys, join tokens, and cluster statistics.
 
-use super::execute::Authorization;
+use super::request::Request;
 use crate::query;
 use crate::server::MasterServer;
 use cairn_common::auth::JoinToken;
 use cairn_common::ids::{NodeId, Stamp, TenantId};
 use cairn_common::limits::{DOWN_AFTER_MS, JOIN_TOKEN_TTL_MS};
 use cairn_common::membership::{Membership, Node, NodeState, Roles};
-use cairn_common::policy::Principal;
 use cairn_common::wire::command::{Command, CommandOutput, Grant, KeyRecord, Refusal, SecretChange};
 use cairn_common::wire::master::{Caller, Credential, Heartbeat, JoinResponse, MasterError, MasterReply, Status};
 use std::collections::BTreeMap;
@@ -36,8 +35,8 @@ impl MasterServer {
         Ok(MasterReply::Membership(newer.then(|| Box::new(members.membership.clone()))))
     }
 
-    pub(super) fn heard(&self, caller: &Caller, heartbeat: Heartbeat) -> Result<MasterReply, MasterError> {
-        let Caller::Node(node) = caller else { return Err(MasterError::Denied) };
+    pub(super) fn heard(&self, request: &Request<'_>, heartbeat: Heartbeat) -> Result<MasterReply, MasterError> {
+        let Caller::Node(node) = request.caller else { return Err(MasterError::Denied) };
         self.check_leading()?;
         // Before anything is said about its run: an old state knows an older one.
         self.check_position(*node, heartbeat.state)?;
@@ -112,13 +111,8 @@ impl MasterServer {
         Ok(MasterReply::Credential(secret.map(|secret| Credential { key: query::without_secret(record), secret })))
     }
 
-    pub(super) async fn create_key(
-        &self,
-        who: &Principal,
-        authorization: Authorization,
-        new: NewKey,
-    ) -> Result<MasterReply, MasterError> {
-        let maker = who.tenant.ok_or(MasterError::Denied)?;
+    pub(super) async fn create_key(&self, request: &Request<'_>, new: NewKey) -> Result<MasterReply, MasterError> {
+        let maker = request.principal.tenant.ok_or(MasterError::Denied)?;
         let now_ms = self.clock.wall_ms();
         if new.tenant.is_some_and(|tenant| tenant.0 == 0) {
             return Err(MasterError::BadRequest("tenants are numbered from 1".to_owned()));
@@ -143,16 +137,12 @@ impl MasterServer {
             created: Stamp::from_ms(now_ms),
             expires: new.expires_ms.map(Stamp::from_ms),
         };
-        self.execute_for(authorization, Command::CreateKey(Box::new(record))).await?;
+        self.execute_for(request, Command::CreateKey(Box::new(record))).await?;
         Ok(MasterReply::NewKey { access, secret })
     }
 
-    pub(super) async fn delete_key(
-        &self,
-        authorization: Authorization,
-        access: String,
-    ) -> Result<MasterReply, MasterError> {
-        self.execute_for(authorization, Command::DeleteKey { access }).await.map(MasterReply::Done)
+    pub(super) async fn delete_key(&self, request: &Request<'_>, access: String) -> Result<MasterReply, MasterError> {
+        self.execute_for(request, Command::DeleteKey { access }).await.map(MasterReply::Done)
     }
 
     pub(super) fn keys(&self) -> Result<MasterReply, MasterError> {
@@ -162,7 +152,7 @@ impl MasterServer {
     /// `roles`: what it is good for; `None`: everything. `replaces`: whose place its holder takes.
     pub(super) async fn create_join_token(
         &self,
-        authorization: Authorization,
+        request: &Request<'_>,
         roles: Option<Roles>,
         replaces: Option<NodeId>,
     ) -> Result<MasterReply, MasterError> {
@@ -180,7 +170,7 @@ impl MasterServer {
         // Masters of the release before know no other form.
         let plain = || Command::CreateJoinToken { id, secret_hash: *secret.expose(), expires };
         let command = if replaces.is_some() || self.check_level(&sealed).is_ok() { sealed } else { plain() };
-        self.execute_for(authorization, command).await?;
+        self.execute_for(request, command).await?;
         Ok(MasterReply::JoinToken(token.expose()))
     }
 
@@ -188,14 +178,14 @@ impl MasterServer {
     /// get the same.
     pub(super) async fn join(
         &self,
-        who: &Principal,
+        request: &Request<'_>,
         name: String,
         zone: String,
         weight: u32,
         address: String,
         roles: Roles,
     ) -> Result<MasterReply, MasterError> {
-        let Caller::Joiner(id) = &who.user else { return Err(MasterError::Denied) };
+        let Caller::Joiner(id) = &request.principal.user else { return Err(MasterError::Denied) };
         if !roles.are_among(JoinToken::roles_of(id)) {
             return Err(MasterError::BadRequest("the join token was not made for a node with these roles".to_owned()));
         }

@@ -3,6 +3,7 @@
 
 use super::access::{Demand, Instead, Requirement, forks, makes_bucket, need};
 use super::policy_actions::{condition_values, facts_of};
+use super::request::Request;
 use crate::query::{self, QueryError};
 use crate::server::MasterServer;
 use cairn_common::bucket::{BucketSettings, Tags};
@@ -147,40 +148,31 @@ impl MasterServer {
     }
 
     /// Whether the caller may know which files are beside `path`.
-    pub(super) fn may_list(
-        &self,
-        who: &Principal,
-        asking: &RequestContext,
-        path: &FilePath,
-    ) -> Result<bool, MasterError> {
-        let request = MasterRequest::Stat {
+    pub(super) fn may_list(&self, request: &Request<'_>, path: &FilePath) -> Result<bool, MasterError> {
+        let stat = MasterRequest::Stat {
             path: path.clone(),
             version: VersionSelector::Current,
             condition: Condition::default(),
         };
-        let question = AccessQuery { who, asking, by_gateway: false, request: &request };
+        let question =
+            AccessQuery { who: request.principal, asking: request.context, by_gateway: false, request: &stat };
         let demand = Demand::read(path, VersionSelector::Current).listed();
         let rules = self.rules(&path.bucket)?;
         Ok(self.evaluate(question, rules.as_ref(), &demand, &mut Grounds::default())?.is_allowed())
     }
 
     /// What the caller may see of a bucket. A gateway's request for one of its settings was authorized for that setting.
-    pub(super) fn visible(
-        &self,
-        who: &Principal,
-        asking: &RequestContext,
-        info: BucketInfo,
-    ) -> Result<BucketInfo, MasterError> {
-        if asking.action.is_some() {
+    pub(super) fn visible(&self, request: &Request<'_>, info: BucketInfo) -> Result<BucketInfo, MasterError> {
+        if request.context.action.is_some() {
             return Ok(info);
         }
-        if who.tenant != Some(info.tenant) {
+        if request.principal.tenant != Some(info.tenant) {
             return Ok(BucketInfo { settings: BucketSettings::default(), usage: Usage::HIDDEN, ..info });
         }
         let rules = self.rules(&info.name)?;
         let bucket = Resource { bucket: &info.name, scope: Scope::Bucket, rules: rules.as_ref(), acl: None };
-        let context = Context::new(asking.facts.iter().cloned());
-        let may = |action| authorize(who, action, &bucket, &context).is_allowed();
+        let context = Context::new(request.context.facts.iter().cloned());
+        let may = |action| authorize(request.principal, action, &bucket, &context).is_allowed();
         let settings = info.settings;
         let settings = BucketSettings {
             tags: shown(may(Action::GetBucketTagging), settings.tags),
@@ -195,42 +187,32 @@ impl MasterServer {
     }
 
     /// Whether the caller may see the size of a bucket and of its snapshots: as in [`MasterServer::visible`].
-    pub(super) fn sees_size(
-        &self,
-        who: &Principal,
-        asking: &RequestContext,
-        bucket: &BucketName,
-    ) -> Result<bool, MasterError> {
+    pub(super) fn sees_size(&self, request: &Request<'_>, bucket: &BucketName) -> Result<bool, MasterError> {
         let rules = self.rules(bucket)?;
-        let is_own = rules.as_ref().is_some_and(|rules| who.tenant == Some(rules.owner));
+        let is_own = rules.as_ref().is_some_and(|rules| request.principal.tenant == Some(rules.owner));
         let resource = Resource { bucket, scope: Scope::Bucket, rules: rules.as_ref(), acl: None };
-        let context = Context::new(asking.facts.iter().cloned());
-        Ok(is_own && authorize(who, Action::ListBucket, &resource, &context).is_allowed())
+        let context = Context::new(request.context.facts.iter().cloned());
+        Ok(is_own && authorize(request.principal, Action::ListBucket, &resource, &context).is_allowed())
     }
 
     /// Whether the caller may have chunks of a domain by their names alone (P5): its grants must cover reading every file of its tenant, and
     /// no policy may deny one. Not a gateway, on any user's behalf: it keeps the tokens of a bucket for all of its users. And not a key of
     /// another tenant, which a policy lets write there.
-    pub(super) fn has_by_name(
-        &self,
-        caller: &Caller,
-        (who, asking): (&Principal, &RequestContext),
-        domain: Domain,
-    ) -> Result<bool, MasterError> {
-        let (Some(tenant), Caller::Key(access)) = (who.tenant, caller) else { return Ok(false) };
-        if tenant.domain() != domain || !who.has_everywhere(|rights| rights.read) {
+    pub(super) fn has_by_name(&self, request: &Request<'_>, domain: Domain) -> Result<bool, MasterError> {
+        let (Some(tenant), Caller::Key(access)) = (request.principal.tenant, request.caller) else { return Ok(false) };
+        if tenant.domain() != domain || !request.principal.has_everywhere(|rights| rights.read) {
             return Ok(false);
         }
-        let (now, asked) = (self.clock.monotonic(), (access.clone(), asking.facts.clone()));
+        let (now, asked) = (self.clock.monotonic(), (access.clone(), request.context.facts.clone()));
         let known = self.policies.open.lock().unwrap_or_else(PoisonError::into_inner).get(&asked).copied();
         if let Some((_, open)) = known.filter(|(when, _)| now.saturating_sub(*when) < BELIEVED) {
             return Ok(open);
         }
         let open = self.read(|view| query::policies(view, tenant, BUCKETS_MAX))?.is_some_and(|policies| {
-            let context = Context::new(asking.facts.iter().cloned());
+            let context = Context::new(request.context.facts.iter().cloned());
             policies.into_iter().all(|(id, bucket, text)| {
                 let policy = self.policies.read(id, text, &bucket);
-                READ_ALL.iter().all(|action| !policy.may_deny(who, *action, &context))
+                READ_ALL.iter().all(|action| !policy.may_deny(request.principal, *action, &context))
             })
         });
         let mut known = self.policies.open.lock().unwrap_or_else(PoisonError::into_inner);

@@ -4,24 +4,20 @@
 //! APIs present no such key. They see of a file under a customer's key only what a listing shows, and cannot copy it elsewhere; a file under
 //! a named key requires an authenticated caller.
 
+use super::request::Request;
 use crate::query::{self, QueryError};
 use crate::server::MasterServer;
 use cairn_common::encryption::{GatewayKey, KeyHolder};
 use cairn_common::file::{Attributes, Condition, FileInfo};
 use cairn_common::name::FilePath;
-use cairn_common::policy::Principal;
 use cairn_common::version::VersionSelector;
 use cairn_common::wire::command::{BatchItem, Command, Refusal};
-use cairn_common::wire::master::{Caller, MasterError, MasterReply, ReadOutcome, RequestContext};
+use cairn_common::wire::master::{Caller, MasterError, MasterReply, ReadOutcome};
 
 /// A reply, reduced to what the caller may see.
-pub(super) fn shown(
-    who: &Principal,
-    asking: &RequestContext,
-    mut reply: MasterReply,
-) -> Result<MasterReply, MasterError> {
+pub(super) fn shown(request: &Request<'_>, mut reply: MasterReply) -> Result<MasterReply, MasterError> {
     let info = match &mut reply {
-        _ if asking.action.is_some() => None,
+        _ if request.context.action.is_some() => None,
         MasterReply::File(found) => match &mut **found {
             ReadOutcome::Here(info) => Some(info),
             ReadOutcome::NotModified(info) => Some(&mut **info),
@@ -34,7 +30,9 @@ pub(super) fn shown(
         _ => None,
     };
     match info.as_deref().and_then(holder) {
-        Some(KeyHolder::Gateways(GatewayKey::Named(_))) if who.user == Caller::Anonymous => Err(MasterError::Denied),
+        Some(KeyHolder::Gateways(GatewayKey::Named(_))) if request.principal.user == Caller::Anonymous => {
+            Err(MasterError::Denied)
+        }
         Some(KeyHolder::Customer) => {
             if let Some(info) = info {
                 let encryption = info.attributes.encryption.take();
@@ -52,8 +50,8 @@ fn holder(info: &FileInfo) -> Option<&KeyHolder> {
 
 impl MasterServer {
     /// Refuses copies of files that are under customer keys. A restore in place is no copy.
-    pub(super) fn check_copies(&self, asking: &RequestContext, command: &Command) -> Result<(), MasterError> {
-        if asking.action.is_some() {
+    pub(super) fn check_copies(&self, request: &Request<'_>, command: &Command) -> Result<(), MasterError> {
+        if request.context.action.is_some() {
             return Ok(());
         }
         match command {

@@ -1,18 +1,18 @@
 //! What the settings of a bucket must not take from others: hosts of their websites, and the operator's webhooks.
 
+use super::request::Request;
 use crate::query;
 use crate::server::MasterServer;
 use cairn_common::bucket::BucketChange;
 use cairn_common::name::{BucketName, WebhookName};
 use cairn_common::notify::names_tenant;
-use cairn_common::policy::Principal;
 use cairn_common::wire::command::Refusal;
 use cairn_common::wire::master::MasterError;
 
 impl MasterServer {
     pub(super) fn check_settings(
         &self,
-        who: &Principal,
+        request: &Request<'_>,
         bucket: &BucketName,
         change: &BucketChange,
     ) -> Result<(), MasterError> {
@@ -24,18 +24,18 @@ impl MasterServer {
             return Err(Refusal::Invalid(reason).into());
         }
         let webhooks = change.notifications.iter().flatten().map(|rule| &rule.webhook);
-        self.check_webhooks(who, bucket, webhooks.collect())
+        self.check_webhooks(request, bucket, webhooks.collect())
     }
 
     /// Webhooks are called with the operator's tokens: for the tenants that they name, and for those that have an administrator of the
     /// cluster. What a bucket sends already it may keep sending.
     fn check_webhooks(
         &self,
-        who: &Principal,
+        request: &Request<'_>,
         bucket: &BucketName,
         wanted: Vec<&WebhookName>,
     ) -> Result<(), MasterError> {
-        if wanted.is_empty() || who.cluster_admin {
+        if wanted.is_empty() || request.principal.cluster_admin {
             return Ok(());
         }
         let members = self.members()?;

@@ -1,6 +1,6 @@
 //! Upgrades, for operators: which release runs where, and when its new features are enabled.
 
-use super::execute::Authorization;
+use super::request::Request;
 use crate::server::MasterServer;
 use cairn_common::ids::{NodeId, Stamp};
 use cairn_common::membership::NodeState;
@@ -22,8 +22,8 @@ pub(crate) struct RunningReleases(Mutex<BTreeMap<NodeId, (Duration, String)>>);
 
 impl MasterServer {
     /// Records which release a node runs.
-    pub(super) fn note_running(&self, caller: &Caller, version: String) -> Result<MasterReply, MasterError> {
-        let Caller::Node(node) = caller else { return Err(MasterError::Denied) };
+    pub(super) fn note_running(&self, request: &Request<'_>, version: String) -> Result<MasterReply, MasterError> {
+        let Caller::Node(node) = request.caller else { return Err(MasterError::Denied) };
         self.check_leading()?;
         let version = version.chars().take(VERSION_MAX).collect();
         let mut running = self.running.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -32,17 +32,13 @@ impl MasterServer {
     }
 
     /// Carries out the order, and returns the upgrade's status.
-    pub(super) async fn upgrade(
-        &self,
-        authorization: Authorization,
-        order: UpgradeOrder,
-    ) -> Result<MasterReply, MasterError> {
+    pub(super) async fn upgrade(&self, request: &Request<'_>, order: UpgradeOrder) -> Result<MasterReply, MasterError> {
         self.must_lead()?;
         match order {
             UpgradeOrder::Show => {}
-            UpgradeOrder::Hold | UpgradeOrder::Resume if authorization.dry_run => {}
+            UpgradeOrder::Hold | UpgradeOrder::Resume if request.dry_run => {}
             UpgradeOrder::Hold | UpgradeOrder::Resume => self.hold_upgrade(order == UpgradeOrder::Hold).await?,
-            UpgradeOrder::Finish => self.finish_upgrade(authorization.dry_run).await?,
+            UpgradeOrder::Finish => self.finish_upgrade(request.dry_run).await?,
         }
         let (releases, members, now) = (self.releases().await?, self.members()?, self.clock.monotonic());
         let finishes = releases.finishes_in_ms().map(|ms| Stamp::from_ms(self.clock.wall_ms() + ms));

@@ -1,15 +1,15 @@
 //! Creating and removing webhooks, and the request details that their events carry.
 
 use super::access::{Demand, Requirement, need};
-use super::execute::Authorization;
+use super::request::Request;
 use crate::query;
 use crate::server::MasterServer;
 use crate::server::webhooks::Requester;
 use cairn_common::name::WebhookName;
 use cairn_common::notify::{Webhook, check_webhook};
-use cairn_common::policy::{Action, ConditionKey, Principal, Scope};
+use cairn_common::policy::{Action, ConditionKey, Scope};
 use cairn_common::wire::command::{Command, Refusal};
-use cairn_common::wire::master::{MasterError, MasterReply, MasterRequest, RequestContext, Right};
+use cairn_common::wire::master::{MasterError, MasterReply, MasterRequest, Right};
 
 /// Response headers that gateways pass to masters, for events: the id of the request, and where the cluster is.
 const REQUEST_ID: &str = "x-amz-request-id";
@@ -17,8 +17,8 @@ const REGION: &str = "x-amz-bucket-region";
 
 impl MasterServer {
     /// Before a command that causes events: records the caller; if it changes the rules, first delivers earlier events under the old rules.
-    pub(super) async fn prepare_events(&self, who: &Principal, asking: &RequestContext, request: &MasterRequest) {
-        let MasterRequest::Write { command, .. } = request else { return };
+    pub(super) async fn prepare_events(&self, request: &Request<'_>, body: &MasterRequest) {
+        let MasterRequest::Write { command, .. } = body else { return };
         if let Command::SetBucket { name, change } = command
             && change.notifications.is_some()
             && self.leads()
@@ -29,7 +29,7 @@ impl MasterServer {
             }
             return;
         }
-        let Requirement::Rights(demands) = need(request, asking.action) else { return };
+        let Requirement::Rights(demands) = need(body, request.context.action) else { return };
         let changes = |action: &Action| matches!(action.right(), Right::Write | Right::Delete);
         let changed = demands.into_iter().filter(|demand| demand.actions.iter().any(changes));
         for Demand { bucket, scope, .. } in changed {
@@ -38,12 +38,12 @@ impl MasterServer {
                 return;
             }
             let fact = |wanted: &ConditionKey| {
-                asking.facts.iter().find(|(fact, _)| fact == wanted).map(|(_, value)| value.clone())
+                request.context.facts.iter().find(|(fact, _)| fact == wanted).map(|(_, value)| value.clone())
             };
             if let Some(region) = fact(&ConditionKey::Header(REGION.to_owned())) {
                 self.webhooks.requests.set_region(&region);
             }
-            let access = who.access().map(str::to_owned);
+            let access = request.principal.access().map(str::to_owned);
             let request = fact(&ConditionKey::Header(REQUEST_ID.to_owned()));
             let requester = Requester { access, address: fact(&ConditionKey::SourceIp), request };
             self.webhooks.requests.remember(bucket, key, self.seen.stamp(), requester);
@@ -52,7 +52,7 @@ impl MasterServer {
 
     pub(super) async fn set_webhook(
         &self,
-        authorization: Authorization,
+        request: &Request<'_>,
         name: WebhookName,
         url: String,
         token: Option<String>,
@@ -61,27 +61,25 @@ impl MasterServer {
         let seal = |token: String| self.keyring.seal_webhook_token(self.random.as_ref(), &name, &token);
         let sealed_token = token.map(seal);
         let webhook = Webhook { name, url, sealed_token };
-        self.execute_for(authorization, Command::SetWebhook(Box::new(webhook))).await.map(MasterReply::Done)
+        self.execute_for(request, Command::SetWebhook(Box::new(webhook))).await.map(MasterReply::Done)
     }
 
     pub(super) async fn move_webhook(
         &self,
-        authorization: Authorization,
+        request: &Request<'_>,
         name: WebhookName,
         url: String,
     ) -> Result<MasterReply, MasterError> {
         check_webhook(&url, None).map_err(|problem| MasterError::BadRequest(problem.to_owned()))?;
         let known = self.read(|view| query::webhook(view, &name))?.ok_or(Refusal::NoSuchWebhook(name))?;
-        self.execute_for(authorization, Command::SetWebhook(Box::new(Webhook { url, ..known })))
-            .await
-            .map(MasterReply::Done)
+        self.execute_for(request, Command::SetWebhook(Box::new(Webhook { url, ..known }))).await.map(MasterReply::Done)
     }
 
     pub(super) async fn remove_webhook(
         &self,
-        authorization: Authorization,
+        request: &Request<'_>,
         name: WebhookName,
     ) -> Result<MasterReply, MasterError> {
-        self.execute_for(authorization, Command::RemoveWebhook { name }).await.map(MasterReply::Done)
+        self.execute_for(request, Command::RemoveWebhook { name }).await.map(MasterReply::Done)
     }
 }

@@ -1,6 +1,6 @@
 //! Commands from outside: completed with what only a master knows, checked for what the log must be able to trust, proposed.
 
-use super::execute::Authorization;
+use super::request::Request;
 use crate::server::MasterServer;
 use cairn_common::auth::Receipt;
 use cairn_common::backup::pieces;
@@ -16,7 +16,7 @@ use cairn_common::wire::chunk::ChunkService as _;
 use cairn_common::wire::command::{
     ChunkReceipts, Command, CommandOutput, ImportedChange, NewContent, Refusal, SessionSequence,
 };
-use cairn_common::wire::master::{Caller, MasterError, RequestContext};
+use cairn_common::wire::master::{Caller, MasterError};
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
@@ -28,15 +28,13 @@ const WHOAMI_PATIENCE: Duration = Duration::from_secs(1);
 impl MasterServer {
     pub(super) async fn write(
         &self,
-        caller: &Caller,
-        (who, asking): (&Principal, &RequestContext),
-        authorization: Authorization,
+        request: &Request<'_>,
         session: Option<SessionSequence>,
         mut command: Command,
     ) -> Result<CommandOutput, MasterError> {
         if let Some(session) = session.map(|place| place.session).or_else(|| named_session(&command)) {
-            self.check_owner(caller, session)?;
-        } else if !authorization.dry_run
+            self.check_owner(request.caller, session)?;
+        } else if !request.dry_run
             && !matches!(
                 command,
                 Command::OpenSession { .. }
@@ -53,8 +51,8 @@ impl MasterServer {
             // As long as a master may not know such commands, what takes a change back is one like any other.
             command = back.to_command();
         }
-        self.check_encryption(caller, &command)?;
-        self.check_copies(asking, &command)?;
+        self.check_encryption(request.caller, &command)?;
+        self.check_copies(request, &command)?;
         self.check_acl(&command)?;
         if let Command::ImportFile(import) = &command {
             self.check_acl(&import.to_command())?;
@@ -66,23 +64,23 @@ impl MasterServer {
             return Err(MasterError::Refused(Refusal::Unsupported(reason)));
         }
         match &mut command {
-            Command::OpenSession { owner, .. } => *owner = caller.clone(),
+            Command::OpenSession { owner, .. } => *owner = request.caller.clone(),
             Command::CreateBucket { name, tenant, .. } | Command::ForkBucket { name, tenant, .. } => {
-                *tenant = owner_of(name, who)?;
+                *tenant = owner_of(name, request.principal)?;
             }
-            Command::SetBucket { name, change } => self.check_settings(who, name, change)?,
-            Command::CommitFile(commit) => self.check_content(caller, (who, asking), &commit.content)?,
+            Command::SetBucket { name, change } => self.check_settings(request, name, change)?,
+            Command::CommitFile(commit) => self.check_content(request, &commit.content)?,
             Command::ImportFile(import) => {
                 if let ImportedChange::Commit(commit) = &import.change {
-                    self.check_content(caller, (who, asking), &commit.content)?;
+                    self.check_content(request, &commit.content)?;
                 }
             }
-            Command::CommitPart(part) => self.check_content(caller, (who, asking), &part.content)?,
-            Command::AppendSegment { receipts, .. } => self.check_receipts(caller, (who, asking), receipts)?,
+            Command::CommitPart(part) => self.check_content(request, &part.content)?,
+            Command::AppendSegment { receipts, .. } => self.check_receipts(request, receipts)?,
             Command::Boot { node, .. } => self.check_not_running(*node).await?,
             _ => {}
         }
-        self.execute_in(session, authorization, command).await
+        self.execute_in(request, session, command).await
     }
 
     /// Only gateways say that bytes are encrypted.
@@ -94,29 +92,19 @@ impl MasterServer {
         Err(MasterError::BadRequest(reason.to_owned()))
     }
 
-    fn check_content(
-        &self,
-        caller: &Caller,
-        who: (&Principal, &RequestContext),
-        content: &NewContent,
-    ) -> Result<(), MasterError> {
+    fn check_content(&self, request: &Request<'_>, content: &NewContent) -> Result<(), MasterError> {
         match content {
             NewContent::Inline(_) => Ok(()),
-            NewContent::Chunks(chunks) => self.check_receipts(caller, who, &chunks.receipts),
+            NewContent::Chunks(chunks) => self.check_receipts(request, &chunks.receipts),
         }
     }
 
     /// Proofs are checked here, once; whether a receipt counts is decided from the state, by every master alike. A caller that may not
     /// reference a chunk by name must bring receipts for it, whether it exists or not.
-    fn check_receipts(
-        &self,
-        caller: &Caller,
-        who: (&Principal, &RequestContext),
-        chunks: &[ChunkReceipts],
-    ) -> Result<(), MasterError> {
+    fn check_receipts(&self, request: &Request<'_>, chunks: &[ChunkReceipts]) -> Result<(), MasterError> {
         let mut unproven: Vec<ChunkAddress> = Vec::new();
         for chunk in chunks.iter().filter(|chunk| chunk.receipts.is_empty()) {
-            if !self.has_by_name(caller, who, chunk.address.domain)? {
+            if !self.has_by_name(request, chunk.address.domain)? {
                 unproven.push(chunk.address);
             }
         }

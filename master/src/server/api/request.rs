@@ -1,0 +1,49 @@
+//! An authorized request, as every handler gets it, and how its commands reach the log or a dry run.
+//!
+//! A dry run follows the whole path of its request. Only at its end the command is applied to a view of the state that is discarded. So
+//! whatever refuses a request refuses its dry run, with the same message.
+
+use crate::query::Shown;
+use crate::server::MasterServer;
+use cairn_common::policy::Principal;
+use cairn_common::wire::command::{AuthorizationSnapshot, Command, CommandOutput, Envelope, SessionSequence};
+use cairn_common::wire::master::{Caller, MasterError, RequestContext};
+
+/// Who asks, and what it was allowed.
+#[derive(Clone, Copy)]
+pub(super) struct Request<'a> {
+    /// The peer of the connection: for a gateway's clients, the gateway.
+    pub(super) caller: &'a Caller,
+    /// Whose rights count.
+    pub(super) principal: &'a Principal,
+    /// What policies can test.
+    pub(super) context: &'a RequestContext,
+    /// What the decision was based on.
+    pub(super) authorization: &'a AuthorizationSnapshot,
+    /// What of a listing is shown.
+    pub(super) shown: Shown,
+    /// Whether nothing may be changed.
+    pub(super) dry_run: bool,
+}
+
+impl MasterServer {
+    /// Executes a command of an authorized request.
+    pub(super) async fn execute_for(
+        &self,
+        request: &Request<'_>,
+        command: Command,
+    ) -> Result<CommandOutput, MasterError> {
+        self.execute_in(request, None, command).await
+    }
+
+    /// The same, at its place in a session.
+    pub(super) async fn execute_in(
+        &self,
+        request: &Request<'_>,
+        session: Option<SessionSequence>,
+        command: Command,
+    ) -> Result<CommandOutput, MasterError> {
+        let envelope = Envelope { session, command, judged: Some(request.authorization.clone()) };
+        if request.dry_run { self.dry_run(envelope).await } else { self.propose(envelope).await }
+    }
+}
