@@ -132,37 +132,84 @@ impl ReservedDisk {
 }
 
 /// Whether a command adds data to the state. All others free space, or keep the cluster running.
+#[deny(clippy::wildcard_enum_match_arm)]
 fn brings(command: &Command) -> bool {
-    if let Command::SetBucket { change, .. } = command {
-        // Ending a bucket's history frees the space of deleted files; its notifications must be removed first.
-        let quiet = BucketChange { notifications: Some(Vec::new()), ..BucketChange::default() };
-        return *change != BucketChange { history_ms: Some(0), ..BucketChange::default() } && *change != quiet;
+    match command {
+        Command::SetBucket { change, .. } => {
+            // Ending a bucket's history frees the space of deleted files; its notifications must be removed first.
+            let quiet = BucketChange { notifications: Some(Vec::new()), ..BucketChange::default() };
+            *change != BucketChange { history_ms: Some(0), ..BucketChange::default() } && *change != quiet
+        }
+        Command::AtomicBatch { changes, .. } => {
+            !changes.iter().all(|change| matches!(change, BatchItem::Delete { .. }))
+        }
+        Command::TakeBack(back) => brings(&back.to_command()),
+        Command::ImportFile(import) => brings(&import.to_command()),
+        Command::CreateBucket { .. }
+        | Command::CommitFile(_)
+        | Command::CopyFile(_)
+        | Command::RenameFile { .. }
+        | Command::BeginStaging { .. }
+        | Command::AppendSegment { .. }
+        | Command::BeginMultipart { .. }
+        | Command::CommitPart(_)
+        | Command::CopyPart { .. }
+        | Command::CompleteMultipart(_)
+        | Command::CreateKey(_)
+        | Command::SetTags { .. }
+        | Command::SetLock { .. }
+        | Command::SetPolicy { .. }
+        | Command::MakeSnapshot { .. }
+        | Command::ForkBucket { .. }
+        | Command::SetWebhook(_)
+        | Command::SetAcl { .. } => true,
+        Command::OpenSession { .. }
+        | Command::RenewSession { .. }
+        | Command::EndSession { .. }
+        | Command::ExpireSessions { .. }
+        | Command::OpenWindow
+        | Command::CloseWindow { .. }
+        | Command::DeleteBucket { .. }
+        | Command::DeleteFiles { .. }
+        | Command::AbortStaging { .. }
+        | Command::AbortMultipart { .. }
+        | Command::RunReleaseQueue
+        | Command::AddNode { .. }
+        | Command::Boot { .. }
+        | Command::ConfirmBoot { .. }
+        | Command::RetireVolume { .. }
+        | Command::SetNode { .. }
+        | Command::RetireEpochs { .. }
+        | Command::SetReplicas { .. }
+        | Command::DeleteKey { .. }
+        | Command::CreateJoinToken { .. }
+        | Command::Init { .. }
+        | Command::SetMaster { .. }
+        | Command::SetVoters { .. }
+        | Command::DrainNode { .. }
+        | Command::RemoveNode { .. }
+        | Command::ForgetMisplaced { .. }
+        | Command::SetCollection { .. }
+        | Command::SetRebalance { .. }
+        | Command::DeleteVersions { .. }
+        | Command::Expire { .. }
+        | Command::SetLevel { .. }
+        | Command::SetHold { .. }
+        | Command::SetLost { .. }
+        | Command::DrainVolume { .. }
+        | Command::RemoveSnapshot { .. }
+        | Command::RemoveWebhook { .. }
+        | Command::AckEvents { .. }
+        | Command::ChangeSecret(_)
+        | Command::SetLogging { .. }
+        | Command::Purge { .. }
+        | Command::ShortenHistory { .. }
+        | Command::ForgetReleased { .. }
+        | Command::ForgetNode { .. }
+        | Command::SetOldStore { .. }
+        | Command::EndOldStore { .. }
+        | Command::UpdateImportJob(_) => false,
     }
-    if let Command::AtomicBatch { changes, .. } = command {
-        return !changes.iter().all(|change| matches!(change, BatchItem::Delete { .. }));
-    }
-    matches!(
-        command,
-        Command::CommitFile(_)
-            | Command::CopyFile(_)
-            | Command::RenameFile { .. }
-            | Command::BeginStaging { .. }
-            | Command::AppendSegment { .. }
-            | Command::BeginMultipart { .. }
-            | Command::CommitPart(_)
-            | Command::CopyPart { .. }
-            | Command::CompleteMultipart(_)
-            | Command::CreateBucket { .. }
-            | Command::SetPolicy { .. }
-            | Command::MakeSnapshot { .. }
-            | Command::ForkBucket { .. }
-            | Command::SetTags { .. }
-            | Command::SetLock { .. }
-            | Command::SetAcl { .. }
-            | Command::CreateKey(_)
-            | Command::SetWebhook(_)
-    ) || matches!(command, Command::TakeBack(back) if brings(&back.to_command()))
-        || matches!(command, Command::ImportFile(import) if brings(&import.to_command()))
 }
 
 impl MasterServer {

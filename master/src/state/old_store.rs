@@ -151,6 +151,63 @@ fn changed<'a>(command: &'a Command, output: &CommandOutput) -> Option<(&'a Buck
             (bucket, gone.map(|((key, ..), _)| key).collect())
         }
         Command::Purge { bucket, keys } | Command::Expire { bucket, keys, .. } => (bucket, keys.iter().collect()),
-        _ => return None,
+        Command::OpenSession { .. }
+        | Command::RenewSession { .. }
+        | Command::EndSession { .. }
+        | Command::ExpireSessions { .. }
+        | Command::OpenWindow
+        | Command::CloseWindow { .. }
+        | Command::CreateBucket { .. }
+        | Command::DeleteBucket { .. }
+        | Command::BeginStaging { .. }
+        | Command::AppendSegment { .. }
+        | Command::AbortStaging { .. }
+        | Command::BeginMultipart { .. }
+        | Command::CommitPart(_)
+        | Command::CopyPart { .. }
+        | Command::AbortMultipart { .. }
+        | Command::RunReleaseQueue
+        | Command::AddNode { .. }
+        | Command::Boot { .. }
+        | Command::ConfirmBoot { .. }
+        | Command::RetireVolume { .. }
+        | Command::SetNode { .. }
+        | Command::RetireEpochs { .. }
+        | Command::SetReplicas { .. }
+        | Command::CreateKey(_)
+        | Command::DeleteKey { .. }
+        | Command::CreateJoinToken { .. }
+        | Command::Init { .. }
+        | Command::SetMaster { .. }
+        | Command::SetVoters { .. }
+        | Command::SetBucket { .. }
+        | Command::DrainNode { .. }
+        | Command::RemoveNode { .. }
+        | Command::ForgetMisplaced { .. }
+        | Command::SetCollection { .. }
+        | Command::SetRebalance { .. }
+        | Command::SetPolicy { .. }
+        | Command::SetLevel { .. }
+        | Command::SetHold { .. }
+        | Command::SetLost { .. }
+        | Command::DrainVolume { .. }
+        | Command::MakeSnapshot { .. }
+        | Command::RemoveSnapshot { .. }
+        | Command::ForkBucket { .. }
+        | Command::SetWebhook(_)
+        | Command::RemoveWebhook { .. }
+        | Command::AckEvents { .. }
+        | Command::AtomicBatch { .. }
+        | Command::ChangeSecret(_)
+        | Command::TakeBack(_)
+        | Command::SetAcl { .. }
+        | Command::SetLogging { .. }
+        | Command::ShortenHistory { .. }
+        | Command::ForgetReleased { .. }
+        | Command::ForgetNode { .. }
+        | Command::SetOldStore { .. }
+        | Command::EndOldStore { .. }
+        | Command::ImportFile(_)
+        | Command::UpdateImportJob(_) => return None,
     })
 }

@@ -23,19 +23,67 @@ pub struct EncryptedReply {
 }
 
 impl MasterReply {
-    /// Whether it must not be read on the way.
+    /// Whether it must not be read on the way. There is no default: it would send a new secret in the clear.
+    #[deny(clippy::wildcard_enum_match_arm)]
     pub fn is_secret(&self) -> bool {
-        matches!(
-            self,
+        match self {
             MasterReply::Credential(_)
-                | MasterReply::NewKey { .. }
-                | MasterReply::JoinToken(_)
-                | MasterReply::BackupBegun { .. }
-                | MasterReply::BackupPage(_)
-                | MasterReply::Encryption(_)
-                | MasterReply::NodeKeys(_)
-                | MasterReply::OldStore { store: Some(_), .. }
-        )
+            | MasterReply::NewKey { .. }
+            | MasterReply::JoinToken(_)
+            | MasterReply::BackupBegun { .. }
+            | MasterReply::BackupPage(_)
+            | MasterReply::Encryption(_)
+            | MasterReply::NodeKeys(_) => true,
+            MasterReply::OldStore { store, .. } => store.is_some(),
+            MasterReply::Done(_)
+            | MasterReply::Membership(_)
+            | MasterReply::WriteTokens { .. }
+            | MasterReply::Bucket(_)
+            | MasterReply::Buckets(_)
+            | MasterReply::File(_)
+            | MasterReply::Opened(_)
+            | MasterReply::Page(_)
+            | MasterReply::ReadTokens(_)
+            | MasterReply::Listed(_)
+            | MasterReply::Parts(_)
+            | MasterReply::Uploads(_)
+            | MasterReply::Keys(_)
+            | MasterReply::Joined(_)
+            | MasterReply::HeartbeatAck { .. }
+            | MasterReply::ChunkLocations(_)
+            | MasterReply::Status(_)
+            | MasterReply::Certificate { .. }
+            | MasterReply::Masters(_)
+            | MasterReply::Compared(_)
+            | MasterReply::References(_)
+            | MasterReply::Placement(_)
+            | MasterReply::Audited(_)
+            | MasterReply::Cors(_)
+            | MasterReply::Versions(_)
+            | MasterReply::FileParts(_)
+            | MasterReply::Policy(_)
+            | MasterReply::Allowed(_)
+            | MasterReply::Sealed(_)
+            | MasterReply::Lifecycle(_)
+            | MasterReply::Snapshots(_)
+            | MasterReply::Changes(_)
+            | MasterReply::Events(_)
+            | MasterReply::Webhooks(_)
+            | MasterReply::Website(_)
+            | MasterReply::CertificateNames(_)
+            | MasterReply::ClusterKey(_)
+            | MasterReply::Metrics(_)
+            | MasterReply::UndoHistory(_)
+            | MasterReply::BucketAccess(_)
+            | MasterReply::Logging { .. }
+            | MasterReply::Released(_)
+            | MasterReply::KeptHistory(_)
+            | MasterReply::Detailed(_)
+            | MasterReply::Upgrade(_)
+            | MasterReply::ByAcl(_)
+            | MasterReply::ChangedNames(_)
+            | MasterReply::ImportJobs(_) => false,
+        }
     }
 
     /// Seals it for the other end of a connection, whose handshake was made with `secret`.

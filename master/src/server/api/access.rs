@@ -25,6 +25,15 @@ pub(super) struct Demand<'a> {
     pub(super) version: VersionSelector,
     /// What does as well.
     pub(super) instead: Instead<'a>,
+    /// What policies can test of a listing.
+    pub(super) listing: Option<Listing<'a>>,
+}
+
+/// The parameters of a listing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Listing<'a> {
+    pub(super) prefix: &'a str,
+    pub(super) delimiter: Option<&'a str>,
 }
 
 /// What does as well as to be allowed something.
@@ -91,6 +100,7 @@ impl<'a> Demand<'a> {
             actions: actions.to_vec(),
             version: VersionSelector::Current,
             instead: Instead::Nothing,
+            listing: None,
         }
     }
 
@@ -138,6 +148,11 @@ impl<'a> Demand<'a> {
         condition.tells_of_bytes().then(read)
     }
 
+    /// The same, on the current version of a file.
+    fn test_current(path: &'a FilePath, condition: &Condition) -> Option<Demand<'a>> {
+        Demand::test(&path.bucket, &path.key, VersionSelector::Current, condition)
+    }
+
     /// To store something under a key, with what is stored beside its bytes.
     fn write(path: &'a FilePath, attributes: Option<&Attributes>) -> Demand<'a> {
         let mut write = Demand::file(path, &[Action::PutObject]);
@@ -174,8 +189,8 @@ impl<'a> Demand<'a> {
         Demand::new(self.bucket, self.scope, &[Action::ListBucket])
     }
 
-    fn list(bucket: &'a BucketName, prefix: &'a str, actions: &[Action]) -> Demand<'a> {
-        Demand::new(bucket, Scope::Prefix(prefix), actions)
+    fn list(bucket: &'a BucketName, prefix: &'a str, delimiter: Option<&'a str>, actions: &[Action]) -> Demand<'a> {
+        Demand { listing: Some(Listing { prefix, delimiter }), ..Demand::new(bucket, Scope::Prefix(prefix), actions) }
     }
 
     fn configure(bucket: &'a BucketName, actions: &[Action]) -> Demand<'a> {
@@ -192,15 +207,10 @@ const TAKE_OVER: &[Action] =
 const LIST_PAST: &[Action] = &[Action::ListBucket, Action::ListBucketVersions];
 
 /// What a request needs. `stated`: the action that a gateway serves, which may say more exactly what a read of a file or a bucket is for.
+#[deny(clippy::wildcard_enum_match_arm)]
 pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Requirement<'_> {
     Requirement::Rights(vec![match request {
-        MasterRequest::Write { command, .. } => {
-            let mut need = need_of_command(command, stated);
-            if let Requirement::Rights(demands) = &mut need {
-                demands.extend(tests_of(command));
-            }
-            return need;
-        }
+        MasterRequest::Write { command, .. } => return need_of_command(command, stated),
         MasterRequest::WriteTokens { bucket, .. } => Demand::new(bucket, Scope::Any, &[Action::PutObject]),
         MasterRequest::Bucket { name } => {
             let action = stated.unwrap_or(Action::ListBucket);
@@ -226,17 +236,19 @@ pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Requireme
         MasterRequest::FileParts { path, version, .. } => Demand::read(path, *version),
         MasterRequest::List(list) => {
             let actions = if list.at.is_none() { &[Action::ListBucket] } else { LIST_PAST };
-            Demand::list(&list.bucket, &list.prefix, actions)
+            Demand::list(&list.bucket, &list.prefix, list.delimiter.as_deref(), actions)
         }
-        MasterRequest::ListVersions(list) => Demand::list(&list.bucket, &list.prefix, &[Action::ListBucketVersions]),
+        MasterRequest::ListVersions(list) => {
+            Demand::list(&list.bucket, &list.prefix, list.delimiter.as_deref(), &[Action::ListBucketVersions])
+        }
         MasterRequest::Snapshots { bucket } | MasterRequest::KeptHistory { bucket } => {
             Demand::new(bucket, Scope::Any, LIST_PAST)
         }
         MasterRequest::Changes { bucket, prefix, .. }
         | MasterRequest::UndoHistory { bucket, prefix, .. }
-        | MasterRequest::Events { bucket, prefix, .. } => Demand::list(bucket, prefix, LIST_PAST),
-        MasterRequest::Uploads { bucket, prefix, .. } => {
-            Demand::list(bucket, prefix, &[Action::ListBucketMultipartUploads])
+        | MasterRequest::Events { bucket, prefix, .. } => Demand::list(bucket, prefix, None, LIST_PAST),
+        MasterRequest::Uploads { bucket, prefix, delimiter, .. } => {
+            Demand::list(bucket, prefix, delimiter.as_deref(), &[Action::ListBucketMultipartUploads])
         }
         MasterRequest::Parts { path, .. } => Demand::file(path, &[Action::ListMultipartUploadParts]),
         MasterRequest::Policy { bucket } => {
@@ -305,37 +317,8 @@ pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Requireme
     }])
 }
 
-/// What it takes beside to make a change on conditions on what it replaces or removes.
-fn tests_of(command: &Command) -> Vec<Demand<'_>> {
-    fn now<'a>(path: &'a FilePath, condition: &Condition) -> Option<Demand<'a>> {
-        Demand::test(&path.bucket, &path.key, VersionSelector::Current, condition)
-    }
-    let test = match command {
-        Command::CommitFile(commit) => now(&commit.path, &commit.condition),
-        Command::CopyFile(copy) => now(&copy.to, &copy.condition),
-        Command::RenameFile { from, to, condition, .. } => {
-            Demand::test(&from.bucket, to, VersionSelector::Current, condition)
-        }
-        Command::BeginMultipart { path, condition, .. } => now(path, condition),
-        Command::CompleteMultipart(complete) => now(&complete.upload.path, &complete.condition),
-        Command::DeleteFiles { bucket, files } => {
-            let test = |(key, condition)| Demand::test(bucket, key, VersionSelector::Current, condition);
-            return files.iter().map(|(key, condition)| (key, condition)).filter_map(test).collect();
-        }
-        Command::DeleteVersions { bucket, versions, .. } => {
-            let test =
-                |(key, version, condition)| Demand::test(bucket, key, VersionSelector::Version(version), condition);
-            return versions
-                .iter()
-                .map(|(key, version, condition)| (key, *version, condition))
-                .filter_map(test)
-                .collect();
-        }
-        _ => None,
-    };
-    test.into_iter().collect()
-}
-
+/// What a command needs. One that has a condition on what it replaces or removes needs [`Demand::test`] as well.
+#[deny(clippy::wildcard_enum_match_arm)]
 fn need_of_command(command: &Command, stated: Option<Action>) -> Requirement<'_> {
     Requirement::Rights(match command {
         // That the session is the caller's own is checked with the session itself.
@@ -370,7 +353,8 @@ fn need_of_command(command: &Command, stated: Option<Action>) -> Requirement<'_>
         }],
         Command::CommitFile(commit) => {
             let write = Demand::write(&commit.path, Some(&commit.attributes));
-            [write].into_iter().chain(Demand::list_acl(&commit.path, Some(&commit.attributes))).collect()
+            let acl = Demand::list_acl(&commit.path, Some(&commit.attributes));
+            [write].into_iter().chain(acl).chain(Demand::test_current(&commit.path, &commit.condition)).collect()
         }
         Command::SetTags { path, version, .. } => {
             let deletes = matches!(stated, Some(Action::DeleteObjectTagging | Action::DeleteObjectVersionTagging));
@@ -383,7 +367,11 @@ fn need_of_command(command: &Command, stated: Option<Action>) -> Requirement<'_>
             vec![Demand::file(path, &[action]).of(*version)]
         }
         Command::DeleteFiles { bucket, files } => {
-            files.iter().map(|(key, _)| Demand::key(bucket, key, &[Action::DeleteObject])).collect()
+            let each = files.iter().map(|(key, _)| Demand::key(bucket, key, &[Action::DeleteObject]));
+            let tests = files
+                .iter()
+                .filter_map(|(key, condition)| Demand::test(bucket, key, VersionSelector::Current, condition));
+            each.chain(tests).collect()
         }
         Command::Purge { bucket, keys } => {
             let each = keys.iter().map(|key| Demand::key(bucket, key, &[Action::DeleteObject]));
@@ -394,34 +382,42 @@ fn need_of_command(command: &Command, stated: Option<Action>) -> Requirement<'_>
             let each = versions
                 .iter()
                 .map(|(key, version, _)| Demand::key(bucket, key, &actions).of(VersionSelector::Version(*version)));
-            each.chain(bypass.then(|| Demand::configure(bucket, ADMIN))).collect()
+            let tests = versions.iter().filter_map(|(key, version, condition)| {
+                Demand::test(bucket, key, VersionSelector::Version(*version), condition)
+            });
+            each.chain(bypass.then(|| Demand::configure(bucket, ADMIN))).chain(tests).collect()
         }
         // To take a hold off is to be able to remove what it holds.
         Command::SetLock { path, version, bypass, change } => {
             let actions = match change {
                 LockChange::LegalHold(_) => vec![Action::PutObjectLegalHold],
-                _ => with_bypass(Action::PutObjectRetention, *bypass),
+                LockChange::Retention(_) => with_bypass(Action::PutObjectRetention, *bypass),
             };
             let frees = *bypass || *change == LockChange::LegalHold(false);
             let lock = Demand::file(path, &actions).of(*version);
             [lock].into_iter().chain(frees.then(|| Demand::configure(&path.bucket, ADMIN))).collect()
         }
         Command::CopyFile(copy) => {
-            let CopyFile { from, from_version, to, attributes, .. } = &**copy;
+            let CopyFile { from, from_version, to, attributes, condition, .. } = &**copy;
             let carry = attributes.is_none().then(|| Demand::carry(from, *from_version, &to.bucket, &to.key));
             let both = [Demand::read(from, *from_version), Demand::write(to, attributes.as_ref())];
             let list = Demand::list_acl(to, attributes.as_ref());
-            both.into_iter().chain(carry.into_iter().flatten()).chain(list).collect()
+            both.into_iter()
+                .chain(carry.into_iter().flatten())
+                .chain(list)
+                .chain(Demand::test_current(to, condition))
+                .collect()
         }
-        Command::RenameFile { from, to, .. } => {
+        Command::RenameFile { from, to, condition, .. } => {
             let [get, put] = Demand::carry(from, VersionSelector::Current, &from.bucket, to);
-            vec![
+            let always = [
                 Demand::read(from, VersionSelector::Current),
                 Demand::file(from, &[Action::DeleteObject]),
                 Demand::key(&from.bucket, to, &[Action::PutObject]),
                 get,
                 put,
-            ]
+            ];
+            always.into_iter().chain(Demand::test(&from.bucket, to, VersionSelector::Current, condition)).collect()
         }
         // More of them are refused whatever they are.
         Command::AtomicBatch { bucket, changes } => {
@@ -441,15 +437,19 @@ fn need_of_command(command: &Command, stated: Option<Action>) -> Requirement<'_>
         }
         // A staged upload belongs to its creator; that is checked with the upload itself.
         Command::AppendSegment { .. } | Command::AbortStaging { .. } => return Requirement::Session,
-        Command::BeginMultipart { path, attributes, .. } => {
+        Command::BeginMultipart { path, attributes, condition, .. } => {
             let write = Demand::write(path, Some(attributes));
-            [write].into_iter().chain(Demand::list_acl(path, Some(attributes))).collect()
+            let acl = Demand::list_acl(path, Some(attributes));
+            [write].into_iter().chain(acl).chain(Demand::test_current(path, condition)).collect()
         }
         Command::CommitPart(part) => vec![Demand::write(&part.upload.path, None)],
         Command::CopyPart { upload, from, from_version, .. } => {
             vec![Demand::read(from, *from_version), Demand::write(&upload.path, None)]
         }
-        Command::CompleteMultipart(complete) => vec![Demand::write(&complete.upload.path, None)],
+        Command::CompleteMultipart(complete) => {
+            let path = &complete.upload.path;
+            [Demand::write(path, None)].into_iter().chain(Demand::test_current(path, &complete.condition)).collect()
+        }
         Command::AbortMultipart { upload } => {
             vec![Demand::file(&upload.path, &[Action::AbortMultipartUpload])]
         }

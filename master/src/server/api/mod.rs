@@ -23,6 +23,7 @@ mod metrics;
 mod nodes;
 mod old_store;
 mod past;
+mod payload;
 mod policy;
 mod policy_actions;
 mod request;
@@ -55,6 +56,7 @@ use cairn_common::wire::master::{
     UndoHistoryPage,
 };
 use nodes::NewKey;
+use payload::Payload;
 use policy::{AccessQuery, Grounds};
 use request::Request;
 
@@ -161,7 +163,8 @@ impl MasterServer {
             return None;
         }
         let judgement = self.authorize(caller, actor, context, request).ok()?;
-        let may = self.check_owner(caller, place.session).is_ok() && self.check_encryption(caller, command).is_ok();
+        let may = self.check_owner(caller, place.session).is_ok()
+            && self.check_encryption(caller, &Payload::of(command)).is_ok();
         may.then_some(judgement)
     }
 

@@ -1,7 +1,7 @@
 //! Authorizes a request: each of its actions is evaluated by [`authorize`], with the bucket's rules and the request's context. A policy that
 //! can no longer be parsed denies everything except changing it.
 
-use super::access::{Demand, Instead, Requirement, forks, makes_bucket, need};
+use super::access::{Demand, Instead, Listing, Requirement, forks, makes_bucket, need};
 use super::policy_actions::{condition_values, facts_of};
 use super::request::Request;
 use crate::query::{self, QueryError};
@@ -79,8 +79,8 @@ pub(super) struct Grounds {
 }
 
 impl Grounds {
-    fn context(&mut self, question: AccessQuery<'_>) -> &mut Context {
-        self.context.get_or_insert_with(|| Context::new(condition_values(question.request, question.asking)))
+    fn context(&mut self, question: AccessQuery<'_>, listing: Option<Listing<'_>>) -> &mut Context {
+        self.context.get_or_insert_with(|| Context::new(condition_values(listing, question.asking)))
     }
 }
 
@@ -277,7 +277,7 @@ impl MasterServer {
         let context: &Context = match rules.and_then(|rules| rules.policy.as_ref()) {
             None => &nothing,
             Some(_) if matches!(question.request, MasterRequest::CheckAccess { .. }) => {
-                let context = grounds.context(question);
+                let context = grounds.context(question, demand.listing);
                 context.is_early = true;
                 context
             }
@@ -287,7 +287,7 @@ impl MasterServer {
                     _ => None,
                 };
                 let labels = path.map(|path| self.labels(&path, version, &mut grounds.seen)).transpose()?;
-                let context = grounds.context(question);
+                let context = grounds.context(question, demand.listing);
                 context.next_object();
                 context.learn(facts_of(question.request, version));
                 let labels = labels.into_iter().flatten();
@@ -359,7 +359,7 @@ fn shown<T: Default>(may: bool, value: T) -> T {
 /// Whether a bucket's own rules let the caller fork it. A fork has no policy, so what this one denies could be seen there.
 fn may_fork(question: AccessQuery<'_>, rules: Option<&Rules>, grounds: &mut Grounds) -> bool {
     let Some(policy) = rules.and_then(|rules| rules.policy.as_ref()) else { return true };
-    let context = grounds.context(question);
+    let context = grounds.context(question, None);
     let denied = FORK_ALL.iter().any(|action| policy.may_deny(question.who, *action, context));
     question.who.has_everywhere(|rights| rights.admin) && !denied
 }

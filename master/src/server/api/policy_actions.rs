@@ -1,10 +1,11 @@
 //! Requests in policy terms: their actions and their condition values.
 
-use cairn_common::bucket::{BucketChange, Tags};
+use super::access::Listing;
+use super::payload::Payload;
+use cairn_common::bucket::BucketChange;
 use cairn_common::file::Attributes;
 use cairn_common::policy::{Action, ConditionKey, Level};
 use cairn_common::version::VersionSelector;
-use cairn_common::wire::command::Command;
 use cairn_common::wire::master::{MasterRequest, RequestContext, Right};
 use std::collections::BTreeMap;
 
@@ -69,24 +70,18 @@ pub(super) fn looks_at_object(action: Action) -> bool {
 }
 
 /// What is known about a request. What it does counts, whatever a gateway read in an address.
-pub(super) fn condition_values(request: &MasterRequest, asking: &RequestContext) -> BTreeMap<ConditionKey, String> {
+pub(super) fn condition_values(
+    listing: Option<Listing<'_>>,
+    asking: &RequestContext,
+) -> BTreeMap<ConditionKey, String> {
     let mut facts: BTreeMap<ConditionKey, String> = asking.facts.iter().cloned().collect();
-    let listed = match request {
-        MasterRequest::List(list) => Some((&list.prefix, &list.delimiter)),
-        MasterRequest::ListVersions(list) => Some((&list.prefix, &list.delimiter)),
-        MasterRequest::Uploads { prefix, delimiter, .. } => Some((prefix, delimiter)),
-        MasterRequest::Changes { prefix, .. }
-        | MasterRequest::UndoHistory { prefix, .. }
-        | MasterRequest::Events { prefix, .. } => Some((prefix, &None)),
-        _ => None,
-    };
-    if let Some((prefix, delimiter)) = listed {
+    if let Some(Listing { prefix, delimiter }) = listing {
         // Of a request of S3 the gateway knows whether there was such a parameter at all.
         if asking.action.is_none() || !prefix.is_empty() || facts.contains_key(&ConditionKey::Prefix) {
-            facts.insert(ConditionKey::Prefix, prefix.clone());
+            facts.insert(ConditionKey::Prefix, prefix.to_owned());
         }
         facts.retain(|fact, value| *fact != ConditionKey::Delimiter || value.is_empty());
-        facts.extend(delimiter.iter().map(|delimiter| (ConditionKey::Delimiter, delimiter.clone())));
+        facts.extend(delimiter.map(|delimiter| (ConditionKey::Delimiter, delimiter.to_owned())));
     }
     facts
 }
@@ -98,19 +93,9 @@ pub(super) fn facts_of(request: &MasterRequest, version: VersionSelector) -> Vec
         VersionSelector::Current | VersionSelector::AsOf(_) => None,
     };
     let tags = match request {
-        MasterRequest::Write { command, .. } => labels(command),
+        MasterRequest::Write { command, .. } => Payload::of(command).tags,
         _ => None,
     };
     let tags = tags.into_iter().flatten().map(|(name, value)| (ConditionKey::RequestTag(name.clone()), value.clone()));
     version.into_iter().chain(tags).collect()
-}
-
-fn labels(command: &Command) -> Option<&Tags> {
-    match command {
-        Command::CommitFile(commit) => Some(&commit.attributes.tags),
-        Command::SetTags { tags, .. } => Some(tags),
-        Command::BeginMultipart { attributes, .. } => Some(&attributes.tags),
-        Command::CopyFile(copy) => copy.attributes.as_ref().map(|attributes| &attributes.tags),
-        _ => None,
-    }
 }

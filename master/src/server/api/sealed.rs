@@ -4,6 +4,7 @@
 //! APIs present no such key. They see of a file under a customer's key only what a listing shows, and cannot copy it elsewhere; a file under
 //! a named key requires an authenticated caller.
 
+use super::payload::Payload;
 use super::request::Request;
 use crate::query::{self, QueryError};
 use crate::server::MasterServer;
@@ -11,7 +12,7 @@ use cairn_common::encryption::{GatewayKey, KeyHolder};
 use cairn_common::file::{Attributes, Condition, FileInfo};
 use cairn_common::name::FilePath;
 use cairn_common::version::VersionSelector;
-use cairn_common::wire::command::{BatchItem, Command, Refusal};
+use cairn_common::wire::command::Refusal;
 use cairn_common::wire::master::{Caller, MasterError, MasterReply, ReadOutcome};
 
 /// A reply, reduced to what the caller may see.
@@ -49,20 +50,12 @@ fn holder(info: &FileInfo) -> Option<&KeyHolder> {
 }
 
 impl MasterServer {
-    /// Refuses copies of files that are under customer keys. A restore in place is no copy.
-    pub(super) fn check_copies(&self, request: &Request<'_>, command: &Command) -> Result<(), MasterError> {
+    /// Refuses copies of files that are under customer keys.
+    pub(super) fn check_copies(&self, request: &Request<'_>, payload: &Payload<'_>) -> Result<(), MasterError> {
         if request.context.action.is_some() {
             return Ok(());
         }
-        match command {
-            Command::CopyFile(copy) if copy.from != copy.to => self.check_copy(&copy.from, copy.from_version),
-            Command::CopyPart { from, from_version, .. } => self.check_copy(from, (*from_version).into()),
-            Command::AtomicBatch { changes, .. } => changes.iter().try_for_each(|change| match change {
-                BatchItem::Copy { from, .. } => self.check_copy(from, VersionSelector::Current),
-                _ => Ok(()),
-            }),
-            _ => Ok(()),
-        }
+        payload.sources.iter().try_for_each(|(from, version)| self.check_copy(from, *version))
     }
 
     fn check_copy(&self, from: &FilePath, version: VersionSelector) -> Result<(), MasterError> {

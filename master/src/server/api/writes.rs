@@ -1,5 +1,6 @@
 //! Commands from outside: completed with what only a master knows, checked for what the log must be able to trust, proposed.
 
+use super::payload::Payload;
 use super::request::Request;
 use crate::server::MasterServer;
 use cairn_common::auth::Receipt;
@@ -13,9 +14,7 @@ use cairn_common::net::handshake::PeerCredential;
 use cairn_common::policy::Principal;
 use cairn_common::wire;
 use cairn_common::wire::chunk::ChunkService as _;
-use cairn_common::wire::command::{
-    ChunkReceipts, Command, CommandOutput, ImportedChange, NewContent, Refusal, SessionSequence,
-};
+use cairn_common::wire::command::{ChunkReceipts, Command, CommandOutput, Refusal, SessionSequence};
 use cairn_common::wire::master::{Caller, MasterError};
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
@@ -51,12 +50,11 @@ impl MasterServer {
             // As long as a master may not know such commands, what takes a change back is one like any other.
             command = back.to_command();
         }
-        self.check_encryption(request.caller, &command)?;
-        self.check_copies(request, &command)?;
-        self.check_acl(&command)?;
-        if let Command::ImportFile(import) = &command {
-            self.check_acl(&import.to_command())?;
-        }
+        let payload = Payload::of(&command);
+        self.check_encryption(request.caller, &payload)?;
+        self.check_copies(request, &payload)?;
+        self.check_acl(&command, &payload)?;
+        self.check_receipts(request, payload.receipts)?;
         if let Command::AtomicBatch { .. } = &command
             && wire::encode(&command).len() > CHANGES_MAX_BYTES
         {
@@ -69,39 +67,28 @@ impl MasterServer {
                 *tenant = owner_of(name, request.principal)?;
             }
             Command::SetBucket { name, change } => self.check_settings(request, name, change)?,
-            Command::CommitFile(commit) => self.check_content(request, &commit.content)?,
-            Command::ImportFile(import) => {
-                if let ImportedChange::Commit(commit) = &import.change {
-                    self.check_content(request, &commit.content)?;
-                }
-            }
-            Command::CommitPart(part) => self.check_content(request, &part.content)?,
-            Command::AppendSegment { receipts, .. } => self.check_receipts(request, receipts)?,
             Command::Boot { node, .. } => self.check_not_running(*node).await?,
             _ => {}
         }
         self.execute_in(request, session, command).await
     }
 
-    /// Only gateways say that bytes are encrypted.
-    pub(super) fn check_encryption(&self, caller: &Caller, command: &Command) -> Result<(), MasterError> {
-        if !states_encryption(command) || self.is_gateway(caller)? {
+    /// Only gateways say that bytes are encrypted. Claimed of plaintext, that would get it past a bucket that encrypts; claimed of stolen
+    /// bytes, with their stolen sealed key, it would make gateways decrypt them.
+    pub(super) fn check_encryption(&self, caller: &Caller, payload: &Payload<'_>) -> Result<(), MasterError> {
+        if !payload.is_encrypted || self.is_gateway(caller)? {
             return Ok(());
         }
         let reason = "only gateways encrypt, and say how: send the file through one";
         Err(MasterError::BadRequest(reason.to_owned()))
     }
 
-    fn check_content(&self, request: &Request<'_>, content: &NewContent) -> Result<(), MasterError> {
-        match content {
-            NewContent::Inline(_) => Ok(()),
-            NewContent::Chunks(chunks) => self.check_receipts(request, &chunks.receipts),
-        }
-    }
-
     /// Proofs are checked here, once; whether a receipt counts is decided from the state, by every master alike. A caller that may not
     /// reference a chunk by name must bring receipts for it, whether it exists or not.
     fn check_receipts(&self, request: &Request<'_>, chunks: &[ChunkReceipts]) -> Result<(), MasterError> {
+        if chunks.is_empty() {
+            return Ok(());
+        }
         let mut unproven: Vec<ChunkAddress> = Vec::new();
         for chunk in chunks.iter().filter(|chunk| chunk.receipts.is_empty()) {
             if !self.has_by_name(request, chunk.address.domain)? {
@@ -152,18 +139,6 @@ impl MasterServer {
             answer = node.whoami() => answer.ok(),
             () = self.clock.sleep(WHOAMI_PATIENCE) => None,
         }
-    }
-}
-
-/// Whether a command claims that bytes are encrypted. Claimed of plaintext, that would get it past a bucket that encrypts; claimed of stolen
-/// bytes, with their stolen sealed key, it would make gateways decrypt them. A copy can only claim what is true of its source.
-fn states_encryption(command: &Command) -> bool {
-    match command {
-        Command::CommitFile(commit) => commit.attributes.encryption.is_some(),
-        Command::BeginMultipart { attributes, .. } => attributes.encryption.is_some(),
-        Command::CommitPart(part) => part.salt.is_some(),
-        Command::ImportFile(import) => states_encryption(&import.to_command()),
-        _ => false,
     }
 }
 
