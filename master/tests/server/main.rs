@@ -32,7 +32,8 @@ use cairn_common::wire::command::{
 };
 use cairn_common::wire::frame::Service;
 use cairn_common::wire::master::{
-    Actor, Caller, FileContent, GetRange, Master as _, MasterCall, MasterError, MasterReply, MasterRequest, ReadOutcome,
+    Actor, Call as _, Caller, FileContent, GetRange, Master as _, MasterCall, MasterError, MasterReply, MasterRequest,
+    ReadOutcome, call,
 };
 use cairn_common::wire::{decode, encode};
 use cairn_master::{Bootstrap, MasterConfig, MasterFrames, MasterSeams, MasterServer, RoomPolicy};
@@ -298,6 +299,33 @@ async fn only_gateways_say_that_something_is_encrypted() {
         let (actor, request) = (Some(Actor::Key(ADMIN.to_owned())), MasterRequest::Write { session, command });
         server.call(&gateway, MasterCall { actor, request }).await.unwrap();
     }
+    server.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_reply_shows_the_attributes_of_a_file_under_a_customers_key() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = start(folder.path()).await;
+    Talk::open(&server, admin()).await.say(bucket("photos")).await.unwrap();
+    let path = FilePath::new("photos", "x").unwrap();
+    let encryption =
+        Some(Encryption { holder: KeyHolder::Customer, sealed_key: vec![1; SEALED_BYTES], salt: StreamSalt([1; 16]) });
+    let hidden = Attributes { encryption, ..Attributes::default() };
+    let Command::CommitFile(mut stored) = commit(&path, b"ciphertext") else { panic!() };
+    stored.attributes = Attributes { tags: [("patient".to_owned(), "ada".to_owned())].into(), ..hidden.clone() };
+    let gateway = Caller::Node(NodeId(1));
+    let session = Talk::open(&server, gateway.clone()).await.session;
+    let session = Some(SessionSequence { session, sequence: 1, lowest: 1 });
+    let request = MasterRequest::Write { session, command: Command::CommitFile(stored) };
+    server.call(&gateway, MasterCall { actor: Some(Actor::Key(ADMIN.to_owned())), request }).await.unwrap();
+
+    let (master, version) = (server.as_ref(), VersionSelector::Current);
+    let stat = call::Stat { path: path.clone(), version, condition: Condition::default() };
+    assert_eq!(stat.send(master, &admin()).await.unwrap().into_info().attributes, hidden);
+    let locate = call::LocateChunks { path: path.clone(), version, offset: 0 };
+    assert_eq!(locate.send(master, &admin()).await.unwrap().info.attributes, hidden);
+    let parts = call::FileParts { path, version: None, after: 0, limit: 1 };
+    assert_eq!(parts.send(master, &admin()).await.unwrap().info.attributes, hidden);
     server.stop().await;
 }
 

@@ -9,7 +9,7 @@ use super::request::Request;
 use crate::query::{self, QueryError};
 use crate::server::MasterServer;
 use cairn_common::encryption::{GatewayKey, KeyHolder};
-use cairn_common::file::{Attributes, Condition, FileInfo};
+use cairn_common::file::{Attributes, Condition, FileInfo, PartChecksums};
 use cairn_common::name::FilePath;
 use cairn_common::version::VersionSelector;
 use cairn_common::wire::command::Refusal;
@@ -17,31 +17,91 @@ use cairn_common::wire::master::{Caller, MasterError, MasterReply, ReadOutcome};
 
 /// A reply, reduced to what the caller may see.
 pub(super) fn shown(request: &Request<'_>, mut reply: MasterReply) -> Result<MasterReply, MasterError> {
-    let info = match &mut reply {
-        _ if request.context.action.is_some() => None,
-        MasterReply::File(found) => match &mut **found {
-            ReadOutcome::Here(info) => Some(info),
-            ReadOutcome::NotModified(info) => Some(&mut **info),
-        },
-        MasterReply::Opened(found) => match &mut **found {
-            ReadOutcome::Here(opened) => Some(&mut opened.info),
-            ReadOutcome::NotModified(info) => Some(&mut **info),
-        },
-        MasterReply::ChunkLocations(page) => Some(&mut page.info),
-        _ => None,
-    };
-    match info.as_deref().and_then(holder) {
+    if request.context.action.is_some() {
+        return Ok(reply);
+    }
+    let Some((info, sums)) = version_in(&mut reply) else { return Ok(reply) };
+    match holder(info) {
         Some(KeyHolder::Gateways(GatewayKey::Named(_))) if request.principal.user == Caller::Anonymous => {
-            Err(MasterError::Denied)
+            return Err(MasterError::Denied);
         }
         Some(KeyHolder::Customer) => {
-            if let Some(info) = info {
-                let encryption = info.attributes.encryption.take();
-                info.attributes = Attributes { encryption, ..Attributes::default() };
+            info.attributes = Attributes { encryption: info.attributes.encryption.take(), ..Attributes::default() };
+            if let Some(sums) = sums {
+                *sums = None;
             }
-            Ok(reply)
         }
-        _ => Ok(reply),
+        Some(KeyHolder::Gateways(_)) | None => {}
+    }
+    Ok(reply)
+}
+
+/// The version that a reply describes, and the checksums of its parts.
+#[deny(clippy::wildcard_enum_match_arm)]
+fn version_in(reply: &mut MasterReply) -> Option<(&mut FileInfo, Option<&mut Option<PartChecksums>>)> {
+    match reply {
+        MasterReply::File(found) => match &mut **found {
+            ReadOutcome::Here(info) => Some((info, None)),
+            ReadOutcome::NotModified(info) => Some((info, None)),
+        },
+        MasterReply::Opened(found) => match &mut **found {
+            ReadOutcome::Here(opened) => Some((&mut opened.info, Some(&mut opened.parts.sums))),
+            ReadOutcome::NotModified(info) => Some((info, None)),
+        },
+        MasterReply::ChunkLocations(page) => Some((&mut page.info, None)),
+        MasterReply::FileParts(page) => Some((&mut page.info, Some(&mut page.sums))),
+        MasterReply::Done(_)
+        | MasterReply::Membership(_)
+        | MasterReply::WriteTokens { .. }
+        | MasterReply::Bucket(_)
+        | MasterReply::Buckets(_)
+        | MasterReply::Page(_)
+        | MasterReply::ReadTokens(_)
+        | MasterReply::Listed(_)
+        | MasterReply::Parts(_)
+        | MasterReply::Uploads(_)
+        | MasterReply::Credential(_)
+        | MasterReply::NewKey { .. }
+        | MasterReply::Keys(_)
+        | MasterReply::JoinToken(_)
+        | MasterReply::Joined(_)
+        | MasterReply::HeartbeatAck { .. }
+        | MasterReply::Status(_)
+        | MasterReply::Certificate { .. }
+        | MasterReply::Masters(_)
+        | MasterReply::Compared(_)
+        | MasterReply::References(_)
+        | MasterReply::Placement(_)
+        | MasterReply::Audited(_)
+        | MasterReply::BackupBegun { .. }
+        | MasterReply::BackupPage(_)
+        | MasterReply::Cors(_)
+        | MasterReply::Versions(_)
+        | MasterReply::Policy(_)
+        | MasterReply::Allowed(_)
+        | MasterReply::Encryption(_)
+        | MasterReply::Sealed(_)
+        | MasterReply::Lifecycle(_)
+        | MasterReply::Snapshots(_)
+        | MasterReply::Changes(_)
+        | MasterReply::Events(_)
+        | MasterReply::Webhooks(_)
+        | MasterReply::Website(_)
+        | MasterReply::CertificateNames(_)
+        | MasterReply::ClusterKey(_)
+        | MasterReply::NodeKeys(_)
+        | MasterReply::Metrics(_)
+        | MasterReply::UndoHistory(_)
+        | MasterReply::BucketAccess(_)
+        | MasterReply::Logging { .. }
+        | MasterReply::Released(_)
+        | MasterReply::KeptHistory(_)
+        | MasterReply::Detailed(_)
+        | MasterReply::Upgrade(_)
+        | MasterReply::ByAcl(_)
+        | MasterReply::OldStore { .. }
+        | MasterReply::ChangedNames(_)
+        | MasterReply::ImportJobs(_) => None,
     }
 }
 
