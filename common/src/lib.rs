@@ -32,6 +32,7 @@ mod old_names;
 pub mod old_store;
 pub mod policy;
 pub mod quorum;
+pub mod remedy;
 pub mod ring;
 pub mod seam;
 #[cfg(any(test, feature = "sim"))]

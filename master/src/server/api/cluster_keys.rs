@@ -15,6 +15,7 @@ use crate::store::key::ClusterKeysRow;
 use cairn_common::ids::NodeId;
 use cairn_common::limits::{KEY_OVERLAP_MS, KEY_SETTLE_MS, RESEALED_MAX};
 use cairn_common::membership::NodeState;
+use cairn_common::remedy::RETIRE_NOW_TEXT;
 use cairn_common::wire::command::{Command, Refusal, ResealedSecret, SecretChange};
 use cairn_common::wire::master::{Caller, ClusterKeyStatus, MasterError, MasterReply, NodeKeys};
 
@@ -89,7 +90,7 @@ impl MasterServer {
         if age_ms < KEY_OVERLAP_MS && !now {
             let hours = (KEY_OVERLAP_MS - age_ms).div_ceil(3_600_000);
             return Err(refused(format!(
-                "downloads and uploads that began before the next key existed may continue for {hours} more hours. To have them fail, give --now"
+                "downloads and uploads that began before the next key existed may continue for {hours} more hours{RETIRE_NOW_TEXT}"
             )));
         }
         if !request.dry_run {

@@ -6,6 +6,7 @@ use crate::query;
 use crate::server::MasterServer;
 use cairn_common::ids::{Epoch, NodeId};
 use cairn_common::membership::NodeState;
+use cairn_common::remedy::FORCE_REMOVAL_TEXT;
 use cairn_common::wire::command::{Command, Refusal};
 use cairn_common::wire::master::{MasterError, MasterReply};
 use std::sync::PoisonError;
@@ -53,8 +54,8 @@ impl MasterServer {
         let was_needed = known.roles.chunkserver && known.state == NodeState::Draining;
         if was_needed && !force && (!emptied || members.membership.rings.len() > 1) {
             let reason = "the node may hold chunks that others still have to fetch: wait until `cairn admin status` says that it is \
-                          drained, or give --force if it will never return";
-            return Err(Refusal::Invalid(reason.to_owned()).into());
+                          drained";
+            return Err(Refusal::Invalid(format!("{reason}{FORCE_REMOVAL_TEXT}")).into());
         }
         self.execute_for(request, Command::RemoveNode { node }).await.map(MasterReply::Done)
     }
