@@ -1,10 +1,13 @@
 //! Errors for users and scripts: what happened, to which path, what to do next, and the exit code.
 
 use crate::address::Remote;
+use crate::remedy;
+use cairn_admin::{AdminError, Missing};
 use cairn_client::settings::SettingsError;
 use cairn_client::{ConnectError, Error, GetError, PutError};
 use cairn_common::error::ErrorKind;
 use cairn_common::name::{BucketName, NameError};
+use cairn_common::remedy::explain;
 use cairn_common::wire::command::Refusal;
 use cairn_common::wire::master::MasterError;
 use std::fmt;
@@ -191,7 +194,23 @@ impl From<MasterError> for Failure {
         };
         // What its kind suggests is about files.
         let general = failure.advice.filter(|_| error.kind().is_retryable() || error.kind() == ErrorKind::Bug);
-        Failure { exit, advice: advice_on(refusal).or(general), is_about_key: false, ..failure }
+        let (message, remedy) = explain(refusal);
+        let advice = remedy.as_ref().map(remedy::advice).or_else(|| advice_on(refusal)).or(general);
+        Failure { exit, message, advice, is_about_key: false, ..failure }
+    }
+}
+
+impl From<AdminError> for Failure {
+    fn from(error: AdminError) -> Failure {
+        let (message, advice) = (error.to_string(), error.remedy().as_ref().map(remedy::advice));
+        let (exit, path) = match error {
+            AdminError::Invalid(_) | AdminError::Blocked { .. } => (Exit::Usage, None),
+            AdminError::NotFound(Missing::Node(node)) => (Exit::NotFound, Some(node)),
+            AdminError::NotFound(_) => (Exit::NotFound, None),
+            AdminError::OldMasters { .. } => (Exit::Unsupported, None),
+            AdminError::Master(error) => return error.into(),
+        };
+        Failure { path, advice, ..Failure::new(exit, message) }
     }
 }
 
@@ -225,18 +244,6 @@ fn advice_on(refusal: &Refusal) -> Option<String> {
         Refusal::Locked { .. } => "check the current state (cairn stat), then decide",
         Refusal::QuotaBytes { .. } | Refusal::QuotaFiles { .. } => SEE_QUOTA,
         Refusal::NoSuchUpload(_) => "see which there are: cairn uploads ls",
-        Refusal::NodeExists(name) => {
-            return Some(format!(
-                "if this one takes its place: cairn admin node replace {name}; else give this one another --name"
-            ));
-        }
-        Refusal::NoSuchNode(_) | Refusal::NodeInRing(_) | Refusal::NoSuchVolume { .. } => {
-            "see the nodes: cairn admin status"
-        }
-        Refusal::TooFewNodes { .. } => "add a node first: cairn admin join-token create",
-        Refusal::TooManyEpochs => "see how far it is: cairn admin rebalance status",
-        Refusal::BadJoinToken => "make another: cairn admin join-token create",
-        Refusal::NoSuchKey(_) | Refusal::KeyExists(_) => "see which there are: cairn admin key ls",
         Refusal::BucketChanged(_) | Refusal::RulesChanged => "repeat the command",
         other if other.missing().is_some() => "list what exists: cairn ls",
         _ => return None,
@@ -356,6 +363,14 @@ mod tests {
         );
         let failure = Failure::from(MasterError::Refused(Refusal::Unsupported("across buckets".to_owned())));
         assert_eq!(failure.exit, Exit::Unsupported);
+    }
+
+    #[test]
+    fn a_remedy_in_the_text_of_a_master_becomes_advice() {
+        let refusal = Refusal::Invalid("wait, or give --force if it will never come back".to_owned());
+        let failure = Failure::from(AdminError::Master(refusal.into()));
+        assert_eq!(failure.exit, Exit::Usage);
+        assert_eq!(failure.to_string(), "wait\n  if the node will never return, give --force");
     }
 
     #[test]

@@ -27,6 +27,7 @@ mod profile;
 mod progress;
 #[cfg(test)]
 mod reference;
+mod remedy;
 mod route;
 mod run;
 mod s3_client;

@@ -1,6 +1,6 @@
 //! How sizes, times and names are shown, and how modification times are stored.
 
-pub(crate) use cairn_gateway::admin::moment;
+pub(crate) use cairn_admin::moment;
 use std::fmt::Write as _;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 

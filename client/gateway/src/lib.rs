@@ -27,7 +27,6 @@
 //! and [`native`](Gateway::native_router), which [websites](Gateway::website_router) are read with; every bound is in `limits`. docs/s3.md and docs/http-api.md say what clients see.
 
 mod access_log;
-pub mod admin;
 mod bucket_cache;
 mod bucket_log;
 mod checksum;

@@ -2,10 +2,10 @@
 
 use super::sign::Signer;
 use super::{SECRET, TestGateway};
+use cairn_admin::grants::parse_grant;
 use cairn_client::NewAccessKey;
 use cairn_common::ids::TenantId;
 use cairn_common::seam::Clock as _;
-use cairn_gateway::admin::parse_grant;
 use std::time::Duration;
 
 /// A key to be made by [`TestGateway::add_key`].

@@ -5,7 +5,7 @@ use crate::limits::JSON_MAX_BYTES;
 use crate::upload::IncomingBody;
 use axum::body::Body;
 use axum::response::{IntoResponse as _, Response};
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use cairn_common::ids::Stamp;
 use http::{StatusCode, header};
 use s3s::dto::{Timestamp, TimestampFormat};
@@ -19,7 +19,17 @@ pub(crate) async fn read<T: DeserializeOwned>(body: IncomingBody) -> Outcome<Opt
 }
 
 /// As [`read`], of a document that may be longer or shorter than others, in bytes.
-pub(crate) async fn read_up_to<T: DeserializeOwned>(most: usize, mut body: IncomingBody) -> Outcome<Option<T>> {
+pub(crate) async fn read_up_to<T: DeserializeOwned>(most: usize, body: IncomingBody) -> Outcome<Option<T>> {
+    let document = read_bytes(most, body).await?;
+    if document.is_empty() {
+        return Ok(None);
+    }
+    let parsed = serde_json::from_slice(&document);
+    parsed.map(Some).map_err(|problem| bad_request(format!("The JSON document is not as it should be: {problem}.")))
+}
+
+/// The bytes of a document, of which there may be `most`.
+pub(crate) async fn read_bytes(most: usize, mut body: IncomingBody) -> Outcome<Bytes> {
     let mut document = BytesMut::new();
     while let Some(piece) = body.next().await? {
         if document.len() + piece.len() > most {
@@ -28,11 +38,7 @@ pub(crate) async fn read_up_to<T: DeserializeOwned>(most: usize, mut body: Incom
         }
         document.extend_from_slice(&piece);
     }
-    if document.is_empty() {
-        return Ok(None);
-    }
-    let parsed = serde_json::from_slice(&document);
-    parsed.map(Some).map_err(|problem| bad_request(format!("The JSON document is not as it should be: {problem}.")))
+    Ok(document.freeze())
 }
 
 /// An answer with a document.

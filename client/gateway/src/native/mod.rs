@@ -20,6 +20,7 @@ mod list;
 mod metrics;
 mod openapi;
 mod problem;
+mod remedy;
 mod representation;
 mod resource;
 mod routes;
@@ -187,7 +188,7 @@ async fn dispatch(call: Call, body: IncomingBody, operation: Operation, target: 
         (Operation::DeleteUpload, Resource::Upload(path, upload)) => uploads::delete(call, path, upload).await,
         (Operation::Presign, Resource::Presign) => link::presign(call, body).await,
         (Operation::OpenApi, Resource::OpenApi) => Ok(openapi::answer()),
-        (operation, Resource::Admin(path)) => admin::answer(call, body, operation, path).await,
+        (Operation::Admin(endpoint), Resource::Admin(path)) => admin::answer(call, body, endpoint, path).await,
         (operation, target) => unreachable!("{operation:?} was resolved for {target:?}"),
     }
 }

@@ -97,7 +97,8 @@ mod tests {
             let documented: BTreeSet<&str> = names.into_iter().filter(|name| !EARLY.contains(name)).collect();
             assert_eq!(documented, taken, "parameters of {method} {path}");
         }
-        let all: BTreeSet<&str> = Operation::ALL.iter().map(|operation| operation.name()).collect();
+        let of_admin = cairn_admin::endpoints().map(|endpoint| endpoint.name);
+        let all: BTreeSet<&str> = Operation::ALL.iter().map(|operation| operation.name()).chain(of_admin).collect();
         assert_eq!(seen, all, "operations without documentation");
     }
 

@@ -3,6 +3,7 @@
 //! `type` is a URN that never changes; `detail` says what happened and what to do next. What went wrong inside is logged under
 //! the request's id and never sent.
 
+use super::remedy;
 use crate::access_log::RequestLog;
 use crate::conditions::MalformedTags;
 use crate::copy::CopyError;
@@ -13,10 +14,12 @@ use crate::sse::{KeyError, OpenError};
 use crate::upload::{BodyError, DigestError};
 use axum::body::Body;
 use axum::response::{IntoResponse as _, Response};
+use cairn_admin::AdminError;
 use cairn_client::{Error, GetError, PutError};
 use cairn_common::error::ErrorKind;
 use cairn_common::file::AttributesError;
 use cairn_common::name::NameError;
+use cairn_common::remedy::explain;
 use cairn_common::wire::command::Refusal;
 use cairn_common::wire::master::MasterError;
 use http::{HeaderMap, HeaderValue, StatusCode, header};
@@ -232,6 +235,18 @@ impl From<Error> for Problem {
     }
 }
 
+impl From<AdminError> for Problem {
+    fn from(error: AdminError) -> Problem {
+        let detail = remedy::detail(&error.to_string(), error.remedy());
+        match error {
+            AdminError::Invalid(_) | AdminError::OldMasters { .. } => bad_request(detail),
+            AdminError::NotFound(_) => not_found(detail),
+            AdminError::Blocked { .. } => conflict(detail),
+            AdminError::Master(error) => error.into(),
+        }
+    }
+}
+
 impl From<MasterError> for Problem {
     fn from(problem: MasterError) -> Problem {
         match problem {
@@ -261,6 +276,12 @@ impl From<MasterError> for Problem {
             }
         }
     }
+}
+
+/// The refusal with its remedy, if it has one.
+fn explained(refusal: &Refusal) -> String {
+    let (message, remedy) = explain(refusal);
+    remedy::detail(&message, remedy)
 }
 
 impl From<Refusal> for Problem {
@@ -309,7 +330,7 @@ impl From<Refusal> for Problem {
             Refusal::ConditionFailed { .. } | Refusal::BucketChanged(_) => precondition_failed(),
             Refusal::BadAttributes(problem) => problem.into(),
             Refusal::Unsupported(_) | Refusal::Invalid(_) | Refusal::InvalidRange { .. } => {
-                bad_request(format!("{refusal}."))
+                bad_request(explained(&refusal))
             }
             Refusal::NoSuchUpload(_) => Problem::new(
                 StatusCode::NOT_FOUND,
@@ -361,11 +382,12 @@ impl From<Refusal> for Problem {
             Refusal::NoSuchNode(_)
             | Refusal::NoSuchVolume { .. }
             | Refusal::NoSuchKey(_)
-            | Refusal::NoSuchWebhook(_) => not_found(format!("{refusal}.")),
-            Refusal::TooFewNodes { .. } => conflict(format!("{refusal}. Add a node first.")),
-            Refusal::KeyExists(_) | Refusal::NodeInRing(_) | Refusal::WebhookInUse { .. } | Refusal::TooManyEpochs => {
-                conflict(format!("{refusal}."))
-            }
+            | Refusal::NoSuchWebhook(_) => not_found(explained(&refusal)),
+            Refusal::TooFewNodes { .. }
+            | Refusal::KeyExists(_)
+            | Refusal::NodeInRing(_)
+            | Refusal::WebhookInUse { .. }
+            | Refusal::TooManyEpochs => conflict(explained(&refusal)),
             // None of these is an answer to anything this API asks.
             Refusal::SourceInline(_)
             | Refusal::InvalidPart(_)

@@ -1,9 +1,10 @@
 //! The routes: a method and a resource make an operation, with the parameters it takes and the rights it needs.
 
-use super::admin;
 use super::problem::{Outcome, Problem, bad_request};
 use super::resource::{Query, Resource};
+use cairn_admin::operation::{self as admin, Endpoint};
 use http::{HeaderMap, Method, StatusCode, header};
+use std::borrow::Cow;
 
 /// Makes the list of operations, each under its name in logs and metrics.
 macro_rules! operations {
@@ -11,17 +12,21 @@ macro_rules! operations {
         /// An operation of the API.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub(crate) enum Operation {
-            $($name),*
+            $($name,)*
+            /// One below `/v1/admin`.
+            Admin(&'static Endpoint),
         }
 
         impl Operation {
+            /// All but those of administration.
             #[cfg(test)]
             pub(crate) const ALL: &[Operation] = &[$(Operation::$name),*];
 
             /// Its name, in logs and metrics.
             pub(crate) fn name(self) -> &'static str {
                 match self {
-                    $(Operation::$name => stringify!($name)),*
+                    $(Operation::$name => stringify!($name),)*
+                    Operation::Admin(endpoint) => endpoint.name,
                 }
             }
         }
@@ -32,10 +37,6 @@ operations! {
     PutFile GetFile HeadFile DeleteFile CopyFile MoveFile WhereFile ListFiles ListBuckets GetBucket PutBucket
     PatchBucket DeleteBucket ListEvents Commit ListSnapshots MakeSnapshot RemoveSnapshot Status
     UploadOptions CreateUpload HeadUpload AppendUpload DeleteUpload Presign OpenApi
-    GetCluster ListNodes GetNode PatchNode DeleteNode ListDisks GetDisk PatchDisk ListKeys CreateKey GetKey DeleteKey
-    CreateJoinToken ListMasters PatchMasters AddMaster RemoveMaster GetRebalance PatchRebalance ListWebhooks GetWebhook
-    PutWebhook DeleteWebhook GetCollection PatchCollection RunCollection DeleteHold ListCertificates ApproveCertificate
-    Audit GetClusterKey RotateClusterKey RetireClusterKey Backup ReplaceNode GetUpgrade PatchUpgrade FinishUpgrade
 }
 
 /// What an operation needs.
@@ -88,24 +89,17 @@ impl Operation {
             | Operation::DeleteBucket
             | Operation::MakeSnapshot
             | Operation::RemoveSnapshot => Needs::BucketAdmin,
-            Operation::Status
-            | Operation::GetCluster
-            | Operation::ListNodes
-            | Operation::GetNode
-            | Operation::ListDisks
-            | Operation::GetDisk
-            | Operation::ListMasters
-            | Operation::GetRebalance
-            | Operation::GetCollection
-            | Operation::GetUpgrade => Needs::Monitor,
-            // And all else that is below /v1/admin.
-            _ => Needs::ClusterAdmin,
+            Operation::Status => Needs::Monitor,
+            Operation::Admin(endpoint) => match endpoint.route.needs {
+                admin::Needs::Monitor => Needs::Monitor,
+                admin::Needs::ClusterAdmin => Needs::ClusterAdmin,
+            },
         }
     }
 
     /// Parameters of its query.
-    pub(crate) fn parameters(self) -> &'static [&'static str] {
-        match self {
+    pub(crate) fn parameters(self) -> Cow<'static, [&'static str]> {
+        Cow::Borrowed(match self {
             Operation::GetFile | Operation::HeadFile => &["version", "at"],
             Operation::DeleteFile => &["strict", "version", "now"],
             Operation::CopyFile => &["copy", "at"],
@@ -114,8 +108,9 @@ impl Operation {
             Operation::ListFiles => &["list", "prefix", "delimiter", "limit", "cursor", "at"],
             Operation::ListEvents => &["after", "prefix", "limit"],
             Operation::HeadUpload | Operation::AppendUpload | Operation::DeleteUpload => &["metadata"],
-            _ => admin::parameters(self),
-        }
+            Operation::Admin(endpoint) => return endpoint.route.query_parameters().collect(),
+            _ => &[],
+        })
     }
 }
 
@@ -171,9 +166,9 @@ pub(crate) fn resolve(method: &Method, target: &Resource, query: &Query) -> Outc
         Resource::OpenApi if method == Method::GET => Operation::OpenApi,
         Resource::Status if method == Method::GET => Operation::Status,
         Resource::Status | Resource::OpenApi => return Err(not_allowed("GET")),
-        Resource::Admin(path) => path.resolve(method)?,
+        Resource::Admin(path) => Operation::Admin(path.resolve(method)?),
     };
-    query.only(operation.parameters())?;
+    query.only(&operation.parameters())?;
     Ok(operation)
 }
 
@@ -243,8 +238,7 @@ mod tests {
         for (method, uri, operation) in requests {
             assert_eq!(of(method, uri).unwrap(), operation, "{method} {uri}");
         }
-        // Those of administrators have a table of their own.
-        let known = |operation| admin::is_routed(operation) || requests.iter().any(|(_, _, found)| *found == operation);
+        let known = |operation| requests.iter().any(|(_, _, found)| *found == operation);
         assert!(Operation::ALL.iter().all(|operation| known(*operation)));
     }
 

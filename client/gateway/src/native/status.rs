@@ -3,8 +3,8 @@
 use super::Call;
 use super::json;
 use super::problem::Outcome;
-use crate::admin::role_names;
 use axum::response::Response;
+use cairn_admin::nodes::role_names;
 use cairn_common::membership::Node;
 use cairn_common::wire::master::Status;
 use http::StatusCode;

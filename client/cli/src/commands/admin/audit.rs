@@ -5,12 +5,11 @@ use crate::failure::{Exit, Failure};
 use crate::output::OutputRecord;
 use crate::transfer::Tally;
 use crate::units::{printable, size};
-use cairn_common::ids::{NodeId, Slot};
+use cairn_admin::audit::{AuditRecord, Auditor, Cursor, FindingRecord, UnreferencedRecord};
+use cairn_common::ids::Slot;
 use cairn_common::ring::SLOTS;
-use cairn_common::wire::master::{AuditCursor, AuditFinding};
-use cairn_gateway::admin::{AuditRecord, FindingRecord, UnreferencedRecord};
+use cairn_common::wire::master::AuditCursor;
 use clap::Args;
-use std::collections::BTreeSet;
 
 /// Arguments of `admin audit`.
 #[derive(Args, Debug)]
@@ -73,32 +72,26 @@ impl OutputRecord for AuditRecord {
 /// Runs `admin audit`. Any finding is exit code 9, however many there are.
 pub(super) async fn run(session: &CommandContext, args: AuditArgs) -> Result<Tally, Failure> {
     let client = session.clients.current().await?;
-    let membership = client.status().await?.membership;
-    let mut total = AuditRecord { deep: args.deep, ..AuditRecord::default() };
-    let mut silent: BTreeSet<NodeId> = BTreeSet::new();
-    let (mut mark, mut failed) = (AuditCursor { slot: Slot(args.from), ..AuditCursor::default() }, None);
-    loop {
-        let mut audited = match client.audit(mark, args.deep, args.unreferenced).await {
-            Ok(audited) => audited,
-            Err(error) => {
-                (total.ended_at, failed) = (Some(mark.slot.0), Some(error));
-                break;
-            }
+    let mut auditor = Auditor::begin(&client, args.deep, args.unreferenced).await?;
+    let mut cursor = Cursor(AuditCursor { slot: Slot(args.from), ..AuditCursor::default() });
+    let failed = loop {
+        let batch = match auditor.check(cursor).await {
+            Ok(batch) => batch,
+            Err(error) => break Some(error),
         };
-        // A node that does not answer is one finding, in however many ranges.
-        audited.findings.retain(|finding| !matches!(finding, AuditFinding::Silent(node) if !silent.insert(*node)));
-        for finding in &audited.findings {
-            session.out.record(&FindingRecord::new(&membership, finding))?;
+        for finding in &batch.findings {
+            session.out.record(finding)?;
         }
-        total.add(&audited);
-        for copy in &audited.unreferenced_named {
-            session.out.record(&UnreferencedRecord::new(&membership, copy))?;
+        for replica in &batch.unreferenced {
+            session.out.record(replica)?;
         }
-        match audited.next {
-            Some(next) => mark = next,
-            None => break,
+        match batch.cursor {
+            Some(next) => cursor = next,
+            None => break None,
         }
-    }
+    };
+    let slot = cursor.0.slot.0;
+    let total = AuditRecord { ended_at: failed.is_some().then_some(slot), ..auditor.total };
     session.out.flush()?;
     session.out.facts(&total)?;
     let findings = format!("{} findings", total.findings);
@@ -109,8 +102,8 @@ pub(super) async fn run(session: &CommandContext, args: AuditArgs) -> Result<Tal
         // What was found so far was shown, and is not looked for again.
         Some(error) => {
             let mut failure = Failure::from(error);
-            failure.message = format!("the audit ended at slot {} with {findings}: {}", mark.slot.0, failure.message);
-            Err(failure.advise(format!("continue with `--from {}`", mark.slot.0)))
+            failure.message = format!("the audit ended at slot {slot} with {findings}: {}", failure.message);
+            Err(failure.advise(format!("continue with `--from {slot}`")))
         }
     }
 }

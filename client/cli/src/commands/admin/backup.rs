@@ -7,6 +7,8 @@ use crate::local::{Partial, write_file};
 use crate::output::OutputRecord;
 use crate::transfer::Tally;
 use crate::units::{moment, parse_age, printable, size};
+use cairn_admin::Operation as _;
+use cairn_admin::backup::{self, BegunBackup};
 use cairn_client::{Backup, Client};
 use clap::Args;
 use futures::{StreamExt as _, TryStreamExt as _};
@@ -71,20 +73,20 @@ pub(super) async fn run(session: &CommandContext, args: BackupArgs) -> Result<Ta
 }
 
 async fn fetch(session: &CommandContext, client: &Client, args: &BackupArgs) -> Result<BackupRecord, Failure> {
-    let backup = client.begin_backup().await?;
+    let BegunBackup { backup, hold } = backup::Backup { hold: args.hold }.run(client).await?;
     let header = backup.header().clone();
     let file = args.file.as_path();
     let bytes = match store(session, backup, file).await {
         Ok(bytes) => bytes,
         Err(failure) => {
             // If no master can be reached, the hold expires.
-            let _ = client.hold(header.stamp, Duration::ZERO, "").await;
+            let _ = hold.release().await;
             return Err(failure);
         }
     };
     let name = file.file_name().map(|name| printable(&name.to_string_lossy())).unwrap_or_default();
     let purpose: String = format!("backup {name}").chars().take(60).collect();
-    client.hold(header.stamp, args.hold, &purpose).await?;
+    hold.confirm(&purpose).await?;
     Ok(BackupRecord {
         file: file.display().to_string(),
         bytes,

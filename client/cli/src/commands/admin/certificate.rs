@@ -1,13 +1,13 @@
 //! `admin certificate`: names for which a node gets a certificate only after approval, because they may be another node's.
 
-use super::node::find;
-use crate::commands::records::ActionRecord;
+use super::done;
 use crate::context::{CommandContext, DryRun};
 use crate::failure::{AtPath as _, Failure};
 use crate::output::OutputRecord;
 use crate::transfer::{Tally, list};
 use crate::units::printable;
-use cairn_gateway::admin::CertificateRecord;
+use cairn_admin::Operation as _;
+use cairn_admin::certificates::{CertificateRecord, ListCertificates, approve_names};
 use clap::{Args, Subcommand};
 
 /// Verbs of `admin certificate`.
@@ -43,23 +43,12 @@ impl OutputRecord for CertificateRecord {
 
 /// Runs a verb of `admin certificate`.
 pub(super) async fn run(session: &CommandContext, verb: CertificateVerb) -> Result<Tally, Failure> {
+    let client = session.clients.current().await?;
     match verb {
-        CertificateVerb::Ls => show(session).await,
-        CertificateVerb::Approve(args) => approve(session, args).await,
+        CertificateVerb::Ls => list(session, ListCertificates.run(&client).await?.certificates),
+        CertificateVerb::Approve(ApproveArgs { node, names, .. }) => {
+            approve_names(&client, &node, names).await.at(&node)?;
+            done(session, "certificate_approve", &node)
+        }
     }
-}
-
-async fn show(session: &CommandContext) -> Result<Tally, Failure> {
-    let client = session.clients.current().await?;
-    let (status, wanted) = (client.status().await?, client.certificate_names().await?);
-    list(session, CertificateRecord::all(&status.membership, wanted))
-}
-
-async fn approve(session: &CommandContext, args: ApproveArgs) -> Result<Tally, Failure> {
-    let ApproveArgs { node: node_name, names, .. } = args;
-    let client = session.clients.current().await?;
-    let node = find(&client.status().await?, &node_name)?.id;
-    client.approve_certificate_names(node, names).await.at(&node_name)?;
-    ActionRecord::of("certificate_approve", &node_name).print(session)?;
-    Ok(Tally::one(0))
 }

@@ -1,11 +1,12 @@
 //! `admin cluster-key`: replacing the key that every other secret of the cluster follows from, while the cluster serves.
 
-use crate::commands::records::ActionRecord;
+use super::done;
 use crate::context::{CommandContext, DryRun};
 use crate::failure::Failure;
 use crate::output::OutputRecord;
 use crate::transfer::Tally;
-use cairn_gateway::admin::ClusterKeyRecord;
+use cairn_admin::Operation as _;
+use cairn_admin::cluster_key::{ClusterKeyRecord, GetClusterKey, RetireClusterKey, RotateClusterKey};
 use clap::Subcommand;
 use serde::Serialize;
 
@@ -61,21 +62,20 @@ pub(super) async fn run(session: &CommandContext, verb: ClusterKeyVerb) -> Resul
     let name = if matches!(verb, ClusterKeyVerb::Rotate(_)) { "cluster_key_rotate" } else { "cluster_key_retire" };
     let note = match verb {
         ClusterKeyVerb::Status => {
-            let (status, cluster) = (client.cluster_key_status().await?, client.status().await?);
-            session.out.facts(&ClusterKeyRecord::new(&cluster.membership, &status))?;
+            session.out.facts(&GetClusterKey.run(&client).await?.key)?;
             return Ok(Tally::one(0));
         }
         ClusterKeyVerb::Ca => {
-            session.out.line(&AuthorityRecord { authority: client.cluster_key_status().await?.authorities })?;
+            session.out.line(&AuthorityRecord { authority: GetClusterKey.run(&client).await?.authority })?;
             return Ok(Tally::one(0));
         }
         ClusterKeyVerb::Rotate(_) => {
-            client.rotate_cluster_key().await?;
+            RotateClusterKey.run(&client).await?;
             "every node fetches the next key within seconds; see `cairn admin cluster-key status`. Give clients the certificates of \
              `cairn admin cluster-key ca`, and when they have them, and a day has passed, type `cairn admin cluster-key retire`"
         }
         ClusterKeyVerb::Retire { now, .. } => {
-            client.retire_cluster_key(now).await?;
+            RetireClusterKey { now }.run(&client).await?;
             "the old key is no longer valid. Each master writes the new cluster.key within seconds: wait until that file differs from \
              the copy that you keep for `cairn master restore`, then replace the copy. Make a new backup if you keep your own: older ones \
              know the old key only"
@@ -84,6 +84,5 @@ pub(super) async fn run(session: &CommandContext, verb: ClusterKeyVerb) -> Resul
     if !session.dry_run {
         session.out.note(note);
     }
-    ActionRecord::of(name, "cluster").print(session)?;
-    Ok(Tally::one(0))
+    done(session, name, "cluster")
 }

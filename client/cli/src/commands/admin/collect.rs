@@ -1,15 +1,16 @@
 //! `admin collect`: status and control of garbage collection.
 
-use crate::commands::records::ActionRecord;
+use super::done;
 use crate::context::{CommandContext, DryRun};
-use crate::failure::{Exit, Failure};
+use crate::failure::Failure;
 use crate::output::OutputRecord;
 use crate::transfer::{Tally, list};
 use crate::units::{printable, size};
-use cairn_common::ids::Stamp;
-use cairn_gateway::admin::{CollectRecord, CollectionRecord, HoldRecord};
+use cairn_admin::Operation as _;
+use cairn_admin::collection::{
+    CollectRecord, CollectionRecord, DeleteHold, GetCollection, HoldRecord, PatchCollection, RunCollection,
+};
 use clap::Subcommand;
-use std::time::Duration;
 
 /// Verbs of `admin collect`.
 #[derive(Subcommand, Debug)]
@@ -79,30 +80,25 @@ pub(super) async fn run(session: &CommandContext, verb: CollectVerb) -> Result<T
     let client = session.clients.current().await?;
     match verb {
         CollectVerb::Status => {
-            let status = client.status().await?;
-            session.out.facts(&CollectRecord::from(&status))?;
-            for hold in &status.holds {
-                session.out.record(&HoldRecord::from(hold))?;
-            }
+            let collection = GetCollection.run(&client).await?;
+            session.out.facts(&collection.collect)?;
+            list(session, collection.holds.into_iter().map(|named| named.hold))?;
             session.out.flush()?;
-            return list(session, CollectionRecord::all(&status));
+            return list(session, collection.nodes);
         }
-        CollectVerb::Run(_) => client.set_collection(Some(false), true, None).await?,
-        CollectVerb::Pause(_) => client.set_collection(Some(true), false, None).await?,
-        CollectVerb::Resume(_) => client.set_collection(Some(false), false, None).await?,
+        CollectVerb::Run(_) => {
+            RunCollection.run(&client).await?;
+        }
+        CollectVerb::Pause(_) | CollectVerb::Resume(_) => {
+            let paused = Some(matches!(verb, CollectVerb::Pause(_)));
+            PatchCollection { paused, read_grace_seconds: None }.run(&client).await?;
+        }
         CollectVerb::Set { read_grace, .. } => {
-            client.set_collection(None, false, Some(read_grace.saturating_mul(1000))).await?;
+            PatchCollection { paused: None, read_grace_seconds: Some(read_grace) }.run(&client).await?;
         }
         CollectVerb::Release { stamp, .. } => {
-            let stamp = Stamp(stamp);
-            if client.status().await?.holds.iter().all(|hold| hold.stamp != stamp) {
-                let failure =
-                    Failure::new(Exit::NotFound, format!("nothing is kept for a backup of stamp {}", stamp.0));
-                return Err(failure.advise("see `cairn admin collect status`"));
-            }
-            client.hold(stamp, Duration::ZERO, "").await?;
+            DeleteHold { commit: stamp.to_string() }.run(&client).await?;
         }
     }
-    ActionRecord::of(session.verb, "cluster").print(session)?;
-    Ok(Tally::one(0))
+    done(session, session.verb, "cluster")
 }

@@ -1,11 +1,12 @@
 //! `admin disk`: removing a disk from a node that stays in service.
 
-use super::node::find;
-use crate::commands::records::ActionRecord;
+use super::done;
 use crate::context::{CommandContext, DryRun};
-use crate::failure::{AtPath as _, Exit, Failure};
+use crate::failure::{AtPath as _, Failure};
 use crate::transfer::Tally;
-use cairn_gateway::admin::find_volume;
+use cairn_admin::Operation as _;
+use cairn_admin::disks::PatchDisk;
+use cairn_admin::nodes::TargetState;
 use clap::{Args, Subcommand};
 
 /// Verbs of `admin disk`.
@@ -29,22 +30,25 @@ pub(crate) struct DrainArgs {
     dry: DryRun,
 }
 
-pub(super) async fn drain(session: &CommandContext, args: DrainArgs) -> Result<Tally, Failure> {
-    let DrainArgs { node: name, disk, undo, .. } = args;
+/// Runs a verb of `admin disk`.
+pub(super) async fn run(session: &CommandContext, verb: DiskVerb) -> Result<Tally, Failure> {
+    match verb {
+        DiskVerb::Drain(args) => drain(session, args).await,
+    }
+}
+
+async fn drain(session: &CommandContext, args: DrainArgs) -> Result<Tally, Failure> {
+    let DrainArgs { node, disk, undo, .. } = args;
     let client = session.clients.current().await?;
-    let status = client.status().await?;
-    let node = find(&status, &name)?;
-    let place = format!("{name}/{disk}");
-    let Some(volume) = find_volume(node, &disk) else {
-        return Err(Failure::new(Exit::NotFound, "the node has no such disk in service").at(place));
-    };
-    client.drain_disk(node.id, volume, undo).await.at(&place)?;
-    ActionRecord::of("disk_drain", &place).print(session)?;
+    let place = format!("{node}/{disk}");
+    let state = if undo { TargetState::Live } else { TargetState::Draining };
+    PatchDisk { node, disk, state }.run(&client).await.at(&place)?;
+    let tally = done(session, "disk_drain", &place)?;
     if !undo && !session.dry_run {
         session.out.note(
             "its chunks are on their way to other disks; when `cairn admin status` shows it as retired, stop the node, take the disk out \
              of its settings, and start it; then give the node its new weight with `cairn admin node set`",
         );
     }
-    Ok(Tally::one(0))
+    Ok(tally)
 }

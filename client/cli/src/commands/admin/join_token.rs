@@ -6,7 +6,8 @@ use crate::failure::Failure;
 use crate::output::OutputRecord;
 use crate::profile::keep_output_private;
 use crate::transfer::Tally;
-use cairn_common::membership::Roles;
+use cairn_admin::Operation as _;
+use cairn_admin::join_tokens::{self, CreateJoinToken};
 use clap::Subcommand;
 use serde::Serialize;
 
@@ -36,6 +37,16 @@ enum Role {
     Gateway,
 }
 
+impl From<Role> for join_tokens::Role {
+    fn from(role: Role) -> join_tokens::Role {
+        match role {
+            Role::Master => join_tokens::Role::Master,
+            Role::Chunkserver => join_tokens::Role::Chunkserver,
+            Role::Gateway => join_tokens::Role::Gateway,
+        }
+    }
+}
+
 #[derive(Serialize)]
 struct JoinTokenRecord {
     token: String,
@@ -54,21 +65,18 @@ impl OutputRecord for JoinTokenRecord {
     }
 }
 
-/// Runs `admin join-token create`.
-pub(super) async fn create(
-    session: &CommandContext,
-    NewJoinToken { roles, .. }: NewJoinToken,
-) -> Result<Tally, Failure> {
+/// Runs a verb of `admin join-token`.
+pub(super) async fn run(session: &CommandContext, verb: JoinTokenVerb) -> Result<Tally, Failure> {
+    match verb {
+        JoinTokenVerb::Create(args) => create(session, args).await,
+    }
+}
+
+async fn create(session: &CommandContext, NewJoinToken { roles, .. }: NewJoinToken) -> Result<Tally, Failure> {
     let client = session.clients.current().await?;
     let authority = session.clients.trusted()?;
-    let has = |role| roles.contains(&role);
-    let token = match roles.is_empty() {
-        true => client.create_join_token().await?,
-        false => {
-            let (master, chunkserver, gateway) = (has(Role::Master), has(Role::Chunkserver), has(Role::Gateway));
-            client.create_join_token_for(Roles { master, chunkserver, gateway }).await?
-        }
-    };
+    let roles = (!roles.is_empty()).then(|| roles.into_iter().map(Into::into).collect());
+    let token = CreateJoinToken { roles }.run(&client).await?.record.token;
     if session.dry_run {
         return Ok(Tally::one(0));
     }

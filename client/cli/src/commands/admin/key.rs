@@ -1,17 +1,18 @@
 //! `admin key`: make, list and remove access keys.
 
-use crate::commands::records::ActionRecord;
+use super::done;
 use crate::context::{CommandContext, DryRun};
 use crate::failure::{AtPath as _, Failure};
 use crate::output::OutputRecord;
 use crate::profile::{Credential, keep_output_private};
 use crate::transfer::{ItemOutcome, Tally, each, list};
 use crate::units::printable;
-use cairn_client::NewAccessKey;
-use cairn_common::ids::TenantId;
+use cairn_admin::Operation as _;
+use cairn_admin::grants::parse_grant;
+use cairn_admin::keys::{CreateKey, DeleteKey, KeyRecord, ListKeys, NewKeyRecord};
+use cairn_admin::operation::PageLimit;
 use cairn_common::seam::{Clock as _, SystemClock};
 use cairn_common::wire::command::{Grant, Rights};
-use cairn_gateway::admin::{KeyRecord, NewKeyRecord, parse_grant};
 use clap::{Args, Subcommand};
 use futures::stream;
 use std::io::Write as _;
@@ -110,30 +111,33 @@ async fn create(session: &CommandContext, args: CreateArgs) -> Result<Tally, Fai
     let everything = || vec![Grant { bucket: None, prefix: String::new(), rights: Rights::ALL }];
     let grants = if args.grant.is_empty() { everything() } else { args.grant };
     let client = session.clients.current().await?;
-    let new = NewAccessKey {
-        name: args.name.clone(),
-        given,
+    let (access_key, secret_key) = given.unzip();
+    let request = CreateKey {
+        name: args.name,
+        access_key,
+        secret_key,
         cluster_admin: args.admin,
         grants,
-        tenant: args.tenant.map(TenantId),
+        tenant: args.tenant,
         expires_ms: args.days.map(|days| SystemClock::new().wall_ms() + u64::from(days) * DAY_MS),
     };
     if session.dry_run {
         if let Some(path) = args.out.filter(|path| path.symlink_metadata().is_ok()) {
             return Err(Failure::local(&path, "make the file", &rustix::io::Errno::EXIST.into()));
         }
-        client.create_key_for(new).await?;
+        request.run(&client).await?;
         return Ok(Tally::one(0));
     }
     // Before the key exists: a secret that cannot be written down would be lost.
     let out = args.out.map(|path| private_file(&path).map(|file| (file, path))).transpose()?;
-    let created = client.create_key_for(new).await;
-    let (access_key, secret) = match (created, out) {
-        (Ok((access, secret)), None) => (access, Some(secret)),
-        (Ok((access, secret)), Some((mut file, path))) => {
-            let written = writeln!(file, "{access}\n{secret}").and_then(|()| file.sync_all());
+    let created = request.run(&client).await.map(|secret| secret.record);
+    let key = match (created, out) {
+        (Ok(key), None) => key,
+        (Ok(mut key), Some((mut file, path))) => {
+            let secret = key.secret_key.take().expect("a new key comes with its secret");
+            let written = writeln!(file, "{}\n{secret}", key.access_key).and_then(|()| file.sync_all());
             written.map_err(|error| Failure::local(&path, "write the key", &error))?;
-            (access, None)
+            key
         }
         (Err(error), out) => {
             if let Some((_, path)) = out {
@@ -143,10 +147,10 @@ async fn create(session: &CommandContext, args: CreateArgs) -> Result<Tally, Fai
             return Err(error.into());
         }
     };
-    if secret.is_some() {
+    if key.secret_key.is_some() {
         keep_output_private();
     }
-    session.out.facts(&NewKeyRecord { access_key, secret_key: secret, name: args.name })?;
+    session.out.facts(&key)?;
     Ok(Tally::one(0))
 }
 
@@ -157,15 +161,16 @@ fn private_file(path: &Path) -> Result<std::fs::File, Failure> {
 }
 
 async fn show(session: &CommandContext) -> Result<Tally, Failure> {
-    list(session, session.clients.current().await?.keys().await?.into_iter().map(KeyRecord::from))
+    let client = session.clients.current().await?;
+    list(session, ListKeys { limit: PageLimit::UNLIMITED, cursor: None }.run(&client).await?.keys)
 }
 
 async fn remove(session: &CommandContext, args: RmArgs) -> Result<Tally, Failure> {
     let client = session.clients.current().await?;
     let client = &client;
     each(session, stream::iter(args.keys.into_iter().map(Ok)), |access: String| async move {
-        client.delete_key(&access).await.at(&access)?;
-        ActionRecord::of("key_rm", access).print(session)?;
+        DeleteKey { access_key: access.clone() }.run(client).await.at(&access)?;
+        done(session, "key_rm", &access)?;
         Ok(ItemOutcome::Done(0))
     })
     .await

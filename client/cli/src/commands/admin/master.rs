@@ -1,23 +1,19 @@
 //! `admin master`: the Raft group, its members and its leader.
 
-use crate::commands::records::ActionRecord;
+use super::done;
 use crate::context::{CommandContext, DryRun};
 use crate::failure::{Exit, Failure};
 use crate::output::OutputRecord;
 use crate::transfer::{Tally, list};
 use crate::units::printable;
+use cairn_admin::Operation as _;
+use cairn_admin::masters::{AddMaster, ListMasters, MasterRecord, NodeRef, PatchMasters, RemoveMaster};
 use cairn_client::Client;
-use cairn_common::ids::NodeId;
-use cairn_common::membership::NodeState;
-use cairn_common::wire::master::MastersStatus;
-use cairn_gateway::admin::MasterRecord;
 use clap::{Args, Subcommand};
 use std::time::Duration;
 
 /// How long a command waits until the group is as it asked for.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// Pause between two looks.
-const PAUSE: Duration = Duration::from_millis(200);
 
 /// Verbs of `admin master`.
 #[derive(Subcommand, Debug)]
@@ -74,82 +70,36 @@ impl OutputRecord for MasterRecord {
 /// Runs a verb of `admin master`.
 pub(super) async fn run(session: &CommandContext, verb: MasterVerb) -> Result<Tally, Failure> {
     let client = session.clients.current().await?;
-    match verb {
-        MasterVerb::Ls => show(session, &client).await,
-        MasterVerb::Add(args) => set_master(session, &client, &args, "admin_master_add", true).await,
-        MasterVerb::Remove(args) => set_master(session, &client, &args, "admin_master_remove", false).await,
-        MasterVerb::Transfer(args) => transfer(session, &client, &args).await,
-        MasterVerb::Voters(args) => voters(session, &client, &args).await,
+    let (change, kind, argument) = match &verb {
+        MasterVerb::Ls => return show(session, &client).await,
+        MasterVerb::Add(NodeArgs { node, .. }) => {
+            (AddMaster { node: NodeRef::name_or_number(node) }.run(&client).await?, "admin_master_add", node)
+        }
+        MasterVerb::Remove(NodeArgs { node, .. }) => {
+            (RemoveMaster { node: NodeRef::name_or_number(node) }.run(&client).await?, "admin_master_remove", node)
+        }
+        MasterVerb::Transfer(NodeArgs { node, .. }) => {
+            let request = PatchMasters { voters: None, leader: Some(NodeRef::name_or_number(node)) };
+            (request.run(&client).await?, "admin_master_transfer", node)
+        }
+        MasterVerb::Voters(VotersArgs { voters, .. }) => {
+            let request = PatchMasters { voters: voters.parse().ok(), leader: None };
+            (request.run(&client).await?, "admin_master_voters", voters)
+        }
+    };
+    if !session.dry_run && change.wait(&client, PATIENCE).await?.is_none() {
+        let failure = Failure::new(Exit::Network, "the masters took the change, and it has not come about yet");
+        return Err(failure.advise("see `cairn admin master ls`: a member that is down, or behind, holds it up"));
     }
+    done(session, kind, argument)
 }
 
 async fn show(session: &CommandContext, client: &Client) -> Result<Tally, Failure> {
-    let group = client.masters().await?;
-    let tally = list(session, group.members.iter().map(|member| MasterRecord::new(&group, member)))?;
+    let group = ListMasters.run(client).await?;
+    let tally = list(session, group.masters)?;
     session.out.flush()?;
     if !group.settled {
         session.out.note("the group is being changed");
     }
     Ok(tally)
-}
-
-/// The node that is meant, by name or by number, whatever it does now.
-async fn find(client: &Client, text: &str) -> Result<NodeId, Failure> {
-    let status = client.status().await?;
-    let nodes = || status.membership.nodes.values().filter(|node| node.state != NodeState::Removed);
-    let number = text.parse().ok().map(NodeId);
-    let found = nodes().find(|node| node.name == text).or_else(|| nodes().find(|node| Some(node.id) == number));
-    found.map(|node| node.id).ok_or_else(|| Failure::new(Exit::NotFound, "there is no such node").at(text))
-}
-
-async fn set_master(
-    session: &CommandContext,
-    client: &Client,
-    args: &NodeArgs,
-    verb: &'static str,
-    master: bool,
-) -> Result<Tally, Failure> {
-    let node = find(client, &args.node).await?;
-    client.set_master(node, master).await?;
-    if !session.dry_run {
-        // One that is not needed in the group waits for its turn, and is listed as well.
-        let is_so = move |group: &MastersStatus| {
-            group.settled && group.members.iter().any(|member| member.node == node) == master
-        };
-        wait(client, is_so).await?;
-    }
-    ActionRecord::of(verb, &args.node).print(session)?;
-    Ok(Tally::one(0))
-}
-
-async fn transfer(session: &CommandContext, client: &Client, args: &NodeArgs) -> Result<Tally, Failure> {
-    let node = find(client, &args.node).await?;
-    client.transfer_leader(node).await?;
-    if !session.dry_run {
-        wait(client, move |group| group.leader == node).await?;
-    }
-    ActionRecord::of("admin_master_transfer", &args.node).print(session)?;
-    Ok(Tally::one(0))
-}
-
-async fn voters(session: &CommandContext, client: &Client, args: &VotersArgs) -> Result<Tally, Failure> {
-    let voters = args.voters.parse().map_err(|_| Failure::new(Exit::Usage, "1, 3 or 5 are allowed"))?;
-    client.set_voters(voters).await?;
-    if !session.dry_run {
-        wait(client, |group| group.settled).await?;
-    }
-    ActionRecord::of("admin_master_voters", &args.voters).print(session)?;
-    Ok(Tally::one(0))
-}
-
-/// Waits until the group is as it should be.
-async fn wait(client: &Client, is_so: impl Fn(&MastersStatus) -> bool) -> Result<(), Failure> {
-    for _ in 0..PATIENCE.as_millis() / PAUSE.as_millis() {
-        if is_so(&client.masters().await?) {
-            return Ok(());
-        }
-        client.sleep(PAUSE).await;
-    }
-    let failure = Failure::new(Exit::Network, "the masters took the change, and it has not come about yet");
-    Err(failure.advise("see `cairn admin master ls`: a member that is down, or behind, holds it up"))
 }

@@ -1,4 +1,6 @@
 //! `admin`: looking after the cluster. Needs a key that may administer it.
+//!
+//! A verb makes an operation of [`cairn_admin`] from its arguments, runs it, and prints the output.
 
 mod audit;
 mod backup;
@@ -16,6 +18,7 @@ mod status;
 mod upgrade;
 mod webhook;
 
+use crate::commands::records::ActionRecord;
 use crate::context::CommandContext;
 use crate::failure::Failure;
 use crate::transfer::Tally;
@@ -28,7 +31,7 @@ pub(crate) enum AdminVerb {
     Status,
     /// Manage nodes
     #[command(subcommand)]
-    Node(NodeVerb),
+    Node(node::NodeVerb),
     /// Manage the disks of nodes
     #[command(subcommand)]
     Disk(disk::DiskVerb),
@@ -65,34 +68,14 @@ pub(crate) enum AdminVerb {
     Backup(backup::BackupArgs),
 }
 
-/// Verbs of `admin node`.
-#[derive(Subcommand, Debug)]
-pub(crate) enum NodeVerb {
-    /// List the nodes
-    Ls,
-    /// Move all data off a node, so that it can be unplugged
-    Drain(node_change::DrainArgs),
-    /// Remove a drained node
-    #[command(visible_alias = "remove")]
-    Rm(node_change::RmArgs),
-    /// Replace a lost node with a new machine: prints the command to run there
-    Replace(node_change::ReplaceArgs),
-    /// Change a node's weight or zone
-    Set(node_change::SetArgs),
-}
-
 /// Runs a verb of `admin`.
 pub(crate) async fn run(session: &CommandContext, verb: AdminVerb) -> Result<Tally, Failure> {
     match verb {
         AdminVerb::Status => status::run(session).await,
-        AdminVerb::Node(NodeVerb::Ls) => node::show(session).await,
-        AdminVerb::Disk(disk::DiskVerb::Drain(args)) => disk::drain(session, args).await,
+        AdminVerb::Node(verb) => node::run(session, verb).await,
+        AdminVerb::Disk(verb) => disk::run(session, verb).await,
         AdminVerb::Master(verb) => master::run(session, verb).await,
-        AdminVerb::Node(NodeVerb::Drain(args)) => node_change::drain(session, args).await,
-        AdminVerb::Node(NodeVerb::Rm(args)) => node_change::remove(session, args).await,
-        AdminVerb::Node(NodeVerb::Replace(args)) => node_change::replace(session, args).await,
         AdminVerb::Upgrade(verb) => upgrade::run(session, verb).await,
-        AdminVerb::Node(NodeVerb::Set(args)) => node_change::set(session, args).await,
         AdminVerb::Collect(verb) => collect::run(session, verb).await,
         AdminVerb::Rebalance(verb) => rebalance::run(session, verb).await,
         AdminVerb::Audit(args) => audit::run(session, args).await,
@@ -101,6 +84,12 @@ pub(crate) async fn run(session: &CommandContext, verb: AdminVerb) -> Result<Tal
         AdminVerb::Certificate(verb) => certificate::run(session, verb).await,
         AdminVerb::ClusterKey(verb) => cluster_key::run(session, verb).await,
         AdminVerb::Webhook(verb) => webhook::run(session, verb).await,
-        AdminVerb::JoinToken(join_token::JoinTokenVerb::Create(new)) => join_token::create(session, new).await,
+        AdminVerb::JoinToken(verb) => join_token::run(session, verb).await,
     }
+}
+
+/// Reports one change. `kind`: the `type` of its record in JSON; `path`: what was changed.
+fn done(session: &CommandContext, kind: &'static str, path: &str) -> Result<Tally, Failure> {
+    ActionRecord::of(kind, path).print(session)?;
+    Ok(Tally::one(0))
 }

@@ -1,13 +1,31 @@
-//! `admin node ls`, and the rows of nodes and volumes that `admin status` shows as well.
+//! `admin node`, and the rows of nodes and volumes that `admin status` shows as well.
 
+use super::node_change;
 use crate::context::CommandContext;
-use crate::failure::{Exit, Failure};
+use crate::failure::Failure;
 use crate::output::OutputRecord;
 use crate::transfer::{Tally, list};
 use crate::units::{moment, printable, size};
-use cairn_common::membership::Node;
-use cairn_common::wire::master::Status;
-use cairn_gateway::admin::{NodeRecord, VolumeRecord, find_node};
+use cairn_admin::Operation as _;
+use cairn_admin::disks::VolumeRecord;
+use cairn_admin::nodes::{ListNodes, NodeRecord};
+use clap::Subcommand;
+
+/// Verbs of `admin node`.
+#[derive(Subcommand, Debug)]
+pub(crate) enum NodeVerb {
+    /// List the nodes
+    Ls,
+    /// Move all data off a node, so that it can be unplugged
+    Drain(node_change::DrainArgs),
+    /// Remove a drained node
+    #[command(visible_alias = "remove")]
+    Rm(node_change::RmArgs),
+    /// Replace a lost node with a new machine: prints the command to run there
+    Replace(node_change::ReplaceArgs),
+    /// Change a node's weight or zone
+    Set(node_change::SetArgs),
+}
 
 impl OutputRecord for NodeRecord {
     const KIND: &'static str = "node";
@@ -72,16 +90,16 @@ impl OutputRecord for VolumeRecord {
     }
 }
 
-/// The node of a name that is not removed.
-pub(super) fn find<'a>(status: &'a Status, name: &str) -> Result<&'a Node, Failure> {
-    find_node(status, name).ok_or_else(|| {
-        Failure::new(Exit::NotFound, "there is no node of this name").at(name).advise("see: cairn admin node ls")
-    })
-}
-
-/// Runs `admin node ls`.
-pub(super) async fn show(session: &CommandContext) -> Result<Tally, Failure> {
-    list(session, NodeRecord::all(&session.clients.current().await?.status().await?))
+/// Runs a verb of `admin node`.
+pub(super) async fn run(session: &CommandContext, verb: NodeVerb) -> Result<Tally, Failure> {
+    let client = session.clients.current().await?;
+    match verb {
+        NodeVerb::Ls => list(session, ListNodes.run(&client).await?.nodes),
+        NodeVerb::Drain(args) => node_change::drain(session, &client, args).await,
+        NodeVerb::Rm(args) => node_change::remove(session, &client, args).await,
+        NodeVerb::Replace(args) => node_change::replace(session, &client, args).await,
+        NodeVerb::Set(args) => node_change::set(session, &client, args).await,
+    }
 }
 
 #[cfg(test)]

@@ -1,7 +1,6 @@
 //! `admin node drain`, `rm` and `set`: nodes that leave, rejoin, or change their place in the ring; and what that would do.
 
-use super::node::find;
-use crate::commands::records::ActionRecord;
+use super::done;
 use crate::commands::s3_config::shell;
 use crate::context::{CommandContext, DryRun};
 use crate::failure::{AtPath as _, Exit, Failure};
@@ -9,9 +8,11 @@ use crate::output::OutputRecord;
 use crate::profile::keep_output_private;
 use crate::transfer::{Tally, list};
 use crate::units::printable;
-use cairn_common::ids::NodeId;
-use cairn_common::membership::{Membership, Node, NodeState, Roles};
-use cairn_gateway::admin::{MovementRecord, RingChange, ShareRecord};
+use cairn_admin::join_tokens::{ReplaceNode, Replacement};
+use cairn_admin::nodes::{DeleteNode, GetNode, ListNodes, MovementRecord, PatchNode, ShareRecord, TargetState};
+use cairn_admin::{AdminError, Operation as _};
+use cairn_client::Client;
+use cairn_common::membership::Roles;
 use clap::Args;
 use serde::Serialize;
 
@@ -116,38 +117,26 @@ impl OutputRecord for MovementRecord {
     }
 }
 
-pub(super) async fn drain(session: &CommandContext, args: DrainArgs) -> Result<Tally, Failure> {
-    let client = session.clients.current().await?;
-    let status = client.status().await?;
-    let node = find(&status, &args.name)?.id;
-    let answer = client.drain_node(node, args.undo, args.what_if).await;
-    let answer = answer.at(&args.name);
-    if args.what_if {
-        let change = if args.undo { RingChange::Return } else { RingChange::Drain };
-        let shown = what_if(session, &status.membership, node, change)?;
-        return answer.map(|()| shown);
-    }
-    answer?;
-    ActionRecord::of("node_drain", &args.name).print(session)?;
-    if !args.undo {
+pub(super) async fn drain(session: &CommandContext, client: &Client, args: DrainArgs) -> Result<Tally, Failure> {
+    let state = Some(if args.undo { TargetState::Live } else { TargetState::Draining });
+    let request = PatchNode { node: args.name, weight: None, zone: None, state };
+    let tally = patch(session, client, request, "node_drain").await?;
+    if !args.undo && !args.what_if {
         session
             .out
             .note("its chunks are on their way to other nodes; `cairn admin status` says when it can be unplugged");
     }
-    Ok(Tally::one(0))
+    Ok(tally)
 }
 
 /// Prints what to type on the machine that takes the place of a node.
-pub(super) async fn replace(session: &CommandContext, args: ReplaceArgs) -> Result<Tally, Failure> {
-    let client = session.clients.current().await?;
+pub(super) async fn replace(session: &CommandContext, client: &Client, args: ReplaceArgs) -> Result<Tally, Failure> {
     let authority = session.clients.trusted()?;
-    let status = client.status().await?;
-    let node = find(&status, &args.name)?;
-    let token = client.replace_node(node.id).await.at(&args.name)?;
+    let replacement = ReplaceNode { node: args.name.clone() }.run(client).await.at(&args.name)?;
     if session.dry_run {
-        ActionRecord::of("node_replace", &args.name).print(session)?;
-        return Ok(Tally::one(0));
+        return done(session, "node_replace", &args.name);
     }
+    let Replacement { token, node, masters } = replacement.record;
     let all = Roles { master: true, chunkserver: true, gateway: true };
     let role = match node.roles {
         roles if roles == all => "server",
@@ -155,12 +144,7 @@ pub(super) async fn replace(session: &CommandContext, args: ReplaceArgs) -> Resu
         Roles { chunkserver: true, .. } => "chunkserver",
         _ => "gateway",
     };
-    let masters = status
-        .membership
-        .nodes
-        .values()
-        .filter(|other| other.id != node.id && other.roles.master && other.state == NodeState::Live);
-    let join: Vec<String> = masters.map(|master| format!("--join {}", shell(&master.address))).collect();
+    let join: Vec<String> = masters.iter().map(|master| format!("--join {}", shell(master))).collect();
     let tls = if authority.is_some() { " --tls-self-signed" } else { "" };
     let (name, zone) = (shell(&node.name), shell(&node.zone));
     let command = format!("cairn {role} --name {name} --zone {zone} {}{tls} --join-token join-token", join.join(" "));
@@ -169,49 +153,47 @@ pub(super) async fn replace(session: &CommandContext, args: ReplaceArgs) -> Resu
     Ok(Tally::one(0))
 }
 
-pub(super) async fn remove(session: &CommandContext, args: RmArgs) -> Result<Tally, Failure> {
-    let client = session.clients.current().await?;
-    let status = client.status().await?;
-    let is_removed = |node: &Node| node.name == args.name && node.state == NodeState::Removed;
-    if args.force && find(&status, &args.name).is_err() && status.membership.nodes.values().any(is_removed) {
+pub(super) async fn remove(session: &CommandContext, client: &Client, args: RmArgs) -> Result<Tally, Failure> {
+    let removed = DeleteNode { node: args.name.clone(), force: args.force }.run(client).await;
+    // The list has removed nodes too.
+    if args.force
+        && matches!(removed, Err(AdminError::NotFound(_)))
+        && ListNodes.run(client).await?.nodes.iter().any(|node| node.name == args.name && node.state == "removed")
+    {
         session.out.note("it was removed before");
         return Ok(Tally::one(0));
     }
-    let node = find(&status, &args.name)?.id;
-    client.remove_node(node, args.force).await.at(&args.name)?;
-    ActionRecord::of("node_rm", &args.name).print(session)?;
-    Ok(Tally::one(0))
+    removed.at(&args.name)?;
+    done(session, "node_rm", &args.name)
 }
 
-pub(super) async fn set(session: &CommandContext, args: SetArgs) -> Result<Tally, Failure> {
-    let SetArgs { name, weight, zone, what_if: only_show } = args;
-    let client = session.clients.current().await?;
-    let status = client.status().await?;
-    let node = find(&status, &name)?.id;
+pub(super) async fn set(session: &CommandContext, client: &Client, args: SetArgs) -> Result<Tally, Failure> {
+    let SetArgs { name, weight, zone, .. } = args;
     if weight.is_none() && zone.is_none() {
+        // A wrong name is reported first.
+        GetNode { node: name.clone() }.run(client).await?;
         return Err(Failure::new(Exit::Usage, "give --weight, --zone or both").at(name));
     }
-    let answer = client.set_node(node, weight, zone.clone()).await.at(&name);
-    if only_show {
-        let shown = what_if(session, &status.membership, node, RingChange::Set { weight, zone })?;
-        return answer.map(|()| shown);
-    }
-    answer?;
-    ActionRecord::of("node_set", &name).print(session)?;
-    Ok(Tally::one(0))
+    patch(session, client, PatchNode { node: name, weight, zone, state: None }, "node_set").await
 }
 
-/// Shows the ring that would follow.
-fn what_if(
+/// Changes a node. A dry run shows the ring that would follow, even if the masters would refuse it.
+async fn patch(
     session: &CommandContext,
-    membership: &Membership,
-    node: NodeId,
-    change: RingChange,
+    client: &Client,
+    request: PatchNode,
+    kind: &'static str,
 ) -> Result<Tally, Failure> {
-    let preview = change.preview(membership, node).map_err(|error| Failure::new(Exit::Other, error.to_string()))?;
-    let (shares, movement) = preview.ok_or_else(|| Failure::new(Exit::NotFound, "no chunkserver serves yet"))?;
-    let tally = list(session, shares)?;
+    let name = request.node.clone();
+    if !session.dry_run {
+        request.run(client).await.at(&name)?;
+        return done(session, kind, &name);
+    }
+    let preview = request.preview(client).await?;
+    let preview = preview.ok_or_else(|| Failure::new(Exit::NotFound, "no chunkserver serves yet"))?;
+    let tally = list(session, preview.shares)?;
     session.out.flush()?;
-    session.out.record(&movement)?;
+    session.out.record(&preview.movement)?;
+    request.run(client).await.at(&name)?;
     Ok(tally)
 }

@@ -1,12 +1,13 @@
 //! `admin rebalance`: how chunks move to their new owners when nodes come, go or change, and how fast they may.
 
-use crate::commands::records::ActionRecord;
+use super::done;
 use crate::context::{CommandContext, DryRun};
 use crate::failure::Failure;
 use crate::output::OutputRecord;
-use crate::transfer::Tally;
+use crate::transfer::{Tally, list};
 use crate::units::{printable, size};
-use cairn_gateway::admin::{MovingRecord, RebalanceRecord};
+use cairn_admin::Operation as _;
+use cairn_admin::rebalance::{GetRebalance, MovingRecord, PatchRebalance, RebalanceRecord};
 use clap::Subcommand;
 
 /// Verbs of `admin rebalance`.
@@ -64,20 +65,17 @@ impl OutputRecord for MovingRecord {
 
 pub(super) async fn run(session: &CommandContext, verb: RebalanceVerb) -> Result<Tally, Failure> {
     let client = session.clients.current().await?;
-    match verb {
+    let (paused, limit_bytes_per_second) = match verb {
         RebalanceVerb::Status => {
-            let status = client.status().await?;
-            let moving = MovingRecord::all(&status);
-            session.out.facts(&RebalanceRecord::new(&status, &moving))?;
-            for record in &moving {
-                session.out.record(record)?;
-            }
+            let status = GetRebalance.run(&client).await?;
+            session.out.facts(&status.rebalance)?;
+            list(session, status.nodes)?;
             return Ok(Tally::one(0));
         }
-        RebalanceVerb::Pause(_) => client.set_rebalance(Some(true), None).await?,
-        RebalanceVerb::Resume(_) => client.set_rebalance(Some(false), None).await?,
-        RebalanceVerb::Limit { mib_per_second, .. } => client.set_rebalance(None, Some(mib_per_second << 20)).await?,
-    }
-    ActionRecord::of(session.verb, "cluster").print(session)?;
-    Ok(Tally::one(0))
+        RebalanceVerb::Pause(_) => (Some(true), None),
+        RebalanceVerb::Resume(_) => (Some(false), None),
+        RebalanceVerb::Limit { mib_per_second: mib, .. } => (None, Some((mib > 0).then_some(mib << 20))),
+    };
+    PatchRebalance { paused, limit_bytes_per_second }.run(&client).await?;
+    done(session, session.verb, "cluster")
 }

@@ -3,10 +3,11 @@
 use crate::context::CommandContext;
 use crate::failure::Failure;
 use crate::output::OutputRecord;
-use crate::transfer::Tally;
+use crate::transfer::{Tally, list};
 use crate::units::{moment, printable, size};
+use cairn_admin::Operation as _;
+use cairn_admin::cluster::{ClusterRecord, GetCluster, KeptRecord};
 use cairn_common::wire::feature_level;
-use cairn_gateway::admin::{ClusterRecord, KeptRecord, NodeRecord, VolumeRecord, alarms};
 use serde::Serialize;
 
 impl OutputRecord for ClusterRecord {
@@ -76,24 +77,16 @@ impl OutputRecord for KeptRecord {
 
 /// Runs `admin status`.
 pub(super) async fn run(session: &CommandContext) -> Result<Tally, Failure> {
-    let status = session.clients.current().await?.status().await?;
-    session.out.facts(&ClusterRecord::from(&status))?;
-    for alarm in alarms(&status) {
-        session.out.record(&AlarmRecord { alarm })?;
-    }
+    let status = GetCluster.run(&session.clients.current().await?).await?;
+    session.out.facts(&status.cluster)?;
+    list(session, status.alarms.into_iter().map(|alarm| AlarmRecord { alarm }))?;
     session.out.flush()?;
-    for node in NodeRecord::all(&status) {
-        session.out.record(&node)?;
-    }
+    list(session, status.nodes)?;
     session.out.flush()?;
-    for volume in VolumeRecord::all(&status) {
-        session.out.record(&volume)?;
-    }
+    list(session, status.disks)?;
     session.out.flush()?;
-    for kept in KeptRecord::all(&status) {
-        session.out.record(&kept)?;
-    }
-    Ok(Tally::one(status.usage.bytes))
+    list(session, status.kept)?;
+    Ok(Tally::one(status.cluster.bytes))
 }
 
 #[cfg(test)]

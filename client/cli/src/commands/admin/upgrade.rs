@@ -1,14 +1,13 @@
 //! `admin upgrade`: which release runs where, and when what is new in it is used.
 
-use crate::commands::records::ActionRecord;
+use super::done;
 use crate::context::{CommandContext, DryRun};
-use crate::failure::{Exit, Failure};
+use crate::failure::Failure;
 use crate::output::OutputRecord;
-use crate::transfer::Tally;
+use crate::transfer::{Tally, list};
 use crate::units::printable;
-use cairn_client::Error;
-use cairn_common::wire::master::{MasterError, UpgradeOrder};
-use cairn_gateway::admin::{ReleaseRecord, UpgradeRecord};
+use cairn_admin::Operation as _;
+use cairn_admin::upgrade::{FinishUpgrade, GetUpgrade, PatchUpgrade, ReleaseRecord, UpgradeRecord};
 use clap::Subcommand;
 
 /// Verbs of `admin upgrade`.
@@ -56,32 +55,18 @@ impl OutputRecord for ReleaseRecord {
 /// Runs a verb of `admin upgrade`.
 pub(super) async fn run(session: &CommandContext, verb: UpgradeVerb) -> Result<Tally, Failure> {
     let client = session.clients.current().await?;
-    let order = match verb {
-        UpgradeVerb::Status => UpgradeOrder::Show,
-        UpgradeVerb::Hold { undo: false, .. } => UpgradeOrder::Hold,
-        UpgradeVerb::Hold { undo: true, .. } => UpgradeOrder::Resume,
-        UpgradeVerb::Finish(_) => UpgradeOrder::Finish,
+    let changed = match verb {
+        UpgradeVerb::Status => None,
+        UpgradeVerb::Hold { undo, .. } => Some(PatchUpgrade { held: !undo }.run(&client).await?),
+        UpgradeVerb::Finish(_) => Some(FinishUpgrade.run(&client).await?),
     };
-    let status = client.upgrade(order).await.map_err(|error| match error {
-        Error::Master(MasterError::BadRequest(_)) => {
-            let failure =
-                Failure::new(Exit::Unsupported, "the leading master runs release 0.1.0, which does not know this");
-            failure.advise(
-                "replace the program of the masters, one after the other, the leading one last: cairn admin master ls",
-            )
-        }
-        error => error.into(),
-    })?;
-    if order != UpgradeOrder::Show {
-        ActionRecord::of(session.verb, "cluster").print(session)?;
-        if session.dry_run {
-            return Ok(Tally::one(0));
-        }
+    if changed.is_some() {
+        done(session, session.verb, "cluster")?;
     }
-    let membership = client.status().await?.membership;
-    session.out.facts(&UpgradeRecord::new(&membership, &status))?;
-    for release in ReleaseRecord::all(&membership, &status) {
-        session.out.record(&release)?;
+    if !session.dry_run {
+        let status = GetUpgrade.run(&client).await?;
+        session.out.facts(&status.upgrade)?;
+        list(session, status.nodes)?;
     }
     Ok(Tally::one(0))
 }

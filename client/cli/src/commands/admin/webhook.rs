@@ -1,15 +1,14 @@
 //! `admin webhook`: where buckets can have events sent. Users name a webhook in the notifications of their buckets, and never an address.
 
-use crate::commands::records::ActionRecord;
+use super::done;
 use crate::context::{CommandContext, DryRun};
-use crate::failure::{Exit, Failure};
+use crate::failure::Failure;
 use crate::output::OutputRecord;
 use crate::transfer::{Tally, list};
 use crate::units::printable;
-use cairn_common::ids::TenantId;
+use cairn_admin::Operation as _;
+use cairn_admin::webhooks::{DeleteWebhook, ListWebhooks, PutWebhook, WebhookRecord};
 use cairn_common::name::WebhookName;
-use cairn_common::notify::check_webhook;
-use cairn_gateway::admin::{WebhookChange, WebhookRecord};
 use clap::{Args, Subcommand};
 use std::path::{Path, PathBuf};
 
@@ -80,17 +79,15 @@ pub(super) async fn run(session: &CommandContext, verb: WebhookVerb) -> Result<T
 
 async fn set(session: &CommandContext, args: SetArgs) -> Result<Tally, Failure> {
     let token = args.token_file.as_deref().map(read_token).transpose()?;
-    check_webhook(&args.url, token.as_deref()).map_err(|problem| Failure::new(Exit::Usage, problem))?;
-    let client = session.clients.current().await?;
-    let change = WebhookChange {
+    let request = PutWebhook {
+        webhook: args.name.clone(),
         url: args.url,
         token: if args.no_token { Some(None) } else { token.map(Some) },
-        tenants: (args.no_tenant || !args.tenants.is_empty())
-            .then(|| args.tenants.iter().copied().map(TenantId).collect()),
+        tenants: (args.no_tenant || !args.tenants.is_empty()).then_some(args.tenants),
     };
-    change.apply(&client, &args.name).await?;
-    ActionRecord::of("webhook_set", args.name.to_string()).print(session)?;
-    Ok(Tally::one(0))
+    request.check()?;
+    request.run(&session.clients.current().await?).await?;
+    done(session, "webhook_set", args.name.as_str())
 }
 
 fn read_token(path: &Path) -> Result<String, Failure> {
@@ -99,12 +96,11 @@ fn read_token(path: &Path) -> Result<String, Failure> {
 }
 
 async fn show(session: &CommandContext) -> Result<Tally, Failure> {
-    list(session, session.clients.current().await?.webhooks().await?.into_iter().map(WebhookRecord::from))
+    let webhooks = ListWebhooks.run(&session.clients.current().await?).await?.webhooks.into_iter();
+    list(session, webhooks.map(|webhook| WebhookRecord { url: webhook.stored_url.clone(), ..webhook }))
 }
 
 async fn remove(session: &CommandContext, args: RmArgs) -> Result<Tally, Failure> {
-    let client = session.clients.current().await?;
-    client.remove_webhook(&args.name).await?;
-    ActionRecord::of("webhook_rm", args.name.to_string()).print(session)?;
-    Ok(Tally::one(0))
+    DeleteWebhook { webhook: args.name.clone() }.run(&session.clients.current().await?).await?;
+    done(session, "webhook_rm", args.name.as_str())
 }

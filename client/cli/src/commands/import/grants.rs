@@ -3,13 +3,13 @@
 //! A policy allows any action on any pattern of names; a grant has five rights below a prefix. So a right is given where policies allow what it is
 //! mainly for, and where they deny any of it, it is not. What grants cannot express is omitted and reported.
 
+use cairn_admin::keys::KeyRecord;
 use cairn_common::bucket::covers_all;
 use cairn_common::ids::{Stamp, TenantId};
 use cairn_common::name::BucketName;
 use cairn_common::policy::Action;
 use cairn_common::wire::command::{Grant, Rights};
 use cairn_common::wire::master::{KeyInfo, Right};
-use cairn_gateway::admin::KeyRecord;
 use glob::Pattern;
 use serde::Deserialize;
 use serde_json::{Map, Value};
@@ -279,7 +279,7 @@ fn combine(one: Rights, other: Rights, with: fn(bool, bool) -> bool) -> Rights {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use cairn_gateway::admin::parse_grant;
+    use cairn_admin::grants::parse_grant;
     use serde_json::json;
 
     /// What one policy of these statements allows the user ann, and how much of it is left out.

@@ -1,72 +1,76 @@
-//! Nodes and their disks.
+//! A node as administrators see it.
 
-use cairn_common::ids::VolumeId;
-use cairn_common::membership::{Node, NodeState, Roles, VolumeState};
+use crate::Missing;
+use cairn_common::ids::NodeId;
+use cairn_common::membership::{Membership, Node, NodeState, Roles};
 use cairn_common::ring::{Ring, SLOTS};
 use cairn_common::wire::master::{Status, VolumeReport};
+use schemars::JsonSchema;
 use serde::Serialize;
 use std::collections::BTreeMap;
 
 /// A node.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[schemars(rename = "Node")]
 pub struct NodeRecord {
     /// Its name.
     pub name: String,
     /// Its number.
     pub id: u32,
-    /// `joining`, `live`, `silent`, `draining` or `removed`.
+    /// joining, live, silent, draining or removed.
     pub state: &'static str,
-    /// Its failure domain.
+    /// The node's failure domain.
     pub zone: String,
-    /// Share of the data that it should hold, by convention its capacity in GiB.
+    /// The node's share of the data, by convention its capacity in GiB.
     pub weight: u32,
     /// Where it is reached.
     pub address: String,
-    /// `master`, `chunkserver`, `gateway`.
+    /// master, chunkserver, gateway.
     pub roles: Vec<&'static str>,
-    /// Whether it leads the masters.
+    /// Whether the node is the leader of the masters.
     pub leader: bool,
-    /// How often it was started.
+    /// How many times the node was started.
     pub boot: u32,
-    /// Disks in service.
+    /// Number of disks in service.
     pub volumes: usize,
-    /// What its disks hold.
+    /// Bytes used on the node's disks.
     pub used_bytes: u64,
-    /// What they can still take.
+    /// Bytes free on the node's disks.
     pub free_bytes: u64,
-    /// Chunks that it holds.
+    /// Number of chunks on the node.
     pub chunks: u64,
-    /// Damaged records its volumes found since they started.
+    /// Damaged records that the node's volumes found since they started.
     pub damaged: u64,
-    /// How long ago it was last heard of; absent: never, or it holds no chunks.
+    /// Milliseconds since the node's last heartbeat. `null` if there was none, or if the node holds no chunks.
     pub heard_ms_ago: Option<u64>,
-    /// Share of all replicas that it should hold, in percent.
+    /// The node's target share of all replicas, in percent.
     pub share_percent: f64,
-    /// Chunks that it should hold and has not yet.
+    /// Chunks that the node should hold but does not have yet.
     pub missing: u64,
     /// Their bytes.
     pub missing_bytes: u64,
-    /// Chunks that it holds for others until they have them.
+    /// Chunks that the node holds for other nodes until they have them.
     pub foreign: u64,
     /// Their bytes.
     pub foreign_bytes: u64,
-    /// Chunks that are good on no node.
+    /// Chunks that have no intact replica on any node.
     pub lost: usize,
-    /// When its last whole comparison with what it should hold ended, in milliseconds since 1970; 0: not yet.
+    /// When the node last finished a full comparison with what it should hold, in milliseconds since 1970. 0: never.
     pub compared_ms: u64,
-    /// When its last pass of reading everything back ended, in milliseconds since 1970; 0: not yet.
+    /// When the node's last scrub pass ended, in milliseconds since 1970. 0: never.
     pub scrubbed_ms: u64,
-    /// Progress of the current scrub pass, in percent: that share was scrubbed in this pass, the rest in the one before.
+    /// Progress of the current scrub pass, in percent. That share was scrubbed in this pass, the rest in the previous
+    /// one.
     pub scrub_percent: u64,
-    /// Replicas that the scrub found corrupt.
+    /// Corrupt replicas that the scrub found.
     pub scrub_bad: u64,
-    /// When the least recently scrubbed slot was scrubbed, in milliseconds since 1970; 0: a slot never was.
+    /// When the least recently scrubbed slot was scrubbed, in milliseconds since 1970. 0: a slot was never scrubbed.
     pub oldest_slot_ms: u64,
 }
 
 impl NodeRecord {
     /// The nodes of a status, removed ones last.
-    pub fn all(status: &Status) -> Vec<NodeRecord> {
+    pub(crate) fn all(status: &Status) -> Vec<NodeRecord> {
         let mut nodes: Vec<&Node> = status.membership.nodes.values().collect();
         nodes.sort_by_key(|node| (node.state == NodeState::Removed, node.id));
         let ring = status.membership.ring().and_then(|spec| Ring::new(spec.clone()).ok());
@@ -110,7 +114,8 @@ impl NodeRecord {
     }
 }
 
-pub(crate) fn role_names(roles: Roles) -> Vec<&'static str> {
+/// `master`, `chunkserver`, `gateway`: those that it has.
+pub fn role_names(roles: Roles) -> Vec<&'static str> {
     let all = [(roles.master, "master"), (roles.chunkserver, "chunkserver"), (roles.gateway, "gateway")];
     all.into_iter().filter(|(has, _)| *has).map(|(_, name)| name).collect()
 }
@@ -120,73 +125,15 @@ fn oldest_slot_ms(reports: &[VolumeReport]) -> u64 {
     reports.iter().filter(|report| report.fault.is_none()).map(|report| report.oldest_slot_ms).min().unwrap_or(0)
 }
 
-/// A disk of a node. What is absent is not known: the node was not heard of.
-#[derive(Clone, Debug, Serialize)]
-pub struct VolumeRecord {
-    /// Name of its node.
-    pub node: String,
-    /// Its number.
-    pub volume: u64,
-    /// Its name on the node.
-    pub label: String,
-    /// `live`, `draining` or `retired`.
-    pub state: &'static str,
-    /// What it may hold.
-    pub capacity_bytes: Option<u64>,
-    /// What it holds.
-    pub used_bytes: Option<u64>,
-    /// What it can still take.
-    pub free_bytes: Option<u64>,
-    /// Chunks on it.
-    pub chunks: Option<u64>,
-    /// Damaged records found on it since its node started.
-    pub damaged: Option<u64>,
-    /// When the least recently scrubbed slot was scrubbed, in milliseconds since 1970; 0: a slot never was.
-    pub oldest_slot_ms: Option<u64>,
-    /// Why it takes no more.
-    pub fault: Option<String>,
-}
-
-impl VolumeRecord {
-    /// The disks of a status.
-    pub fn all(status: &Status) -> Vec<VolumeRecord> {
-        let mut records = Vec::new();
-        for node in status.membership.nodes.values().filter(|node| node.state != NodeState::Removed) {
-            let reports = status.heartbeats.get(&node.id).map_or(&[][..], |(_, heartbeat)| &heartbeat.volumes);
-            for (id, volume) in &node.volumes {
-                let report = reports.iter().find(|report| report.volume == *id);
-                records.push(VolumeRecord {
-                    node: node.name.clone(),
-                    volume: id.0,
-                    label: volume.label.clone(),
-                    state: match volume.state {
-                        VolumeState::Live => "live",
-                        VolumeState::Retired => "retired",
-                        VolumeState::Draining => "draining",
-                    },
-                    capacity_bytes: report.map(|report| report.capacity_bytes),
-                    used_bytes: report.map(|report| report.used_bytes),
-                    free_bytes: report.map(|report| report.free_bytes),
-                    chunks: report.map(|report| report.chunks),
-                    damaged: report.map(|report| report.damaged),
-                    oldest_slot_ms: report.map(|report| report.oldest_slot_ms),
-                    fault: report.and_then(|report| report.fault.clone()),
-                });
-            }
-        }
-        records
-    }
-}
-
 /// The node of a name that is not removed.
-pub fn find_node<'a>(status: &'a Status, name: &str) -> Option<&'a Node> {
-    status.membership.nodes.values().find(|node| node.state != NodeState::Removed && node.name == name)
+pub(crate) fn find_node<'a>(status: &'a Status, name: &str) -> Result<&'a Node, Missing> {
+    let found = status.membership.nodes.values().find(|node| node.state != NodeState::Removed && node.name == name);
+    found.ok_or_else(|| Missing::Node(name.to_owned()))
 }
 
-/// Finds the node's in-service disk that has this label.
-pub fn find_volume(node: &Node, label: &str) -> Option<VolumeId> {
-    let found = node.volumes.iter().find(|(_, volume)| volume.state.is_in_service() && volume.label == label);
-    found.map(|(id, _)| *id)
+/// The name of a node, or its number if it is not known.
+pub(crate) fn node_name(membership: &Membership, node: NodeId) -> String {
+    membership.nodes.get(&node).map_or_else(|| node.to_string(), |node| node.name.clone())
 }
 
 /// Nodes that should send heartbeats and do not, with the seconds since their last one.
@@ -197,6 +144,7 @@ pub fn silent_nodes(status: &Status) -> impl Iterator<Item = (String, u64)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use cairn_common::ids::VolumeId;
 
     #[test]
     fn a_node_is_as_old_as_the_oldest_slot_of_the_disks_that_serve() {

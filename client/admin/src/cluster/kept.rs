@@ -1,11 +1,13 @@
 //! What takes space besides files: why it is kept, and until when.
 
-use super::moment;
+use crate::moment;
 use cairn_common::wire::master::Status;
+use schemars::JsonSchema;
 use serde::Serialize;
 
 /// Something that takes space besides files.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[schemars(inline)]
 pub struct KeptRecord {
     /// `versions`, `history`, `readers`, `backup` or `collection`.
     pub kept: &'static str,
@@ -19,7 +21,7 @@ pub struct KeptRecord {
 
 impl KeptRecord {
     /// All there is.
-    pub fn all(status: &Status) -> Vec<KeptRecord> {
+    pub(crate) fn all(status: &Status) -> Vec<KeptRecord> {
         let (usage, (paused, _, grace_ms)) = (&status.usage, status.collect);
         let unreferenced = status.heartbeats.values().map(|(_, heartbeat)| heartbeat.upkeep.unreferenced.bytes).sum();
         let record = |kept, bytes, until: &str, why: &str| KeptRecord {

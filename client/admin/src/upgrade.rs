@@ -1,39 +1,116 @@
 //! Progress of an upgrade, and what runs where.
 
-use super::{moment, node_name, role_names};
+use crate::nodes::{node_name, role_names};
+use crate::operation::{Changed, Needs, Route, operations};
+use crate::{AdminError, Operation, moment};
+use cairn_client::{Client, Error};
 use cairn_common::membership::Membership;
-use cairn_common::wire::master::{RunningNode, UpgradeStatus};
-use serde::Serialize;
+use cairn_common::wire::master::{MasterError, RunningNode, UpgradeOrder, UpgradeStatus};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+operations![GetUpgrade, PatchUpgrade, FinishUpgrade];
+
+/// Get the status of an upgrade, and the release of each node.
+#[derive(Debug, Deserialize, JsonSchema)]
+pub struct GetUpgrade;
+
+impl Operation for GetUpgrade {
+    const ROUTE: Route = Route::get("upgrade").needs(Needs::Monitor);
+    type Output = Upgrade;
+
+    async fn run(self, client: &Client) -> Result<Upgrade, AdminError> {
+        let status = send(client, UpgradeOrder::Show).await?;
+        let membership = client.status().await?.membership;
+        Ok(Upgrade {
+            upgrade: UpgradeRecord::new(&membership, &status),
+            nodes: ReleaseRecord::all(&membership, &status),
+        })
+    }
+}
+
+/// Hold an upgrade so that a rollback stays possible, or release the hold.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[schemars(extend("example" = { "held": false }))]
+pub struct PatchUpgrade {
+    /// Whether the upgrade waits until an operator finishes it.
+    pub held: bool,
+}
+
+impl Operation for PatchUpgrade {
+    const ROUTE: Route = Route::patch("upgrade").body();
+    type Output = Changed<GetUpgrade>;
+
+    async fn run(self, client: &Client) -> Result<Changed<GetUpgrade>, AdminError> {
+        send(client, if self.held { UpgradeOrder::Hold } else { UpgradeOrder::Resume }).await?;
+        Ok(Changed(GetUpgrade))
+    }
+}
+
+/// Finish an upgrade: masters of the previous release no longer start.
+#[derive(Debug, Deserialize, JsonSchema)]
+pub struct FinishUpgrade;
+
+impl Operation for FinishUpgrade {
+    const ROUTE: Route = Route::post("upgrade/finish");
+    type Output = Changed<GetUpgrade>;
+
+    async fn run(self, client: &Client) -> Result<Changed<GetUpgrade>, AdminError> {
+        send(client, UpgradeOrder::Finish).await?;
+        Ok(Changed(GetUpgrade))
+    }
+}
+
+async fn send(client: &Client, order: UpgradeOrder) -> Result<UpgradeStatus, AdminError> {
+    client.upgrade(order).await.map_err(|error| match error {
+        // They cannot decode the request.
+        Error::Master(MasterError::BadRequest(_)) => AdminError::OldMasters { release: "0.1.0" },
+        error => AdminError::blocked(error),
+    })
+}
+
+/// The status of an upgrade.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct Upgrade {
+    /// That of the cluster.
+    #[serde(flatten)]
+    pub upgrade: UpgradeRecord,
+    /// What each node runs.
+    pub nodes: Vec<ReleaseRecord>,
+}
 
 /// How an upgrade goes.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct UpgradeRecord {
-    /// `finished`; `replacing`, while a master runs an earlier release; `held`; or `waiting` to finish automatically.
+    /// replacing: a master runs an earlier release; held: the upgrade waits until an operator finishes it; waiting: it
+    /// finishes automatically.
+    #[schemars(extend("enum" = ["finished", "replacing", "held", "waiting"]))]
     pub state: &'static str,
-    /// The feature level that is used.
+    /// The feature level in use.
     pub feature_level: u16,
-    /// The one that the newest release brings.
+    /// The feature level of the newest release.
     pub newest_level: u16,
-    /// When it finishes automatically.
+    /// When the upgrade finishes automatically.
     pub finishes: Option<String>,
-    /// What is left to do.
+    /// The remaining steps.
     pub left: String,
 }
 
 /// What a node runs.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[schemars(inline)]
 pub struct ReleaseRecord {
     /// Its name.
     pub node: String,
     /// `master`, `chunkserver`, `gateway`.
     pub roles: Vec<&'static str>,
-    /// The version of its program; `null`: it has not said it, because it is down, has just started, or runs 0.1.0.
+    /// The version of the node's program. `null`: the node has not reported it, because it is down, has just
+    /// started, or runs 0.1.0.
     pub release: Option<String>,
 }
 
 impl ReleaseRecord {
-    /// All nodes.
-    pub fn all(membership: &Membership, status: &UpgradeStatus) -> Vec<ReleaseRecord> {
+    fn all(membership: &Membership, status: &UpgradeStatus) -> Vec<ReleaseRecord> {
         let record = |running: &RunningNode| ReleaseRecord {
             node: node_name(membership, running.node),
             roles: membership.nodes.get(&running.node).map(|node| role_names(node.roles)).unwrap_or_default(),
@@ -44,8 +121,7 @@ impl ReleaseRecord {
 }
 
 impl UpgradeRecord {
-    /// With the names of nodes.
-    pub fn new(membership: &Membership, status: &UpgradeStatus) -> UpgradeRecord {
+    fn new(membership: &Membership, status: &UpgradeStatus) -> UpgradeRecord {
         let is_master = |node: &&RunningNode| membership.nodes.get(&node.node).is_some_and(|node| node.roles.master);
         let masters = status.nodes.iter().filter(is_master);
         let behind = masters.filter(|node| node.level.is_none_or(|level| level < status.newest));

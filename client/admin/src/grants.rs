@@ -1,55 +1,7 @@
-//! Access keys, and grants as text.
+//! Grants as text.
 
-use super::moment;
 use cairn_common::name::BucketName;
 use cairn_common::wire::command::{Grant, Rights};
-use cairn_common::wire::master::KeyInfo;
-use serde::Serialize;
-
-/// An access key that was just made.
-#[derive(Clone, Serialize)]
-pub struct NewKeyRecord {
-    /// Its id.
-    pub access_key: String,
-    /// Its secret, which is shown this once. Absent if it was written to a file.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub secret_key: Option<String>,
-    /// Its human-readable name.
-    pub name: String,
-}
-
-/// An access key.
-#[derive(Clone, Debug, Serialize)]
-pub struct KeyRecord {
-    /// Its id.
-    pub access_key: String,
-    /// Its human-readable name.
-    pub name: String,
-    /// Number of the tenant whose buckets it sees.
-    pub tenant: u32,
-    /// Whether it has admin rights.
-    pub cluster_admin: bool,
-    /// What it may do: see [`parse_grant`].
-    pub grants: Vec<String>,
-    /// When it was made.
-    pub created: String,
-    /// When it ends; absent: never.
-    pub expires: Option<String>,
-}
-
-impl From<KeyInfo> for KeyRecord {
-    fn from(info: KeyInfo) -> KeyRecord {
-        KeyRecord {
-            access_key: info.access,
-            name: info.name,
-            tenant: info.tenant.0,
-            cluster_admin: info.cluster_admin,
-            grants: info.grants.iter().map(grant_text).collect(),
-            created: moment(info.created.ms()),
-            expires: info.expires.map(|stamp| moment(stamp.ms())),
-        }
-    }
-}
 
 /// What lets a key see how the cluster is.
 const MONITORING: &str = "monitoring";
@@ -81,7 +33,7 @@ pub fn parse_grant(text: &str) -> Result<Grant, String> {
 }
 
 /// Reverse of [`parse_grant`].
-fn grant_text(grant: &Grant) -> String {
+pub(crate) fn grant_text(grant: &Grant) -> String {
     if grant.is_monitoring() {
         return MONITORING.to_owned();
     }

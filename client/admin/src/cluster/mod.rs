@@ -1,45 +1,92 @@
 //! Cluster statistics, and what needs an operator.
 
-use super::nodes::silent_nodes;
-use super::rebalance::eta_seconds;
+mod kept;
+
+pub use kept::KeptRecord;
+
+use crate::disks::VolumeRecord;
+use crate::nodes::{NodeRecord, node_name, silent_nodes};
+use crate::operation::{Needs, Route, operations};
+use crate::rebalance::eta_seconds;
+use crate::{AdminError, Operation};
+use cairn_client::Client;
 use cairn_common::membership::NodeState;
 use cairn_common::wire::master::Status;
-use serde::Serialize;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+operations![GetCluster];
+
+/// Get the cluster's totals, nodes, disks and alarms.
+#[derive(Debug, Deserialize, JsonSchema)]
+pub struct GetCluster;
+
+impl Operation for GetCluster {
+    const ROUTE: Route = Route::get("status").needs(Needs::Monitor);
+    type Output = Cluster;
+
+    async fn run(self, client: &Client) -> Result<Cluster, AdminError> {
+        let status = client.status().await?;
+        Ok(Cluster {
+            cluster: ClusterRecord::from(&status),
+            alarms: alarms(&status).collect(),
+            nodes: NodeRecord::all(&status),
+            disks: VolumeRecord::all(&status),
+            kept: KeptRecord::all(&status),
+        })
+    }
+}
+
+/// The status of the cluster.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct Cluster {
+    /// Its totals.
+    #[serde(flatten)]
+    pub cluster: ClusterRecord,
+    /// Problems that need an operator.
+    pub alarms: Vec<String>,
+    /// All nodes, including removed ones.
+    pub nodes: Vec<NodeRecord>,
+    /// The disks of the nodes that are not removed.
+    pub disks: Vec<VolumeRecord>,
+    /// What takes space besides files.
+    pub kept: Vec<KeptRecord>,
+}
 
 /// Cluster statistics.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct ClusterRecord {
-    /// How it is, in a line.
+    /// The health of the cluster, in one line.
     pub health: String,
-    /// Seconds until every node can have what it lacks.
+    /// Estimated seconds until every node can have its missing chunks.
     pub eta_seconds: Option<u64>,
     /// Its id.
     pub cluster: String,
-    /// How often it was restored.
+    /// How many times the cluster was restored.
     pub generation: u32,
     /// Number of the newest ring.
     pub epoch: u64,
-    /// Rings that chunks are placed by: more than one while data moves.
+    /// Number of rings in use for placement. More than one while data moves.
     pub rings: usize,
     /// Replica count of buckets that set none.
     pub replicas: u8,
-    /// Whether that number rises as nodes come, up to 3.
+    /// Whether the replica count rises as nodes join, up to 3.
     pub replicas_rise: bool,
-    /// How many buckets.
+    /// Number of buckets.
     pub buckets: u64,
-    /// How many files.
+    /// Number of files.
     pub files: u64,
     /// Their bytes.
     pub bytes: u64,
-    /// Bytes of uploads that are no files yet.
+    /// Bytes of unfinished uploads.
     pub pending_bytes: u64,
     /// Manifests that no version references.
     pub releasing: u64,
-    /// Chunks known to be stored off their owners.
+    /// Chunks known to be stored on nodes other than their owners.
     pub misplaced: u64,
-    /// Name of the master that leads.
+    /// Name of the leading master.
     pub leader: Option<String>,
-    /// Its term.
+    /// The leader's Raft term.
     pub term: u64,
     /// Index of the last applied log entry.
     pub applied: u64,
@@ -49,7 +96,7 @@ pub struct ClusterRecord {
     pub entries: u64,
     /// Commands since the leader started.
     pub commands: u64,
-    /// What all masters can do.
+    /// The feature level that all masters support.
     pub feature_level: u16,
     /// The newest applied command.
     pub stamp: u64,
@@ -73,7 +120,7 @@ impl From<&Status> for ClusterRecord {
             pending_bytes: status.usage.pending_bytes,
             releasing: status.releasing,
             misplaced: status.misplaced,
-            leader: status.leader.map(|leader| super::node_name(membership, leader)),
+            leader: status.leader.map(|leader| node_name(membership, leader)),
             term: status.term,
             applied: status.applied,
             lag: status.lag,
@@ -113,7 +160,7 @@ fn health(status: &Status) -> String {
 }
 
 /// What needs an operator, a line each.
-pub fn alarms(status: &Status) -> impl Iterator<Item = String> {
+fn alarms(status: &Status) -> impl Iterator<Item = String> {
     let silent = status.membership.nodes.values().filter_map(|node| {
         let (name, seconds) = (&node.name, status.silent_ms(node)? / 1000);
         let advice = match node.state {

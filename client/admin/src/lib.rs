@@ -1,0 +1,65 @@
+//! The administration of a cluster. Each operation is written once, here, for every interface.
+//!
+//! An [`Operation`] is a request with its route and the code that runs it. The command line fills one in from its arguments,
+//! runs it and prints the output. The gateway finds it among the [`endpoints`] and reads it from an HTTP request. Its types and
+//! doc comments are its part of the [`openapi`] document.
+//!
+//! Operations call the masters with the client that they are given. So the masters authorize each one, and a dry-run client
+//! (`Client::dry_run`) changes nothing.
+//!
+//! The records in the outputs are public interface, in `cairn admin --json` and below `/v1/admin`: a field may be added, and none
+//! is changed or removed.
+
+pub mod audit;
+pub mod backup;
+pub mod certificates;
+pub mod cluster;
+pub mod cluster_key;
+pub mod collection;
+pub mod disks;
+mod error;
+pub mod grants;
+pub mod join_tokens;
+pub mod keys;
+pub mod masters;
+pub mod nodes;
+pub mod openapi;
+pub mod operation;
+pub mod rebalance;
+pub mod upgrade;
+pub mod webhooks;
+
+pub use error::{AdminError, Missing};
+pub use operation::Operation;
+
+use operation::Endpoint;
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
+
+/// All operations. Each resource lists its own, with `operations!`.
+pub fn endpoints() -> impl Iterator<Item = &'static Endpoint> {
+    const RESOURCES: &[&[Endpoint]] = &[
+        audit::ENDPOINTS,
+        backup::ENDPOINTS,
+        certificates::ENDPOINTS,
+        cluster::ENDPOINTS,
+        cluster_key::ENDPOINTS,
+        collection::ENDPOINTS,
+        disks::ENDPOINTS,
+        join_tokens::ENDPOINTS,
+        keys::ENDPOINTS,
+        masters::ENDPOINTS,
+        nodes::ENDPOINTS,
+        rebalance::ENDPOINTS,
+        upgrade::ENDPOINTS,
+        webhooks::ENDPOINTS,
+    ];
+    RESOURCES.iter().copied().flatten()
+}
+
+/// A time as RFC 3339 in UTC, cut to seconds. `wall_ms`: in milliseconds since 1970.
+pub fn moment(wall_ms: u64) -> String {
+    let seconds = i64::try_from(wall_ms / 1000).unwrap_or(i64::MAX);
+    let shown = OffsetDateTime::from_unix_timestamp(seconds).ok().and_then(|moment| moment.format(&Rfc3339).ok());
+    shown.unwrap_or_else(|| format!("{seconds} s after 1970"))
+}
