@@ -100,6 +100,9 @@ pub(crate) enum Verb {
     /// Create a bucket as a fork of another; no data is copied
     Fork(fork::ForkArgs),
     /// Show changes in a bucket as they happen, until interrupted
+    ///
+    /// It survives the loss of masters, and ends with exit code 5 if the bucket's history no longer reaches back to its
+    /// position.
     Watch(watch::WatchArgs),
     /// Manage snapshots of buckets
     #[command(subcommand)]
@@ -113,6 +116,8 @@ pub(crate) enum Verb {
     /// Synchronize one tree to another, transferring only what differs
     Sync(sync::SyncArgs),
     /// Import buckets from another S3 store, with their metadata and settings
+    ///
+    /// See docs/import.md.
     Import(Box<import::ImportCommand>),
     /// Show the differences between two trees
     Diff(diff::DiffArgs),
@@ -132,10 +137,19 @@ pub(crate) enum Verb {
     #[command(subcommand)]
     Profile(profile::ProfileVerb),
     /// Diagnose problems and suggest fixes
+    ///
+    /// It probes every known master, chunkserver and API. It reports those with nothing listening, no response, the
+    /// wrong service at the address, a certificate that is untrusted or for other names, or clock skew. Then it checks
+    /// whether the key is accepted and what it can see. With an admin key it also reports unresponsive nodes, and full
+    /// or failed disks.
     Doctor,
     /// Benchmark an S3 endpoint or the cluster
     Bench(bench::BenchArgs),
     /// Print a script that completes verbs and options in a shell
+    ///
+    /// It does not complete names of buckets and keys: every press of a key would read credentials and wait for a
+    /// cluster.
+    // And the part of clap_complete that could is marked unstable.
     Completion(completion::CompletionArgs),
     /// Show which nodes hold the chunks of a file
     Where(locate::LocateArgs),

@@ -36,7 +36,7 @@ use std::pin::{Pin, pin};
 #[derive(Args, Debug)]
 #[command(override_usage = "cairn get [OPTIONS] SOURCE… [DESTINATION]")]
 pub(crate) struct GetArgs {
-    /// Files, then the destination: a path, or - for standard output; for a single file the default is .
+    /// Files, then the destination: a path, or - for standard output; for a single file the default is `.`
     #[arg(required = true, value_name = "PATH")]
     paths: Vec<OsString>,
     /// Include directories and everything below them

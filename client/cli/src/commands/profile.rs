@@ -16,6 +16,8 @@ use std::path::{Path, PathBuf};
 #[derive(Subcommand, Debug)]
 pub(crate) enum ProfileVerb {
     /// Save a cluster as a profile, from --masters, --endpoint, --s3-endpoint, --ca-file and --key-file
+    ///
+    /// Environment variables are ignored. The first profile becomes the current one.
     #[command(override_usage = "cairn profile add [OPTIONS] --masters URL,… <NAME>")]
     Add(AddArgs),
     /// List the profiles, without their secrets

@@ -35,7 +35,7 @@ pub(crate) struct ChangeArgs {
     /// A bucket
     #[arg(value_name = "BUCKET")]
     bucket: String,
-    /// Name of the snapshot: a letter, then letters, digits, - _ and .
+    /// Name of the snapshot: a letter, then letters, digits, `-`, `_` and `.`
     #[arg(value_name = "NAME")]
     name: String,
     #[command(flatten)]

@@ -13,6 +13,9 @@ use clap::{Args, Subcommand};
 #[derive(Subcommand, Debug)]
 pub(crate) enum DiskVerb {
     /// Move all data from a disk to the other disks of its node, so that it can be removed
+    ///
+    /// When `cairn admin status` shows the disk as retired, stop the node, take the disk out of its settings, start it,
+    /// and give the node its new weight.
     Drain(DrainArgs),
 }
 

@@ -45,12 +45,18 @@ pub(crate) enum AdminVerb {
     #[command(subcommand)]
     JoinToken(join_token::JoinTokenVerb),
     /// Manage the names that nodes request TLS certificates for from the cluster's own CA
+    ///
+    /// See docs/administration.md.
     #[command(subcommand)]
     Certificate(certificate::CertificateVerb),
     /// Manage the cluster key, from which every other secret of the cluster is derived
+    ///
+    /// See docs/administration.md.
     #[command(subcommand)]
     ClusterKey(cluster_key::ClusterKeyVerb),
     /// Manage webhooks, which receive bucket events
+    ///
+    /// Notifications name a webhook by its ARN (docs/s3.md).
     #[command(subcommand)]
     Webhook(webhook::WebhookVerb),
     /// Control garbage collection of data that no file references

@@ -45,6 +45,8 @@ enum ImportVerb {
     /// Stop an import with --in-cluster. Copied objects stay, and the next import resumes from there
     Stop(job::StopArgs),
     /// Switch applications to the bucket in Cairn: objects not yet copied are fetched from the old store on demand
+    ///
+    /// See docs/import.md.
     Switch(switch::SwitchArgs),
     /// Fetch all remaining objects and detach the old store
     Finish(switch::FinishArgs),
