@@ -93,6 +93,13 @@ impl From<OwnershipArg> for ObjectOwnership {
     }
 }
 
+// The roles that use a setting, as headings of the help and in docs/settings.md. Without one, all do.
+const MASTERS: &str = "Masters";
+const CHUNKSERVERS: &str = "Chunkservers";
+const GATEWAYS: &str = "Gateways";
+const MASTERS_AND_CHUNKSERVERS: &str = "Masters and chunkservers";
+const MASTERS_AND_GATEWAYS: &str = "Masters and gateways";
+
 /// What can be set. Flags win over `CAIRN_*` variables, those over the file; names in the file are those of the flags, with `-` or `_`.
 #[derive(Args, Clone, Debug, Default)]
 pub(super) struct RoleArgs {
@@ -108,12 +115,15 @@ pub(super) struct RoleArgs {
     pub(super) require_data: Option<bool>,
     /// Number of disks, DIR/disk-1 and so on [default: 1]
     #[arg(long, env = "CAIRN_DISKS", value_name = "K", conflicts_with = "disk")]
+    #[arg(help_heading = CHUNKSERVERS)]
     pub(super) disks: Option<u16>,
     /// A directory on a disk of its own; may be repeated
     #[arg(long, env = "CAIRN_DISK", value_name = "PATH", value_delimiter = ',')]
+    #[arg(help_heading = CHUNKSERVERS)]
     pub(super) disk: Option<Vec<PathBuf>>,
     /// Use at most this much of each disk: bytes, or a size such as 500G [default: its size]
     #[arg(long, env = "CAIRN_DISK_CAPACITY", value_name = "BYTES", value_parser = parse_size)]
+    #[arg(help_heading = CHUNKSERVERS)]
     pub(super) disk_capacity: Option<u64>,
     /// Display name of this node [default: the host's]
     #[arg(long, env = "CAIRN_NAME")]
@@ -125,48 +135,61 @@ pub(super) struct RoleArgs {
     /// Share of the data this node should hold when it joins, by convention its capacity in GiB; change it later with
     /// `cairn admin node set` [default: the size of its disks]
     #[arg(long, env = "CAIRN_WEIGHT", value_name = "GIB")]
+    #[arg(help_heading = CHUNKSERVERS)]
     pub(super) weight: Option<u32>,
     /// Replica count of a new cluster; if omitted, 1 at first and 3 as soon as three nodes serve
     #[arg(long, env = "CAIRN_REPLICAS", value_name = "R", value_parser = value_parser!(u8).range(1..=i64::from(REPLICAS_MAX)))]
+    #[arg(help_heading = MASTERS)]
     pub(super) replicas: Option<u8>,
     /// Listen address for nodes and clients [default: 127.0.0.1:7070]
     #[arg(long, env = "CAIRN_LISTEN", value_name = "HOST:PORT")]
+    #[arg(help_heading = MASTERS_AND_CHUNKSERVERS)]
     pub(super) listen: Option<String>,
     /// Listen address for S3 [default: 127.0.0.1:9000]
     #[arg(long, env = "CAIRN_S3_LISTEN", value_name = "HOST:PORT")]
+    #[arg(help_heading = GATEWAYS)]
     pub(super) s3_listen: Option<String>,
     /// Listen address for the HTTP API [default: 127.0.0.1:7080]
     #[arg(long, env = "CAIRN_API_LISTEN", value_name = "HOST:PORT")]
+    #[arg(help_heading = GATEWAYS)]
     pub(super) api_listen: Option<String>,
     /// Listen address for public bucket websites, each under its own host name [default: nowhere]
     #[arg(long, env = "CAIRN_WEBSITE_LISTEN", value_name = "HOST:PORT")]
+    #[arg(help_heading = GATEWAYS)]
     pub(super) website_listen: Option<String>,
     /// Domain for websites: a sub-domain's first part names the bucket; any other host names the bucket in full.
     /// Masters and gateways need the same value [default: a host is either, and of two tenants' buckets the older
     /// one's]
     #[arg(long, env = "CAIRN_WEBSITE_DOMAIN", value_name = "DOMAIN")]
+    #[arg(help_heading = MASTERS_AND_GATEWAYS)]
     pub(super) website_domain: Option<String>,
     /// Base URL that others use to reach --listen, if it is not the address itself
     #[arg(long, env = "CAIRN_ADVERTISE", value_name = "URL")]
+    #[arg(help_heading = MASTERS_AND_CHUNKSERVERS)]
     pub(super) advertise: Option<String>,
     /// Domain whose sub-domains are buckets (virtual-host style S3)
     #[arg(long, env = "CAIRN_S3_DOMAIN", value_name = "DOMAIN")]
+    #[arg(help_heading = GATEWAYS)]
     pub(super) s3_domain: Option<String>,
     /// Region that S3 clients must sign for; a request for another gets an error that names it
     /// [default: any, and buckets are in us-east-1]
     #[arg(long, env = "CAIRN_S3_REGION", value_name = "REGION", value_parser = parse_region)]
+    #[arg(help_heading = GATEWAYS)]
     pub(super) s3_region: Option<String>,
     /// What S3 accepts with Signature Version 2, which relies on SHA-1: nothing, presigned URLs and forms (boto3's
     /// default for them), or all requests [default: presigned]
     #[arg(long, env = "CAIRN_SIGNATURE_VERSION_2", value_name = "WHAT")]
+    #[arg(help_heading = GATEWAYS)]
     pub(super) signature_version_2: Option<SignatureVersion2Arg>,
     /// Who owns objects in buckets created through S3: the bucket's owner, or the writer, which lets buckets and
     /// objects have ACLs (for one bucket: `cairn bucket set BUCKET --acls on`) [default: BucketOwnerEnforced]
     #[arg(long, env = "CAIRN_NEW_BUCKET_OWNERSHIP", value_name = "WHAT", ignore_case = true)]
+    #[arg(help_heading = GATEWAYS)]
     pub(super) new_bucket_ownership: Option<OwnershipArg>,
     /// Address or network of a proxy in front of S3, the HTTP API or websites: its `X-Forwarded-For` is trusted as the
     /// client's address for policies, limits and the access log; may be repeated [default: nobody's word counts]
     #[arg(long, env = "CAIRN_TRUSTED_PROXY", value_name = "ADDRESS", value_delimiter = ',')]
+    #[arg(help_heading = GATEWAYS)]
     pub(super) trusted_proxy: Option<Vec<TrustedProxy>>,
     /// Join the cluster of the master at this base URL; may be repeated
     #[arg(long, env = "CAIRN_JOIN", value_name = "URL", value_delimiter = ',')]
@@ -195,39 +218,50 @@ pub(super) struct RoleArgs {
     pub(super) insecure_plain_http: Option<bool>,
     /// A chunkserver that is unresponsive for this long leaves the ring, if the others can do without it [default: 600]
     #[arg(long, env = "CAIRN_DEAD_AFTER", value_name = "SECONDS", value_parser = value_parser!(u64).range(1..PAUSE_MAX))]
+    #[arg(help_heading = MASTERS)]
     pub(super) dead_after: Option<u64>,
     /// Pause between repair rounds, which compare what this node holds with what it should hold [default: 60]
     #[arg(long, env = "CAIRN_REPAIR_PAUSE", value_name = "SECONDS", value_parser = value_parser!(u64).range(1..PAUSE_MAX))]
+    #[arg(help_heading = CHUNKSERVERS)]
     pub(super) repair_pause: Option<u64>,
     /// Maximum rate of fetching from other nodes [default: 64]
     #[arg(long, env = "CAIRN_REPAIR_RATE", value_name = "MIB/S", value_parser = value_parser!(u64).range(1..1 << 20))]
+    #[arg(help_heading = CHUNKSERVERS)]
     pub(super) repair_rate: Option<u64>,
     /// Pause before each scrub pass, which verifies all data [default: 86400]
     #[arg(long, env = "CAIRN_SCRUB_PAUSE", value_name = "SECONDS", value_parser = value_parser!(u64).range(1..PAUSE_MAX))]
+    #[arg(help_heading = CHUNKSERVERS)]
     pub(super) scrub_pause: Option<u64>,
     /// Maximum read rate of the scrub [default: 8]
     #[arg(long, env = "CAIRN_SCRUB_RATE", value_name = "MIB/S", value_parser = value_parser!(u64).range(1..1 << 20))]
+    #[arg(help_heading = CHUNKSERVERS)]
     pub(super) scrub_rate: Option<u64>,
     /// Pause between backups of the masters' state to chunkservers; 0: no backups [default: 21600]
     #[arg(long, env = "CAIRN_BACKUP_PAUSE", value_name = "SECONDS", value_parser = value_parser!(u64).range(..PAUSE_MAX))]
+    #[arg(help_heading = MASTERS)]
     pub(super) backup_pause: Option<u64>,
-    /// For masters: below this percentage of free space on all disks, bucket history is trimmed, oldest first; 0: never
+    /// Below this percentage of free space on all disks, bucket history is trimmed, oldest first; 0: never
     /// [default: 20]
     #[arg(long, env = "CAIRN_FREE_SPACE", value_name = "PERCENT", value_parser = value_parser!(u8).range(0..=90))]
+    #[arg(help_heading = MASTERS)]
     pub(super) free_space: Option<u8>,
-    /// For masters: history younger than this is never trimmed for space, such as 1d or 6h [default: 1d]
+    /// History younger than this is never trimmed for space, such as 1d or 6h [default: 1d]
     #[arg(long, env = "CAIRN_HISTORY_FLOOR", value_name = "AGE", value_parser = parse_age)]
+    #[arg(help_heading = MASTERS)]
     pub(super) history_floor: Option<Duration>,
     /// Trust this machine's clock although it is months ahead of the last log entry. For a single master that was off
     /// that long
     #[arg(long, env = "CAIRN_BELIEVE_CLOCK", num_args = 0..=1, default_missing_value = "true")]
+    #[arg(help_heading = MASTERS)]
     pub(super) believe_clock: Option<bool>,
     /// File of named keys for encrypting objects (SSE-KMS), one per line: NAME:KEY, 32 bytes in base64. Every gateway
     /// needs the same keys
     #[arg(long, env = "CAIRN_KMS_KEYS", value_name = "FILE")]
+    #[arg(help_heading = GATEWAYS)]
     pub(super) kms_keys: Option<PathBuf>,
     /// FOR TESTS ONLY: lifecycle rules count this many seconds as a day, and so remove what they should keep
     #[arg(long, env = "CAIRN_TEST_LIFECYCLE_DAY", value_name = "SECONDS")]
+    #[arg(help_heading = MASTERS)]
     pub(super) test_lifecycle_day: Option<NonZeroU32>,
     /// After SIGTERM, keep serving for this long while `/readyz` reports that this node is stopping, so that load
     /// balancers send requests elsewhere. If nothing polls it, there is no delay [default: 10]
@@ -236,6 +270,7 @@ pub(super) struct RoleArgs {
     /// Write a line for each gateway request to standard output. Requests that fail with a server error are logged in
     /// any case
     #[arg(long, env = "CAIRN_ACCESS_LOG", num_args = 0..=1, default_missing_value = "true")]
+    #[arg(help_heading = GATEWAYS)]
     pub(super) access_log: Option<bool>,
     /// Format of the log, which is written to standard error; RUST_LOG selects what is logged [default: text]
     #[arg(long, env = "CAIRN_LOG_FORMAT")]
@@ -245,7 +280,7 @@ pub(super) struct RoleArgs {
 /// Arguments that set the same thing in two ways: giving one counts for both.
 const SAME: [&str; 2] = ["disk", "disks"];
 /// Arguments that no file can set.
-const NOT_IN_FILES: [&str; 3] = ["config", "help", "version"];
+pub(super) const NOT_IN_FILES: [&str; 3] = ["config", "help", "version"];
 
 /// Reads flags, then variables, then the file that they name. What the file says is read as if it were flags, so that one check is that of
 /// all three. The outer error is of the flags, the inner one of the file.

@@ -26,6 +26,8 @@ mod process;
 mod reach;
 mod readiness;
 mod ready;
+#[cfg(test)]
+mod reference;
 mod restore;
 mod server;
 mod settings;
