@@ -263,10 +263,15 @@ def audit(s):
 
 
 def lose_masters(checked, program, archive):
-    """The first master's state is lost, and comes back from the backup that lies in the archive; the others begin anew with it."""
+    """The state of all masters is lost. The first comes back from the backup that lies in the archive, and the others serve its chunks."""
     with unpacked(program, archive) as (s, manifest):
         first, *others = s.nodes
-        shutil.rmtree(os.path.join(s.data(first), "master"))
+        for node in s.nodes:
+            shutil.rmtree(os.path.join(s.data(node), "master"))
+        for node in others:
+            given = dict(zip(s.nodes[node], s.nodes[node][1:]))
+            kept = [word for flag in ("--data", "--name", "--listen", "--join", "--disk-capacity") for word in (flag, given[flag])]
+            s.nodes[node] = ["chunkserver", *kept]
         command = [program, "master", "restore", "backup", "--data", first]
         subprocess.run(command, cwd=s.folder, env=s.environment(), check=True, capture_output=True)
         s.start(first)
