@@ -60,8 +60,8 @@ class MockStore(ThreadingHTTPServer):
 
     daemon_threads = True
 
-    def __init__(self, objects):
-        super().__init__(("127.0.0.1", 0), Handler)
+    def __init__(self, objects, port=0):
+        super().__init__(("127.0.0.1", port), Handler)
         self.objects, self.faults, self.admin = objects, [], {}
         # Whether keys in listings are encoded for who asks for it.
         self.encodes = True

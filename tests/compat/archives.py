@@ -12,6 +12,7 @@ history, keys) is still there, in every year. See docs/formats.md.
 
 import concurrent.futures
 import contextlib
+import glob
 import json
 import os
 import shutil
@@ -23,16 +24,26 @@ import tempfile
 import time
 import traceback
 
+import agreement
 import fill
+import fill_cluster
 import onward
 import questions
+from old_store import OldStore
 from servers import Servers, wait_for_ports, words
 from webhook import Webhook
 
 HOST = "cairn-compat"
-# Below those that a system gives to connections. Addresses of webhooks, and of several masters, are part of what is stored.
-HOOKS = {"one": 9474, "killed": 9475, "three": 9476}
-PORTS = {"node-1": 9471, "node-2": 9472, "node-3": 9473}
+# The format of the archives that are made today.
+FORMAT = 2
+# Addresses of webhooks, old stores and several masters are part of what is stored. Each format has ten ports, as all archives are opened at the
+# same time. They are below those that a system gives to connections.
+PORT = 9460 + 10 * FORMAT
+PORTS = {"node-1": PORT + 1, "node-2": PORT + 2, "node-3": PORT + 3}
+HOOKS = {"one": PORT + 4, "killed": PORT + 5, "three": PORT + 6}
+OLD_STORES = {"one": PORT + 7, "killed": PORT + 8, "three": PORT + 9}
+# What users gave an object. More of it is a fault too: something that Cairn keeps for itself shows.
+EXACT = ("Metadata", "metadata")
 # What processes say, and what they write anew. A name that ends with .log may be a part of a database.
 LEFT_OUT = ["./logs", "./home", "*/ready", "*/LOG", "*/LOG.old.*"]
 AUDIT_SECONDS = 120
@@ -56,32 +67,41 @@ def plan(name):
     return {node: arguments(node, port, *joins.get(node, ["--replicas", "2"])) for node, port in PORTS.items()}
 
 
-def store(s, name, webhook):
+def store(s, name, webhook, old):
     """Starts new servers, stores everything, and ends them. Returns the manifest."""
     for file, text in {"kms-keys": "cellar:" + "Y2VsbGFy" * 5 + "Y2U=\n", "webhook.token": "of-events\n"}.items():
         with open(os.open(os.path.join(s.folder, file), os.O_CREAT | os.O_WRONLY, 0o600), "w") as opened:
             opened.write(text)
     first, *others = s.nodes
-    s.start(first)
+    s.start(first, more=fill_cluster.IMPATIENT)
     with open(os.path.join(s.data(first), "admin.key")) as file:
         s.keys["admin"] = file.read().split()
     for node in others:
-        with open(os.path.join(s.folder, f"{node}.token"), "wb") as file:
-            file.write(s.run("admin", "join-token", "create").stdout)
-        s.start(node)
-    fill.settings_of_a_cluster(s)
-    fill.files_of_all_kinds(s)
-    fill.encrypted_files(s)
-    fill.versions_and_locks(s)
-    fill.history_snapshots_forks(s)
-    fill.settings_of_buckets(s, webhook)
-    resumable = fill.begun_uploads(s)
-    fill.events(s, webhook)
+        fill_cluster.token(s, f"{node}.token")
+        s.start(node, more=fill_cluster.IMPATIENT)
+    fill_cluster.history_gives_way(s)
     if others:
-        # The last node does not hear of the last changes.
-        s.end(signal.SIGKILL, others[-1])
-        s.s3().put_object(Bucket="kinds", Key="late", Body=fill.body("late", 20_000))
-    asked = all_questions(s)
+        # Here, because it makes masters flush their state.
+        fill_cluster.rotation_begins(s)
+        fill_cluster.key_is_replaced(s)
+        fill_cluster.silent_chunkserver(s)
+    s.end()
+    s.start()
+    with contextlib.nullcontext() if others else fill_cluster.drained_chunkserver(s):
+        fill_cluster.settings_and_keys(s)
+        resumable, purged = fill_buckets(s, webhook, old)
+        if name == "one":
+            fill_cluster.rotation_begins(s)
+            fill_cluster.key_is_replaced(s)
+    fill_cluster.unused_tokens(s)
+    if others:
+        miss_the_last_changes(s, others[-1])
+    else:
+        fill.deleted_bucket(s)
+    if rotating := name != "one":
+        fill_cluster.rotation_begins(s)
+    fill.running_import(s, old)
+    asked = all_questions(s, purged)
     s.run("admin", "backup", "backup")
     if name == "killed":
         unfinished = fill.Unfinished(s)
@@ -89,18 +109,62 @@ def store(s, name, webhook):
         unfinished.go_on.set()
     else:
         s.end()
-    ports = [webhook.port, *(PORTS.values() if others else [])]
-    return {"made": int(time.time()), "nodes": s.nodes, "keys": s.keys, "ports": ports, "resumable": resumable, "asked": asked}
+    ports = [webhook.port, old.server_port, *(PORTS.values() if others else [])]
+    servers = {"nodes": s.nodes, "keys": s.keys, "ports": ports, "old_store": old.server_port}
+    return {"format": FORMAT, "made": int(time.time()), **servers, "resumable": resumable, "rotating": rotating, "asked": asked}
 
 
-def all_questions(s):
+def fill_buckets(s, webhook, old):
+    """Returns the path of a resumable upload, and the commit of a file that was purged."""
+    fill.files_of_all_kinds(s)
+    fill.classes_and_modes(s)
+    fill.encrypted_files(s)
+    fill.versions_and_locks(s)
+    fill.history_snapshots_forks(s)
+    fill.settings_of_buckets(s, webhook)
+    fill.acls(s)
+    fill.access_logs(s)
+    fill.imports(s, old)
+    resumable, purged = fill.begun_uploads(s), fill.undone_and_purged(s)
+    fill.events(s, webhook)
+    return resumable, purged
+
+
+def miss_the_last_changes(s, node):
+    """Kills a master that has a bucket's deletion in its log and not in the files of its state. The others will have flushed it.
+
+    So whoever opens the archive applies that command again, and has to come to the digest that the release came to."""
+
+    def tables():
+        return sorted(glob.glob(os.path.join(s.data(node), "master/**/*.sst"), recursive=True))
+
+    flushed = tables()
+    fill.deleted_bucket(s)
+    agreement.all_apply(s, max(agreement.applied(s).values()))
+    s.end(signal.SIGKILL, node)
+    if not flushed or tables() != flushed:
+        raise RuntimeError(f"{node} may have flushed the deletion: its tables were {flushed}, and are {tables()}")
+    s.s3().put_object(Bucket="kinds", Key="late", Body=fill.body("late", 20_000))
+
+
+def all_questions(s, purged):
     """All questions with their answers, and whether the answer is another one after more was written."""
-    buckets = [(bucket["Name"], None) for bucket in s.s3().list_buckets()["Buckets"]] + [("theirs", "neighbour")]
-    found = [(question, True) for question in questions.of_cluster()] + [(question, False) for question in questions.of_others()]
-    for bucket, who in buckets:
-        changes = bucket in onward.CHANGED
-        found += [(question, changes) for question in questions.of_bucket(s, bucket, who)]
-    return [{"question": question, "changes": changes, "answer": s.ask(question)} for question, changes in found]
+    buckets = [(bucket["Name"], None) for bucket in s.s3().list_buckets()["Buckets"] if bucket["Name"] not in questions.GROWING]
+    found = [(question, True) for question in questions.of_cluster(purged)]
+    found += [(question, False) for question in (*questions.of_others(), *questions.of_attributes(s), *questions.of_logs(s))]
+    for bucket, who in [*buckets, ("theirs", "neighbour")]:
+        asked = [*questions.of_bucket(s, bucket, who), *(questions.of_acls(s, bucket) if "acls" in bucket else [])]
+        found += [(question, bucket in onward.CHANGED) for question in asked]
+    return [{"question": question, "changes": changes, "answer": promised(s.ask(question))} for question, changes in found]
+
+
+def promised(answer):
+    """An answer without what a later release may say differently: the words of an error, and a webhook's tenants within its URL."""
+    if answer.get("status", 0) >= 400 and "document" in answer:
+        answer["document"] = {name: value for name, value in answer["document"].items() if name not in ("title", "detail")}
+    for webhook in answer.get("webhook", []):
+        del webhook["url"]
+    return answer
 
 
 def lasting(first, second, where):
@@ -120,8 +184,8 @@ def make(program, into, name):
     archive = os.path.join(into, f"{name}.tar.zst")
     with tempfile.TemporaryDirectory(prefix="cairn-compat-") as folder:
         webhook = Webhook(HOOKS[name])
-        with Servers(program, folder, plan(name), {}) as s:
-            manifest = store(s, name, webhook)
+        with Servers(program, folder, plan(name), {}) as s, OldStore(OLD_STORES[name]) as old:
+            manifest = store(s, name, webhook, old)
         pack(folder, manifest, archive)
         with opened(program, archive) as (s, _, _):
             for entry in manifest["asked"]:
@@ -165,7 +229,8 @@ def unpacked(program, archive):
         with open(os.path.join(folder, "manifest.json")) as file:
             manifest = json.load(file)
         wait_for_ports(manifest["ports"])
-        with Servers(program, folder, manifest["nodes"], manifest["keys"]) as s:
+        old = OldStore(manifest["old_store"]) if "old_store" in manifest else contextlib.nullcontext()
+        with old, Servers(program, folder, manifest["nodes"], manifest["keys"]) as s:
             yield s, manifest
 
 
@@ -177,6 +242,8 @@ def difference(then, now, where=""):
         for name, value in then.items():
             if name not in now:
                 return f"{where}{name} was {short(value)} and is not there"
+            if name in EXACT and isinstance(value, dict) and isinstance(now[name], dict) and now[name].keys() - value.keys():
+                return f"{where}{name} was {short(value)} and is {short(now[name])}"
             if found := difference(value, now[name], f"{where}{name}."):
                 return found
         return None
@@ -242,16 +309,23 @@ def open_and_write_on(checked, program, archive):
     with concurrent.futures.ThreadPoolExecutor(1) as beside, opened(program, archive) as (s, manifest, webhook):
         checked.asks(s, manifest["asked"], "as it was stored")
         checked.tries("an event that the webhook missed", webhook.takes, "missed")
-        for step in onward.STEPS:
-            checked.tries(f"writing on, {step.__name__.replace('_', ' ')}", step, s, manifest["resumable"])
+        comparison = agreement.Comparison(s) if len(s.nodes) > 1 else None
+        for step, since in onward.STEPS.items():
+            if since <= manifest.get("format", 1):
+                checked.tries(f"writing on, {step.__name__.replace('_', ' ')}", step, s, manifest)
+        if comparison:
+            checked.tries("the masters agree", comparison.finds_no_difference)
         stays = [entry for entry in manifest["asked"] if not entry["changes"]]
-        written = [question for bucket in onward.CHANGED for question in questions.of_bucket(s, bucket)]
+        changed = [bucket["Name"] for bucket in s.s3().list_buckets()["Buckets"] if bucket["Name"] in onward.CHANGED]
+        written = [question for bucket in changed for question in questions.of_bucket(s, bucket)]
         written = [{"question": question, "answer": s.ask(question)} for question in written]
         s.end()
         s.start()
         audited = beside.submit(audit, s)
         checked.asks(s, [*stays, *written], "after more was written")
         checked.tries("cairn admin audit --deep", audited.result)
+        if comparison:
+            checked.tries("the cluster is healthy", comparison.ends_well)
 
 
 def audit(s):

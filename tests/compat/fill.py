@@ -1,16 +1,18 @@
 """What an archive has in it: something of every kind that Cairn stores, and the questions about it.
 
-Bodies are long where a form needs it, and say little, so that an archive is small. Nothing in `kept` buckets is changed when the archive is
-opened; what is in `begun` and `begun-versions` is what onward.py goes on with.
+Bodies are long where a form needs it, and say little, so that an archive is small. Most buckets are not changed when the archive is
+opened; those whose names start with `begun` are what onward.py goes on with. What belongs to no bucket is in fill_cluster.py.
 """
 
 import datetime
 import json
 import os
+import tempfile
 import threading
 
 import urllib3
 
+import old_store
 from servers import quoted, wait
 
 MIB = 1 << 20
@@ -18,6 +20,13 @@ FAR = datetime.datetime(2090, 1, 1, tzinfo=datetime.timezone.utc)
 # Of a customer who encrypts: the key belongs into each request.
 CUSTOMER = {"SSECustomerAlgorithm": "AES256", "SSECustomerKey": "the key of somebody's very own..."[:32]}
 KMS = {"ServerSideEncryption": "aws:kms", "SSEKMSKeyId": "cellar"}
+EVERYBODY = "uri=http://acs.amazonaws.com/groups/global/AllUsers"
+PUBLIC_AND_CLASSED = {"ACL": "public-read", "StorageClass": "STANDARD_IA", "WebsiteRedirectLocation": "/there"}
+QUEUE = {"Id": "q", "QueueArn": "arn:cairn:sqs::hook:webhook", "Events": ["s3:ObjectCreated:*", "s3:ObjectRemoved:*"]}
+NOTIFICATIONS = {"QueueConfigurations": [QUEUE]}
+# No umask takes these away.
+MODES = {"script": 0o700, "read-only": 0o400}
+MODIFIED = 1_000_000_000
 ODD_NAMES = [
     "a//b",
     "a/../b",
@@ -38,19 +47,6 @@ def body(name, length):
     """Bytes of which each MiB is another one."""
     pieces = (f"{name} {number} ".encode() * (MIB // 8) for number in range(length // MIB + 1))
     return b"".join(piece[:MIB] for piece in pieces)[:length]
-
-
-def settings_of_a_cluster(s):
-    s.run("admin", "collect", "set", "--read-grace", "7200")
-    s.run("admin", "rebalance", "limit", "50")
-    s.run("admin", "join-token", "create")
-    for who, options in {
-        "reader": ["--grant", "kinds/deep=read,list", "--days", "300"],
-        "neighbour": ["--tenant", "2", "--grant", "*=all"],
-    }.items():
-        s.run("admin", "key", "create", who, *options, "--out", f"{who}.key")
-        with open(os.path.join(s.folder, f"{who}.key")) as file:
-            s.keys[who] = file.read().split()
 
 
 def files_of_all_kinds(s):
@@ -156,6 +152,8 @@ def versions_and_locks(s):
     s3.put_object(**at, Key="by-default", Body=b"kept")
     s3.put_object(**at, Key="compliance", Body=b"kept", ObjectLockMode="COMPLIANCE", ObjectLockRetainUntilDate=FAR)
     s3.put_object(**at, Key="held", Body=b"kept", ObjectLockLegalHoldStatus="ON")
+    s3.put_object(**at, Key="released", Body=b"kept", ObjectLockLegalHoldStatus="ON")
+    s3.put_object_legal_hold(**at, Key="released", LegalHold={"Status": "OFF"})
 
 
 def history_snapshots_forks(s):
@@ -178,6 +176,7 @@ def settings_of_buckets(s, webhook):
     s3.create_bucket(**at)
     for key in ("index.html", "error.html", "old/page"):
         s3.put_object(**at, Key=key, Body=f"<p>{key}".encode(), ContentType="text/html")
+    s3.put_object(**at, Key="moved", WebsiteRedirectLocation="/old/page")
     s3.put_bucket_tagging(**at, Tagging={"TagSet": [{"Key": "team", "Value": "blue"}]})
     cors = {"ID": "one", "AllowedOrigins": ["https://*.example.com"], "AllowedMethods": ["GET"], "AllowedHeaders": ["*"], "MaxAgeSeconds": 60}
     s3.put_bucket_cors(**at, CORSConfiguration={"CORSRules": [cors]})
@@ -194,7 +193,7 @@ def settings_of_buckets(s, webhook):
         },
         {"ID": "uploads", "Status": "Enabled", "Filter": {}, "AbortIncompleteMultipartUpload": {"DaysAfterInitiation": 9000}},
     ]
-    s3.put_bucket_lifecycle_configuration(**at, LifecycleConfiguration={"Rules": rules})
+    s3.put_bucket_lifecycle_configuration(**at, LifecycleConfiguration={"Rules": rules}, TransitionDefaultMinimumObjectSize="varies_by_storage_class")
     everybody = {"Sid": "all", "Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::www/*"}
     denied = {**everybody, "Sid": "none", "Effect": "Deny", "Resource": "arn:aws:s3:::www/secret/*"}
     s3.put_bucket_policy(**at, Policy=json.dumps({"Version": "2012-10-17", "Statement": [everybody, denied]}))
@@ -206,9 +205,135 @@ def settings_of_buckets(s, webhook):
     s.run("put", "-", "cairn://once/copy", stdin=body("once", 20_000))
     s.s3("neighbour").create_bucket(Bucket="theirs")
     s.s3("neighbour").put_object(Bucket="theirs", Key="chunked", Body=body("chunked", 20_000))
-    s.run("admin", "webhook", "set", "hook", webhook.url, "--token-file", "webhook.token")
-    queue = {"Id": "q", "QueueArn": "arn:cairn:sqs::hook:webhook", "Events": ["s3:ObjectCreated:*", "s3:ObjectRemoved:*"]}
-    s3.put_bucket_notification_configuration(Bucket="begun", NotificationConfiguration={"QueueConfigurations": [queue]})
+    s.run("admin", "webhook", "set", "hook", webhook.url, "--token-file", "webhook.token", "--tenant", "2")
+    s3.put_bucket_notification_configuration(Bucket="begun", NotificationConfiguration=NOTIFICATIONS)
+
+
+def classes_and_modes(s):
+    s3, at = s.s3(), {"Bucket": "kinds"}
+    s3.put_object(**at, Key="class/inline", Body=b"rarely read", StorageClass="STANDARD_IA", Metadata={"author": "somebody"})
+    s3.put_object(**at, Key="class/redirect", WebsiteRedirectLocation="https://example.com/there", StorageClass="REDUCED_REDUNDANCY")
+    s3.copy_object(**at, Key="class/copied", CopySource="kinds/class/redirect")
+    parts(s3, "kinds", "class/multipart", [body("class", 20_000)], StorageClass="GLACIER_IR")
+    done(s.http("PUT", "/v1/objects/kinds/class/by-http", headers={"X-Meta-X-Amz-Storage-Class": "ONEZONE_IA"}, body=b"by its header"))
+    # Metadata that is only called like these.
+    s3.put_object(**at, Key="class/none", Metadata={"x-amz-storage-class": "first", "x-amz-website-redirect-location": "nowhere"})
+    with tempfile.TemporaryDirectory() as folder:
+        os.makedirs(os.path.join(folder, "modes/empty"))
+        for name, mode in MODES.items():
+            with open(path := os.path.join(folder, "modes", name), "w") as file:
+                file.write(name)
+            os.chmod(path, mode)
+            os.utime(path, (MODIFIED, MODIFIED))
+        s.run("put", "-r", os.path.join(folder, "modes"), "cairn://kinds/")
+
+
+def acls(s):
+    """`neighbour` is another tenant whom ACLs name, and `stranger` one whom none does."""
+    s3, theirs = s.s3(), s.s3("neighbour")
+    owner, neighbour = (f"id={client.list_buckets()['Owner']['ID']}" for client in (s3, theirs))
+
+    at = {"Bucket": "acls"}
+    s3.create_bucket(**at, ObjectOwnership="ObjectWriter")
+    s3.put_bucket_acl(**at, GrantFullControl=owner, GrantWrite=neighbour, GrantReadACP=neighbour)
+    for canned in ("private", "public-read", "authenticated-read"):
+        s3.put_object(**at, Key=canned, Body=canned.encode(), ACL=canned, Metadata={"author": "somebody"})
+    s3.put_object(**at, Key="granted", Body=body("granted", 20_000), GrantRead=neighbour, StorageClass="STANDARD_IA")
+    s3.put_object(**at, Key="acl-granted", Body=b"only its ACL", GrantReadACP=neighbour)
+    s3.put_object(**at, Key="revoked", Body=b"it was public", ACL="public-read")
+    s3.put_object_acl(**at, Key="revoked", AccessControlPolicy={"Owner": {"ID": owner.removeprefix("id=")}, "Grants": []})
+    s3.copy_object(**at, Key="copied", CopySource="acls/public-read")
+    for canned in ("private", "bucket-owner-read"):
+        theirs.put_object(**at, Key=f"theirs/{canned}", Body=body(canned, 20_000), ACL=canned)
+
+    at = {"Bucket": "acls-preferred"}
+    s3.create_bucket(**at, ObjectOwnership="BucketOwnerPreferred")
+    s3.put_bucket_versioning(**at, VersioningConfiguration={"Status": "Enabled"})
+    s3.put_bucket_acl(**at, GrantFullControl=owner, GrantWrite=neighbour, GrantRead=EVERYBODY)
+    for canned in ("public-read", "private"):
+        s3.put_object(**at, Key="doc", Body=canned.encode(), ACL=canned)
+    theirs.put_object(**at, Key="given", Body=b"to the owner", ACL="bucket-owner-full-control")
+
+    # Public ACLs that do not apply.
+    for bucket in ("acls-ignored", "begun-acls-off"):
+        s3.create_bucket(Bucket=bucket, ObjectOwnership="ObjectWriter", ACL="public-read")
+        s3.put_object(Bucket=bucket, Key="public-read", Body=b"not now", ACL="public-read")
+    s3.put_public_access_block(Bucket="acls-ignored", PublicAccessBlockConfiguration={"IgnorePublicAcls": True})
+    s.run("bucket", "set", "begun-acls-off", "--acls", "off")
+
+    at = {"Bucket": "begun-acls"}
+    s3.create_bucket(**at, ObjectOwnership="ObjectWriter", GrantFullControl=owner, GrantWrite=neighbour)
+    for key in ("public", "renamed", "removed", "tagged"):
+        s3.put_object(**at, Key=key, Body=key.encode(), **PUBLIC_AND_CLASSED)
+    theirs.put_object(**at, Key="theirs", Body=b"theirs")
+    s3.delete_object(**at, Key="removed")
+    upload = {**at, "Key": "multipart"}
+    s3.upload_part(**upload, UploadId=s3.create_multipart_upload(**upload, **PUBLIC_AND_CLASSED)["UploadId"], PartNumber=1, Body=b"multipart")
+
+
+def undone_and_purged(s):
+    """Returns the commit after which `purged` was there."""
+    s.run("mb", "begun-undone")
+    commit = done(s.http("PUT", "/v1/objects/begun-undone/purged", body=body("purged", 20_000))).headers["x-commit"]
+    s.run("rm", "--now", "cairn://begun-undone/purged")
+    for text in (b"first", b"second", b"third"):
+        s.run("put", "-", "cairn://begun-undone/doc", stdin=text)
+    s.run("undo", "cairn://begun-undone/doc")
+    return commit
+
+
+def access_logs(s):
+    """Requests for `logged` go into `logs`. A gateway stores its lines within ten seconds."""
+    s3 = s.s3()
+    for bucket in ("logs", "logged"):
+        s3.create_bucket(Bucket=bucket)
+    service = {"Effect": "Allow", "Principal": {"Service": "logging.s3.amazonaws.com"}, "Action": "s3:PutObject"}
+    only = {"Resource": "arn:aws:s3:::logs/logged/*", "Condition": {"ArnLike": {"aws:SourceArn": "arn:aws:s3:::logged"}}}
+    s3.put_bucket_policy(Bucket="logs", Policy=json.dumps({"Version": "2012-10-17", "Statement": [{**service, **only}]}))
+    keys = {"PartitionedPrefix": {"PartitionDateSource": "EventTime"}}
+    logging = {"TargetBucket": "logs", "TargetPrefix": "logged/", "TargetObjectKeyFormat": keys}
+    s3.put_bucket_logging(Bucket="logged", BucketLoggingStatus={"LoggingEnabled": logging})
+
+    def is_logged():
+        s3.put_object(Bucket="logged", Key="file", Body=b"logged")
+        return s3.list_objects_v2(Bucket="logs")["KeyCount"]
+
+    wait("an access log is stored", 60, is_logged, pause=1)
+
+
+def imports(s, old):
+    """One that is finished, one of versions that gateways have completed, and one that is switched."""
+
+    def run(*arguments, key=old_store.KEY):
+        s.run("import", *arguments, source_key=key)
+
+    run(f"{old.url}/odd", "--to", "imported")
+    run("switch", f"{old.url}/odd", "--to", "imported")
+    run("finish", "imported")
+    trust = ["--source-ca-file", s.trusted()] if s.trusted() else []
+    run(f"{s.urls('s3')[0]}/versions", "--to", "imported-versions", "--in-cluster", *trust, key=s.keys["admin"])
+    run("status", "imported-versions", "--wait")
+    s.run("mb", "begun-switched")
+    run("switch", f"{old.url}/odd", "--to", "begun-switched")
+    s3, at = s.s3(), {"Bucket": "begun-switched"}
+    s3.get_object(**at, Key="multipart")["Body"].read()
+    s3.put_object(**at, Key="replaced", Body=b"by an application")
+    s3.delete_object(**at, Key="removed")
+
+
+def running_import(s, old):
+    """It has copied all but one object, for which it waits."""
+    old.withholds = True
+    s.run("import", f"{old.url}/odd", "--to", "importing", "--in-cluster", source_key=old_store.KEY)
+    wait("an import is under way", 60, lambda: s.s3().list_objects_v2(Bucket="importing")["KeyCount"] == len(old_store.OBJECTS) - 1)
+
+
+def deleted_bucket(s):
+    """Deleting it deletes rows that it has, and rows that it has not."""
+    s3, at = s.s3(), {"Bucket": "deleted"}
+    s3.create_bucket(**at, ObjectOwnership="ObjectWriter", ACL="public-read")
+    s.run("bucket", "set", "deleted", "--tag", "a=b", "--public", "web")
+    s3.delete_bucket(**at)
 
 
 def events(s, webhook):

@@ -9,6 +9,7 @@ OF_BUCKETS = [
     "get_bucket_encryption",
     "get_bucket_lifecycle_configuration",
     "get_bucket_location",
+    "get_bucket_logging",
     "get_bucket_notification_configuration",
     "get_bucket_ownership_controls",
     "get_bucket_policy",
@@ -22,28 +23,68 @@ OF_BUCKETS = [
     "list_objects_v2",
     "list_object_versions",
 ]
+# They grow by themselves while servers run.
+GROWING = ["logs", "importing"]
 
 
-def of_cluster():
+def of_cluster(purged):
     """What changes when buckets and keys come and go."""
     yield {"s3": "list_buckets", "with": {}}
     yield {"s3": "list_buckets", "with": {}, "who": "neighbour"}
     yield {"run": ["admin", "key", "ls"]}
     yield {"run": ["admin", "webhook", "ls"]}
-    yield {"run": ["log", "cairn://begun"]}
+    yield {"run": ["admin", "certificate", "ls"]}
+    yield from ({"run": ["log", f"cairn://{bucket}"]} for bucket in ("begun", "begun-undone"))
+    yield {"run": ["bucket", "info", "begun-switched"]}
+    for key in ("removed", "late"):
+        yield {"s3": "head_object", "with": {"Bucket": "begun-switched", "Key": key}}
+    yield {"http": "GET", "path": f"/v1/objects/begun-undone/purged?at={purged}"}
 
 
 def of_others():
     """What the command line shows of buckets that stay as they are, and what those may see who are no administrators."""
     yield from ({"run": ["log", f"cairn://{bucket}"]} for bucket in ("past", "forked"))
     yield {"run": ["ls", "-r", "cairn://kinds"]}
-    yield from ({"run": ["bucket", "info", bucket]} for bucket in ("kinds", "past", "www"))
-    for path in ("/", "/old/page", "/gone/page", "/missing", "/secret/page"):
+    yield from ({"run": ["bucket", "info", bucket]} for bucket in ("kinds", "past", "www", "shortened"))
+    for path in ("/", "/old/page", "/gone/page", "/moved", "/missing", "/secret/page"):
         yield {"site": "www.example.com", "path": path}
     yield {"http": "GET", "path": "/v1/objects/kinds/deep/er/chunked", "who": None}
     yield {"http": "GET", "path": "/v1/objects/kinds/inline", "who": None}
     yield {"http": "GET", "path": "/v1/objects/kinds?list&prefix=deep/", "who": "reader"}
     yield {"http": "GET", "path": "/v1/objects/kinds/inline", "who": "reader"}
+    yield {"run": ["import", "status", "imported-versions"]}
+    yield {"s3": "list_buckets", "with": {}, "who": "monitor"}
+    for who in ("monitor", "watcher"):
+        for path in ("objects/kinds/inline", "objects/versions/doc", "objects/versions?list", "admin/keys"):
+            yield {"http": "GET", "path": f"/v1/{path}", "who": who}
+    yield {"http": "GET", "path": "/v1/status", "who": "reader"}
+    for key in ("by-default", "held", "released"):
+        yield from ({"s3": call, "with": {"Bucket": "locked", "Key": key}} for call in ("get_object_legal_hold", "get_object_retention"))
+
+
+def of_attributes(s):
+    """Storage classes, redirects and modes, in the other places that show them."""
+    for prefix in ("class/", "modes/"):
+        for file in s.s3().list_objects_v2(Bucket="kinds", Prefix=prefix)["Contents"]:
+            yield {"http": "GET", "path": f"/v1/objects/kinds?key={quoted(file['Key'])}"}
+    yield {"s3": "get_object_attributes", "with": {"Bucket": "kinds", "Key": "class/multipart", "ObjectAttributes": ["StorageClass"]}}
+
+
+def of_logs(s):
+    yield {"s3": "get_bucket_policy", "with": {"Bucket": "logs"}}
+    yield {"s3": "get_object", "with": {"Bucket": "logs", "Key": s.s3().list_objects_v2(Bucket="logs")["Contents"][0]["Key"]}}
+
+
+def of_acls(s, bucket):
+    """What each kind of caller gets of a bucket with ACLs, and is refused. `reader` is of its tenant, and has no grant for it."""
+    for who in (None, "neighbour", "stranger"):
+        yield from ({"s3": call, "with": {"Bucket": bucket}, "who": who} for call in ("list_objects", "get_bucket_acl"))
+    for version in s.s3().list_object_versions(Bucket=bucket)["Versions"]:
+        at = {"Bucket": bucket, "Key": version["Key"], **({} if version["IsLatest"] else {"VersionId": version["VersionId"]})}
+        yield from ({"s3": "get_object", "with": at, "who": who} for who in (None, "reader", "neighbour", "stranger"))
+        yield from ({"s3": "get_object_acl", "with": at, "who": who} for who in ("admin", "neighbour"))
+        if version["IsLatest"]:
+            yield {"http": "GET", "path": f"/v1/objects/{bucket}/{version['Key']}", "who": None}
 
 
 def of_bucket(s, bucket, who=None):

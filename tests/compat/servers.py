@@ -17,24 +17,27 @@ import urllib.parse
 
 import boto3
 import urllib3
+from botocore import UNSIGNED
 from botocore.config import Config
 from botocore.exceptions import ClientError
 
 READY_SECONDS = 120
 PORTS_SECONDS = 300
+# Seconds between two looks at something that takes seconds, and costs a process or several requests to see.
+PAUSE = 0.5
 # Headers that are others each time.
 OF_THE_MOMENT = ("date", "x-request-id")
 # Of the environment only what says where programs are, and what time it is.
 KEPT = ("PATH", "TMPDIR", "LD_PRELOAD", "CLOCK_AGO")
 
 
-def wait(what, seconds, is_so):
+def wait(what, seconds, is_so, pause=0.02):
     """Returns what `is_so` answers as soon as that is something, and fails if it is nothing for so long."""
     end = time.monotonic() + seconds
     while not (answer := is_so()):
         if time.monotonic() > end:
             raise TimeoutError(f"{what}: not within {seconds} s")
-        time.sleep(0.02)
+        time.sleep(pause)
     return answer
 
 
@@ -77,15 +80,15 @@ class Servers:
     def log(self, name):
         return os.path.join(self.folder, "logs", name)
 
-    def start(self, *names):
-        """Starts these, or all that do not run, and waits until they serve."""
+    def start(self, *names, more=()):
+        """Starts these, or all that do not run, and waits until they serve. `more` are arguments for this run alone."""
         names = names or [name for name in self.nodes if name not in self.processes]
         for name in names:
             if os.path.exists(file := os.path.join(self.data(name), "ready")):
                 os.remove(file)
             with open(self.log(name), "ab") as log:
                 self.processes[name] = subprocess.Popen(
-                    [self.program, *self.nodes[name]],
+                    [self.program, *self.nodes[name], *more],
                     env=self.environment(),
                     cwd=self.folder,
                     stdin=subprocess.DEVNULL,
@@ -136,8 +139,9 @@ class Servers:
         return file if os.path.exists(file) else None
 
     def s3(self, who="admin"):
+        """`None` is anonymous."""
         if who not in self.doors:
-            self.doors[who] = self.s3_client(*self.keys[who])
+            self.doors[who] = self.s3_client(*self.keys[who] if who else (None, None))
         return self.doors[who]
 
     def s3_client(self, access, secret):
@@ -148,7 +152,7 @@ class Servers:
             aws_access_key_id=access,
             aws_secret_access_key=secret,
             verify=self.trusted(),
-            config=Config(s3={"addressing_style": "path"}, signature_version="s3v4", retries={"mode": "standard"}),
+            config=Config(s3={"addressing_style": "path"}, signature_version="s3v4" if access else UNSIGNED, retries={"mode": "standard"}),
         )
 
     def http(self, method, path, who="admin", headers=None, port="api", **options):
@@ -175,13 +179,24 @@ class Servers:
         trusted = self.trusted()
         return {**self.environment(), **told, **({"CAIRN_CA_FILE": trusted} if trusted else {})}
 
-    def run(self, *arguments, who="admin", stdin=b"", check=True):
-        """Runs `cairn ARGUMENTS`."""
+    def run(self, *arguments, who="admin", stdin=b"", check=True, source_key=()):
+        """Runs `cairn ARGUMENTS`. `source_key` is the access key and the secret of a store to import from."""
         command = [self.program, *map(str, arguments)]
-        done = subprocess.run(command, env=self.client(who), cwd=self.folder, input=stdin, capture_output=True, timeout=900)
+        environment = {**self.client(who), **dict(zip(("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"), source_key))}
+        done = subprocess.run(command, env=environment, cwd=self.folder, input=stdin, capture_output=True, timeout=900)
         if check and done.returncode:
             raise RuntimeError(f"cairn {' '.join(command[1:])}: {done.returncode}: {done.stderr.decode()[-600:]}")
         return done
+
+    def records(self, kind, *arguments):
+        """The records of this type that `cairn ARGUMENTS --json` prints."""
+        printed = map(json.loads, self.run(*arguments, "--json").stdout.splitlines())
+        return [record for record in printed if record["type"] == kind]
+
+    def metric(self, node, name):
+        """A metric without labels of one process; `None` if it has no such one."""
+        lines = self.http("GET", "/metrics?scope=process", port=self.ready[node]["node"]).data.decode().splitlines()
+        return next((float(line.split()[1]) for line in lines if line.startswith(f"{name} ")), None)
 
     def ask(self, question):
         """The answer to a question of an archive, as a document of names, texts and numbers."""
@@ -205,7 +220,7 @@ class Servers:
 
 def words(question):
     """A question as somebody would write it."""
-    who = f" (as {question['who']})" if "who" in question else ""
+    who = f" (as {question['who'] or 'anonymous'})" if "who" in question else ""
     if "s3" in question:
         named = " ".join(f"{name}={value}" for name, value in question["with"].items())
         return f"S3 {question['s3']} {named}{who}"
@@ -224,7 +239,8 @@ def of_http(answer):
     if "json" in answer.headers.get("content-type", ""):
         return {"status": answer.status, "document": json.loads(answer.data)}
     headers = {name.lower(): value for name, value in answer.headers.items() if name.lower() not in OF_THE_MOMENT}
-    return {"status": answer.status, "headers": headers, **told(answer.data)}
+    metadata = {name: value for name, value in headers.items() if name.startswith("x-meta-")}
+    return {"status": answer.status, "headers": headers, "metadata": metadata, **told(answer.data)}
 
 
 def plain(value):
