@@ -19,9 +19,12 @@ import sys
 import tempfile
 
 from archives import at_its_time, opened
+from old_store import KEY, OldStore
 from servers import wait
 
 FOR_PEOPLE = ("info", "servers", "description", "summary", "title", "tags", "example", "examples")
+# A default that the help describes in several words, which may be reworded.
+DESCRIBED = re.compile(r"--[\w-]+ is \S+ .+ unless it is given$")
 ROLES = ("server", "master", "chunkserver", "gateway")
 OF_PROFILES = ("masters", "endpoint", "s3_endpoint", "access_key", "secret_key", "credential_command", "ca_file")
 OF_CLIENTS = [("clients", "", ("current", "profile")), ("clients: profile", "[profile.home]\n", OF_PROFILES)]
@@ -145,8 +148,8 @@ def members(value):
 
 # --- every verb, once ------------------------------------------------------------------------------------------------
 
-# Behind the exit code that it has. Buckets are those that fill.py makes; NEW-KEY and HELD stand for what a verb before has shown, and NOBODY for
-# an address where nobody listens. Behind `until` stands what it prints after a while, when
+# Behind the exit code that it has. Buckets are those that fill.py makes; NEW-KEY and HELD stand for what a verb before has shown, NOBODY for
+# an address where nobody listens, and OLD for a bucket of another store. Behind `until` stands what it prints after a while, when
 # it ends like this.
 RUNS = """
 0 admin collect status
@@ -238,6 +241,25 @@ RUNS = """
 0 admin collect resume
 0 admin collect run
 0 admin backup backup-now
+0 admin upgrade status
+0 admin upgrade hold
+0 admin upgrade finish until summary
+0 admin key create monitor --grant monitoring
+0 admin join-token create --roles gateway
+0 admin webhook set other NOBODY --tenant 2
+0 admin certificate ls
+0 admin cluster-key rotate
+0 admin cluster-key retire --now --dry-run until summary
+0 admin cluster-key status
+0 bucket set fresh --acls on
+0 rm --now cairn://fresh/piped
+0 import OLD --to imported --dry-run
+0 import OLD --to imported
+0 import OLD --to in-cluster --in-cluster
+0 import status in-cluster --wait
+0 import switch OLD --to imported
+0 bucket info imported
+0 import finish imported
 0 bench branch --phases put --size 4K --target direct
 0 version
 2 ls --nonsense
@@ -252,16 +274,16 @@ RUNS = """
 
 def of_runs(s, verbs):
     """What verbs print with --json, and how they end."""
-    with socket.socket() as nobody:
+    with socket.socket() as nobody, OldStore(0) as old:
         # Bound, so that nobody else gets it.
         nobody.bind(("127.0.0.1", 0))
-        shown = {"NOBODY": f"http://127.0.0.1:{nobody.getsockname()[1]}"}
+        shown = {"NOBODY": f"http://127.0.0.1:{nobody.getsockname()[1]}", "OLD": f"{old.url}/odd"}
         for line in RUNS:
             code, *words = line.partition(" until ")[0].split()
             verb = max((name for name in verbs if " ".join(["cairn", *words, ""]).startswith(f"{name} ")), key=len)
 
             def run():
-                done = s.run(*[shown.get(word, word) for word in words], "--json", "--progress=json", stdin=b"piped", check=False)
+                done = s.run(*[shown.get(word, word) for word in words], "--json", "--progress=json", stdin=b"piped", check=False, source_key=KEY)
                 printed = list(records(done.stdout + done.stderr))
                 awaited = line.partition(" until ")[2]
                 is_there = done.returncode == int(code) and any(record["type"] == awaited for record in printed)
@@ -351,7 +373,7 @@ def main():
             now.update(of_servers(program, archive, verbs, then))
             if what == "add":
                 with open(file, "w") as opened_file:
-                    opened_file.writelines(f"{fact}\n" for fact in sorted(then | now))
+                    opened_file.writelines(f"{fact}\n" for fact in sorted(then | {fact for fact in now if not DESCRIBED.search(fact)}))
                 return 0
             lost = then - now - {fact.partition(" is a ")[0] for fact in now}
             for fact in sorted(lost):
