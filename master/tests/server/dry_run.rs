@@ -210,6 +210,8 @@ async fn a_dry_run_about_the_cluster_says_what_would_come_of_it() {
         let answer = both(&mut talk, request.clone()).await;
         assert_eq!(answer.is_ok(), is_done, "{request:?}: {answer:?}");
     }
+    let refusal = both(&mut talk, retire(true)).await.unwrap_err().to_string();
+    assert!(refusal.contains("nodes one "), "`node rm` takes names: {refusal}");
     takes_next_key(&server, own).await;
     assert!(both(&mut talk, retire(false)).await.is_err(), "what was made with the old key still counts");
     both(&mut talk, retire(true)).await.unwrap();

@@ -80,7 +80,7 @@ impl MasterServer {
         let row = row.ok_or_else(|| refused("the cluster's key is not being replaced".to_owned()))?;
         let missing = self.without_next_key(&row)?;
         if !missing.is_empty() {
-            let missing: Vec<String> = missing.iter().map(NodeId::to_string).collect();
+            let missing: Vec<String> = missing.iter().map(|node| self.called(*node)).collect();
             return Err(refused(format!(
                 "nodes {} do not have the next key yet, and would be locked out. Start them, or remove them with `cairn admin node rm`",
                 missing.join(", ")
