@@ -1,6 +1,6 @@
-//! Every bound of the system in one place. Sizes are in bytes, times in milliseconds.
+//! The bounds that several crates share, or that users meet. Sizes are in bytes, times in milliseconds.
 //!
-//! A queue, a buffer or a wait without a line here is a defect.
+//! A queue, a buffer or a wait without a bound is a defect. One that concerns a single module is a constant there.
 
 /// Smallest chunk that content-defined cutting makes, but for the last of a file.
 pub const CHUNK_MIN_BYTES: u32 = 256 << 10;

@@ -1,5 +1,5 @@
 //! Where the real world enters: time, randomness, disk, network, threads. Other code gets these through constructors, so
-//! that a simulation can put its own in. The only directory that may call the real ones (clippy.toml says which calls).
+//! that a simulation can put its own in. clippy.toml forbids some of the real calls outside this directory.
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)]
 
