@@ -1,4 +1,4 @@
-//! What a volume does when its disk or its index fails (promise P6, rows 8 to 16 and 23 of docs/faults.md).
+//! What a volume does when its disk or its index fails (promise P6, and the fault matrix of docs/faults.md).
 
 use super::super::super::index::ChunkIndex;
 use super::super::super::pack::PackNumber;

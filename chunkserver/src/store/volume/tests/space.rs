@@ -1,4 +1,4 @@
-//! Full disks: chunks are refused, removal and compaction work, and space that comes back is used (rows 19, 20, 22).
+//! Full disks: chunks are refused, removal and compaction work, and space that comes back is used.
 
 use super::super::super::pack::PackNumber;
 use super::super::{AppendError, Compaction, RemoveOutcome, VolumeHealth};
