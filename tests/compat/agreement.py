@@ -32,12 +32,16 @@ class Comparison:
 
     def __init__(self, s):
         self.s = s
-        before = max(applied(s).values())
-        s.run("mb", "entries")
-        for _ in range(ENTRIES):
-            done(s.http("PUT", "/v1/objects/entries/file", body=b"an entry"))
-        all_apply(s, before + ENTRIES)
-        self.written, self.counts = time.monotonic(), {node: s.metric(node, COMPARISONS) for node in s.ready}
+        try:
+            before = max(applied(s).values())
+            s.run("mb", "entries")
+            for _ in range(ENTRIES):
+                done(s.http("PUT", "/v1/objects/entries/file", body=b"an entry"))
+            all_apply(s, before + ENTRIES)
+            self.written, self.counts = time.monotonic(), {node: s.metric(node, COMPARISONS) for node in s.ready}
+        finally:
+            # It names the cause if a request has failed because a master ended.
+            self.none_differs()
 
     def finds_no_difference(self):
         wait("every master compares its state with the others", 60, self.have_compared, PAUSE)
