@@ -83,11 +83,14 @@ pub(super) fn delete(tx: &mut Tx<'_>, name: &BucketName) -> ApplyResult<CommandO
     tx.delete(&LifecycleKey(row.id));
     tx.delete(&CorsKey(row.id));
     tx.delete(&WebsiteKey(row.id));
-    tx.delete(&LoggingKey(row.id));
     tx.delete(&SharingKey(row.id));
-    tx.delete(&BucketAclKey(row.id));
     tx.delete(&PolicyKey(row.id));
     tx.delete(&EncryptionKey(row.id));
+    // The digest covers the deletion of an absent row too, and 0.1.0 does not know these.
+    if tx.all_have_level(3)? {
+        tx.delete(&LoggingKey(row.id));
+        tx.delete(&BucketAclKey(row.id));
+    }
     tx.put(&TenantKey(row.tenant), &TenantRow { buckets: owner.buckets.saturating_sub(1) });
     tx.totals(|totals| totals.buckets = totals.buckets.saturating_sub(1))?;
     Ok(CommandOutput::Nothing)

@@ -49,6 +49,7 @@ fn copy(world: &mut World, from: &str, to: &str) {
 #[test]
 fn lists_count_only_where_objects_belong_to_those_who_store_them() {
     let mut world = World::new();
+    world.bare(Command::SetLevel { level: 3 }).unwrap();
     let counts = |world: &World| query::rules(world.view(), &name("one")).unwrap().unwrap().lists.is_some();
     let refused = Err(Refusal::NoAcls(name("one")));
     assert_eq!(change(&mut world, AclChange::Bucket(public())), refused);

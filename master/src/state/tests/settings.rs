@@ -48,6 +48,7 @@ fn one_half_of_a_quota_leaves_the_other_as_it_was() {
 #[test]
 fn requests_are_logged_into_a_bucket_of_the_same_tenant() {
     let mut world = World::new();
+    world.bare(Command::SetLevel { level: 3 }).unwrap();
     for (bucket, tenant) in [("logs", TenantId::FIRST), ("others", TenantId(99))] {
         world.run(Command::CreateBucket { name: name(bucket), tenant, replicas: None, lock: false }).unwrap();
     }
