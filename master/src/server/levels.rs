@@ -20,9 +20,7 @@ use cairn_common::membership::{Node, NodeState};
 use cairn_common::seam::Disk;
 use cairn_common::wire::command::{Command, Refusal};
 use cairn_common::wire::feature_level;
-use cairn_common::wire::frame::Service;
 use cairn_common::wire::master::MasterError;
-use cairn_common::wire::{decode, encode};
 use futures::future::join_all;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -31,8 +29,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::Duration;
 
-/// How long a member has to answer.
-const PATIENCE: Duration = Duration::from_secs(1);
 /// For how long after the last master was replaced all can go back to the release before.
 const WAY_BACK_MS: u64 = 24 * 3_600_000;
 /// The first level whose masters can be asked for a [`ReleaseReport`].
@@ -158,7 +154,7 @@ impl MasterServer {
         self.keep_hold(level).map_err(|error| MasterError::Unavailable(format!("it cannot be kept: {error}")))?;
         let others = releases.each.iter().filter(|(node, report)| **node != self.node && report.is_some());
         let told = others.map(|(node, _)| async {
-            matches!(self.ask_master(*node, &PeerRequest::HoldLevel(level)).await, Some(PeerReply::Heard(true)))
+            matches!(self.peers.ask(*node, &PeerRequest::HoldLevel(level)).await, Some(PeerReply::Heard(true)))
         });
         let told = join_all(told).await;
         if !hold && !told.into_iter().all(|heard| heard) {
@@ -205,25 +201,15 @@ impl MasterServer {
             return None;
         }
         // One that lacks the level does not know the other question, and would close the connection.
-        match self.ask_master(node, &PeerRequest::Level).await? {
+        match self.peers.ask(node, &PeerRequest::Level).await? {
             PeerReply::Level(level) if level >= REPORTING_LEVEL => {}
             PeerReply::Level(level) => return Some(ReleaseReport { level, up_ms: 0, held: 0 }),
             _ => return None,
         }
-        match self.ask_master(node, &PeerRequest::Release).await? {
+        match self.peers.ask(node, &PeerRequest::Release).await? {
             PeerReply::Release(report) => Some(report),
             _ => None,
         }
-    }
-
-    async fn ask_master(&self, node: NodeId, request: &PeerRequest) -> Option<PeerReply> {
-        let link = self.link(node)?;
-        let answer = tokio::select! {
-            biased;
-            answer = link.call(Service::Raft, encode(request).into()) => answer.ok()?,
-            () = self.clock.sleep(PATIENCE) => return None,
-        };
-        decode(&answer).ok()
     }
 }
 

@@ -5,14 +5,14 @@ use crate::server::api::Keyring;
 use crate::server::peers::FetchedStates;
 use crate::server::state_digests::Checkpoints;
 use crate::server::stores::Stores;
-use crate::state::{Machine, MembershipIndex};
+use crate::state::{Machine, MembershipIndex, add_deletions_of_0_2_0};
 use crate::store::key::{LevelKey, RaftMembers, RaftMembersKey, RowKey as _};
 use crate::store::{MetaStore, MetaView, Position, StoreError, Table, WriteBatch};
 use arc_swap::ArcSwapOption;
 use cairn_common::ids::{NodeId, Stamp};
 use cairn_common::seam::seeded_bug;
 use cairn_common::wire;
-use cairn_common::wire::command::{CommandResult, Envelope};
+use cairn_common::wire::command::{Command, CommandResult, Envelope};
 use cairn_common::wire::feature_level;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -166,6 +166,10 @@ impl StateMachine for StoreMachine {
             return Ok(Vec::new());
         }
         let mut applied = self.machine.apply_entry(store.as_ref(), base, commands).map_err(failed)?;
+        let deletes_bucket = commands.iter().any(|envelope| matches!(envelope.command, Command::DeleteBucket { .. }));
+        if deletes_bucket && self.checkpoints.has_voter_of_0_2_0() {
+            add_deletions_of_0_2_0(&mut applied.batch);
+        }
         if seeded_bug("diverge-as-third") && is_last_of_three(store.as_ref(), self.node)? {
             applied.batch.put(Table::System, &b"\xff\xffseeded"[..], index.to_be_bytes().to_vec());
         }

@@ -311,6 +311,8 @@ impl MasterServer {
         // A copy of a running master's directory is also stale, and this error is more specific.
         process_fence::check(&peers, answers.keys().copied()).await?;
         stale_copy::check(&folder, &log, &answers)?;
+        // Before the first entry is applied again.
+        checkpoints.learn_levels(&peers, &Vec::from_iter(answers.into_keys())).await;
         let group = start_group(node, &peers, &snapshots, machine, log)?;
         let server = Arc::new(MasterServer {
             node,
@@ -442,12 +444,12 @@ impl MasterServer {
     /// waiting for a round that cannot complete.
     pub fn can_answer(&self) -> bool {
         let status = self.group.status();
-        status.leader.is_some() && status.member
+        status.leader.is_some() && status.member && !self.checkpoints.is_outvoted()
     }
 
     /// Whether this member leads, as far as it knows: only then can it have commands executed.
     pub fn leads(&self) -> bool {
-        self.group.status().leading
+        self.group.status().leading && !self.checkpoints.is_outvoted()
     }
 
     /// Where the other masters are, as far as the state knows.
@@ -515,7 +517,7 @@ impl MasterServer {
         // A non-member hears nothing, and need not wait to find that out.
         let status = self.group.status();
         let is_in = status.leading || (status.member && self.is_master(self.node));
-        if !is_in {
+        if !is_in || self.checkpoints.is_outvoted() {
             return Err(self.not_leading());
         }
         let limit = self.clock.sleep(Duration::from_millis(BARRIER_TIMEOUT_MS));

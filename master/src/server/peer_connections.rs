@@ -1,14 +1,21 @@
 //! Connections to the other masters, by their addresses in the state.
 
 use super::MasterSeams;
+use crate::server::peers::{PeerReply, PeerRequest};
 use crate::state::MembershipIndex;
 use arc_swap::ArcSwapOption;
 use cairn_common::ids::{ClusterId, NodeId};
 use cairn_common::membership::{Membership, Node, NodeState};
 use cairn_common::net::FrameClient;
 use cairn_common::net::handshake::{PeerCredential, SecretSlot};
+use cairn_common::wire::frame::Service;
+use cairn_common::wire::{decode, encode};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+/// How long another master may take to answer a question.
+const PATIENCE: Duration = Duration::from_secs(1);
 
 /// Connections to the other masters.
 pub(crate) struct PeerConnections {
@@ -40,6 +47,17 @@ impl PeerConnections {
         let link = self.connect(address);
         links.insert(node, Arc::clone(&link));
         Some(link)
+    }
+
+    /// Asks another master; `None`: no readable answer came within a second.
+    pub(crate) async fn ask(&self, node: NodeId, request: &PeerRequest) -> Option<PeerReply> {
+        let link = self.link(node)?;
+        let answer = tokio::select! {
+            biased;
+            answer = link.call(Service::Raft, encode(request).into()) => answer.ok()?,
+            () = self.seams.clock.sleep(PATIENCE) => return None,
+        };
+        decode(&answer).ok()
     }
 
     /// The nodes that can say whether another process runs as this node: the other voters, or the masters that it joined while it has no state that

@@ -14,16 +14,10 @@ use crate::server::peers::{LogProgress, PeerReply, PeerRequest};
 use crate::server::stores::Stores;
 use crate::server::{MasterServer, PeerConnections, StartError};
 use cairn_common::ids::NodeId;
-use cairn_common::wire::frame::Service;
 use cairn_common::wire::master::{MasterError, StatePosition};
-use cairn_common::wire::{decode, encode};
 use futures::future::join_all;
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::time::Duration;
-
-/// How long the others may take to answer; a start is not held up for longer.
-const PATIENCE: Duration = Duration::from_secs(1);
 
 /// This member's log progress, as each answering witness knows it.
 pub(crate) async fn ask_others(
@@ -47,14 +41,8 @@ pub(crate) fn check(folder: &Path, log: &EngineLog, answers: &BTreeMap<NodeId, L
 }
 
 async fn ask(peers: &PeerConnections, node: NodeId) -> Option<LogProgress> {
-    let link = peers.link(node)?;
-    let answer = tokio::select! {
-        biased;
-        answer = link.call(Service::Raft, encode(&PeerRequest::Reached).into()) => answer.ok()?,
-        () = peers.seams.clock.sleep(PATIENCE) => return None,
-    };
-    match decode(&answer) {
-        Ok(PeerReply::Reached(reached)) => Some(reached),
+    match peers.ask(node, &PeerRequest::Reached).await? {
+        PeerReply::Reached(reached) => Some(reached),
         _ => None,
     }
 }

@@ -2,18 +2,20 @@
 //!
 //! Every batch that is applied goes into a running BLAKE3 ([`Position::digest`](crate::store::Position)). Each member remembers it at
 //! the same positions of the log, and asks the others for theirs. A bug in what is applied, faulty memory, or a disk that gives wrong
-//! rows shows as a difference from some position on, permanently. Two digests alone cannot show which is right; so a member ends when
-//! voters that could commit without it agree with each other and not with it, and all others raise an alarm.
+//! rows shows as a difference from some position on, permanently. Two digests alone cannot show which is right; so a member gives way
+//! when voters that could commit without it agree with each other and not with it, and all others raise an alarm.
+//!
+//! It stops answering, and replaces its state by the leader's. That also mends digests that differ over equal rows, as releases 0.1.0 and 0.2.0
+//! left them. If it is outvoted again soon, the fault is in this process, which ends.
 
 use crate::server::peers::{PeerReply, PeerRequest};
-use crate::server::{MasterServer, periodic};
+use crate::server::{MasterServer, PeerConnections, periodic};
 use crate::store::Position;
 use cairn_common::ids::{NodeId, Stamp};
-use cairn_common::wire::frame::Service;
-use cairn_common::wire::{decode, encode};
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError, Weak};
 use std::time::Duration;
 
@@ -23,10 +25,12 @@ const EVERY: u64 = 64;
 const KEPT: usize = 64;
 /// Pause between two comparisons.
 const PAUSE: Duration = Duration::from_secs(5);
-/// The same until the masters agree what time it is.
+/// The same until the masters agree what time it is, and while this member is outvoted.
 const PAUSE_FIRST: Duration = Duration::from_millis(100);
-/// How long another member may take to answer.
-const PATIENCE: Duration = Duration::from_secs(1);
+/// A member that is outvoted again within this time ends.
+const PROBATION: Duration = Duration::from_secs(3600);
+/// The feature level of release 0.2.0.
+const LEVEL_OF_0_2_0: u16 = 3;
 
 /// A position in the log, and the digest there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,9 +41,15 @@ pub(crate) struct StateDigest {
     digest: [u8; 32],
 }
 
-/// The newest checkpoints of this member, oldest first.
+/// What the thread that applies and the task that compares share.
 #[derive(Default)]
-pub(crate) struct Checkpoints(Mutex<VecDeque<StateDigest>>);
+pub(crate) struct Checkpoints {
+    /// The newest ones of this member, oldest first.
+    kept: Mutex<VecDeque<StateDigest>>,
+    outvoted: AtomicBool,
+    /// The feature level of each other voter's program, when it last answered.
+    levels: Mutex<BTreeMap<NodeId, u16>>,
+}
 
 impl Checkpoints {
     /// Remembers where the state is, if it is one of the places.
@@ -47,7 +57,7 @@ impl Checkpoints {
         if !position.index.is_multiple_of(EVERY) {
             return;
         }
-        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
         let Position { index, stamp, digest, .. } = *position;
         kept.push_back(StateDigest { index, stamp, digest });
         if kept.len() > KEPT {
@@ -57,12 +67,35 @@ impl Checkpoints {
 
     /// Forgets all: the state was replaced.
     pub(crate) fn clear(&self) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clear();
+        self.kept.lock().unwrap_or_else(PoisonError::into_inner).clear();
+        self.outvoted.store(false, Ordering::Release);
+    }
+
+    /// Whether the state waits to be replaced. Nothing is answered from it.
+    pub(crate) fn is_outvoted(&self) -> bool {
+        self.outvoted.load(Ordering::Acquire)
+    }
+
+    /// Whether another voter runs release 0.2.0, whose digests this member then has to match.
+    pub(crate) fn has_voter_of_0_2_0(&self) -> bool {
+        self.levels.lock().unwrap_or_else(PoisonError::into_inner).values().any(|level| *level == LEVEL_OF_0_2_0)
+    }
+
+    /// Asks the other voters for their feature levels. Takes a second at most.
+    pub(crate) async fn learn_levels(&self, peers: &PeerConnections, voters: &[NodeId]) {
+        let answers = join_all(voters.iter().map(|node| peers.ask(*node, &PeerRequest::Level))).await;
+        let mut levels = self.levels.lock().unwrap_or_else(PoisonError::into_inner);
+        levels.retain(|node, _| voters.contains(node));
+        for (node, answer) in voters.iter().zip(answers) {
+            if let Some(PeerReply::Level(level)) = answer {
+                levels.insert(*node, level);
+            }
+        }
     }
 
     /// All that are remembered.
     pub(crate) fn all(&self) -> Vec<StateDigest> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).iter().copied().collect()
+        self.kept.lock().unwrap_or_else(PoisonError::into_inner).iter().copied().collect()
     }
 }
 
@@ -98,12 +131,21 @@ fn judge(own: &[StateDigest], others: &BTreeMap<NodeId, Vec<StateDigest>>, quoru
     verdict
 }
 
+/// The last time that a member was outvoted.
+struct Defeat {
+    /// Its digest that the others do not have.
+    place: StateDigest,
+    /// When, on the monotonic clock.
+    at: Duration,
+}
+
 /// Compares states, and clocks, until the master stops, or until it ends itself because its state is not that of the others.
 pub(crate) async fn run(server: Weak<MasterServer>) {
-    let mut pause = PAUSE_FIRST;
+    let (mut pause, mut defeat) = (PAUSE_FIRST, None::<Defeat>);
     while let Some(server) = periodic::next_tick(&server, pause).await {
         let others = server.other_voters();
-        let asked = join_all(others.iter().map(|node| ask(&server, *node))).await;
+        let asked = join_all(others.iter().map(|node| ask(&server, *node)));
+        let (asked, ()) = tokio::join!(asked, server.checkpoints.learn_levels(server.peers(), &others));
         let answered: BTreeMap<NodeId, (Vec<StateDigest>, u64)> =
             others.into_iter().zip(asked).filter_map(|(node, answer)| Some((node, answer?))).collect();
         let quorum = server.voters() / 2 + 1;
@@ -112,41 +154,61 @@ pub(crate) async fn run(server: Weak<MasterServer>) {
             server.time.compare(&clocks, quorum);
         }
         let checkpoints = answered.into_iter().map(|(node, (checkpoints, _))| (node, checkpoints)).collect();
-        act_on(&server, judge(&server.checkpoints(), &checkpoints, quorum));
-        pause = if server.time.is_agreed() { PAUSE } else { PAUSE_FIRST };
+        match defeat.as_ref().filter(|_| server.checkpoints.is_outvoted()) {
+            Some(defeat) => give_way(&server, defeat.place, &checkpoints),
+            None => act_on(&server, judge(&server.checkpoints(), &checkpoints, quorum), &mut defeat),
+        }
+        pause = if server.time.is_agreed() && !server.checkpoints.is_outvoted() { PAUSE } else { PAUSE_FIRST };
     }
 }
 
-fn act_on(server: &MasterServer, verdict: DigestCheck) {
+/// Takes the next step towards having the state of a voter that does not have the digest `wrong`.
+fn give_way(server: &MasterServer, wrong: StateDigest, others: &BTreeMap<NodeId, Vec<StateDigest>>) {
+    let mut right = others.iter().filter(|(_, theirs)| !theirs.contains(&wrong)).map(|(node, _)| *node);
+    let asked = match server.status().leader {
+        Some(leader) if leader == server.node => right.next().map(|node| server.group.transfer_leader(node)),
+        Some(leader) if right.any(|node| node == leader) => Some(server.group.request_snapshot()),
+        _ => None,
+    };
+    if let Some(Err(error)) = asked {
+        tracing::debug!(%error, "the state of the others is not requested yet");
+    }
+}
+
+fn act_on(server: &MasterServer, verdict: DigestCheck, defeat: &mut Option<Defeat>) {
     let called = |nodes: Vec<NodeId>| nodes.into_iter().map(|node| server.called(node)).collect::<Vec<_>>().join(", ");
     match verdict {
         DigestCheck::Same => server.set_divergence(None),
         DigestCheck::Differs(place, nodes) => server.set_divergence(Some(format!(
-            "the masters' states differ: at entry {}, the digest of {} is not that of {}. Make a backup, then compare the masters",
+            "the masters' states differ: at entry {}, the digest of {} is not that of {}. A master that a majority contradicts takes over \
+             their state by itself. If this alarm stays, start the masters that are down, and make a backup",
             place.index,
             called(nodes),
             server.called(server.node)
         ))),
-        DigestCheck::Outvoted(place, nodes) => server.end_process(format!(
-            "the state of this master is not that of the others: at entry {} (stamp {}), {} agree on another digest. Take \
-             it out with `cairn admin master remove`, and let a node with an empty directory and a new join token take its place; \
-             keep its directory for finding out why",
-            place.index,
-            place.stamp,
-            called(nodes)
-        )),
+        DigestCheck::Outvoted(place, nodes) => {
+            let found = format!(
+                "the state of this master is not that of the others: at entry {} (stamp {}), {} agree on another digest",
+                place.index,
+                place.stamp,
+                called(nodes)
+            );
+            let at = server.clock.monotonic();
+            if defeat.replace(Defeat { place, at }).is_some_and(|last| at.saturating_sub(last.at) < PROBATION) {
+                return server.end_process(format!(
+                    "{found}, for the second time within an hour. Check this machine's memory and disk. Take it out with `cairn admin master \
+                     remove`, and let a node with an empty directory and a new join token take its place; keep its directory for finding out why"
+                ));
+            }
+            tracing::error!(found, "this master answers nothing until it has taken over the state of the others");
+            server.checkpoints.outvoted.store(true, Ordering::Release);
+        }
     }
 }
 
 async fn ask(server: &MasterServer, node: NodeId) -> Option<(Vec<StateDigest>, u64)> {
-    let link = server.link(node)?;
-    let answer = tokio::select! {
-        biased;
-        answer = link.call(Service::Raft, encode(&PeerRequest::Checkpoints).into()) => answer.ok()?,
-        () = server.clock.sleep(PATIENCE) => return None,
-    };
-    match decode(&answer) {
-        Ok(PeerReply::Checkpoints(checkpoints, wall_ms)) => Some((checkpoints, wall_ms)),
+    match server.peers().ask(node, &PeerRequest::Checkpoints).await? {
+        PeerReply::Checkpoints(checkpoints, wall_ms) => Some((checkpoints, wall_ms)),
         _ => None,
     }
 }

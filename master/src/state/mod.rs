@@ -37,6 +37,7 @@ mod noncurrent;
 mod notify;
 mod old_store;
 mod past;
+mod release_0_2_0;
 mod release_queue;
 mod ring;
 mod session;
@@ -51,6 +52,7 @@ pub use check::{Violation, check};
 pub use lifecycle::{ExpiredVersion, ended};
 pub use membership_index::MembershipIndex;
 pub(crate) use past::is_in_snapshot;
+pub use release_0_2_0::add_deletions_of_0_2_0;
 
 use crate::store::key::{ClockKey, JoinSecret};
 use crate::store::{MetaView, StoreError, WriteBatch};

@@ -4,6 +4,7 @@
 
 mod audit;
 mod denials;
+mod digests;
 mod drain;
 mod dry_run;
 mod matrix;

@@ -16,9 +16,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// A master with a port of its own.
-struct Member {
-    server: Arc<MasterServer>,
-    shutdown: Shutdown,
+pub(super) struct Member {
+    pub(super) server: Arc<MasterServer>,
+    pub(super) shutdown: Shutdown,
 }
 
 pub(super) async fn bind() -> (Listener, String) {
@@ -27,7 +27,7 @@ pub(super) async fn bind() -> (Listener, String) {
     (listener, url)
 }
 
-fn serve(server: &Arc<MasterServer>, listener: Listener) -> Member {
+pub(super) fn serve(server: &Arc<MasterServer>, listener: Listener) -> Member {
     let service = FrameService {
         handler: Arc::new(MasterFrames(Arc::clone(server))),
         verifier: Arc::clone(server) as Arc<_>,
@@ -39,7 +39,7 @@ fn serve(server: &Arc<MasterServer>, listener: Listener) -> Member {
     Member { server: Arc::clone(server), shutdown }
 }
 
-async fn add_member(first: &MasterServer, folder: &Path, node: u32) -> Member {
+pub(super) async fn add_member(first: &MasterServer, folder: &Path, node: u32) -> Member {
     let (config, listener) = join(first, folder, node).await;
     serve(&MasterServer::start(config, seams()).await.unwrap(), listener)
 }
@@ -68,7 +68,7 @@ async fn join(first: &MasterServer, folder: &Path, node: u32) -> (MasterConfig, 
 }
 
 /// Waits for something that must come about; the test run's own limit ends it if it does not.
-async fn until(what: &str, mut done: impl FnMut() -> bool) {
+pub(super) async fn until(what: &str, mut done: impl FnMut() -> bool) {
     for tries in 0.. {
         if done() {
             return;

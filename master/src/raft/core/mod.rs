@@ -189,6 +189,11 @@ impl<L: LogStore> Core<L> {
             self.reads.join_from(message);
             return Ok(());
         }
+        // While a snapshot is requested raft-rs installs any that comes. A late one would drop entries that this member has acknowledged.
+        let is_snapshot = message.get_msg_type() == MessageType::MsgSnapshot;
+        if is_snapshot && message.get_snapshot().get_metadata().index < self.raw.raft.pending_request_snapshot {
+            return Ok(());
+        }
         self.check_log(&message)?;
         self.pass_on(message);
         Ok(())
@@ -235,6 +240,13 @@ impl<L: LogStore> Core<L> {
 
     pub(super) fn transfer_leader(&mut self, to: NodeId) {
         self.raw.transfer_leader(u64::from(to.0));
+    }
+
+    /// Asks the leader for a snapshot in place of the next entries. A leader cannot, and an election cancels the request.
+    pub(super) fn request_snapshot(&mut self) {
+        if let Err(error) = self.raw.request_snapshot() {
+            tracing::debug!(%error, "no snapshot was requested");
+        }
     }
 
     /// The group as this member has applied it and, if it leads, how far each member is.

@@ -137,6 +137,7 @@ enum CoreInput {
     Step(Box<Message>),
     Change(Box<MemberChange>),
     TransferLeader(NodeId),
+    RequestSnapshot,
     Unreachable(NodeId),
     Flush(oneshot::Sender<Result<u64, String>>),
     /// The applier has news, or a reader waits.
@@ -268,6 +269,11 @@ impl RaftMember {
     /// Requests a leadership transfer, which may not happen.
     pub fn transfer_leader(&self, to: NodeId) -> Result<(), GroupError> {
         self.send(CoreInput::TransferLeader(to))
+    }
+
+    /// Asks the leader for its state in place of this member's. That may not happen: ask again until it is installed.
+    pub fn request_snapshot(&self) -> Result<(), GroupError> {
+        self.send(CoreInput::RequestSnapshot)
     }
 
     /// Returns when the local state holds everything that was acknowledged anywhere before the call. Concurrent callers share one round.
@@ -429,6 +435,7 @@ impl<L: LogStore> Driver<L> {
             CoreInput::Step(message) => self.core.step(*message)?,
             CoreInput::Change(change) => self.core.change(*change),
             CoreInput::TransferLeader(to) => self.core.transfer_leader(to),
+            CoreInput::RequestSnapshot => self.core.request_snapshot(),
             CoreInput::Unreachable(node) => self.core.unreachable(node),
             CoreInput::Flush(waiter) => self.effects.work(ApplierTask::Flush(waiter))?,
             CoreInput::Wake | CoreInput::Stop => {}
