@@ -4,6 +4,7 @@
 mod access;
 mod acls;
 mod appended;
+mod bounds;
 mod chunks;
 mod encryption;
 mod events;
@@ -19,6 +20,7 @@ mod parts;
 mod past;
 mod recount;
 mod release;
+mod replay;
 mod room;
 mod sessions;
 mod settings;
@@ -67,6 +69,7 @@ pub(crate) struct World {
     pub(crate) servers: Vec<Server>,
     /// Whether all rules are checked after each command.
     pub(crate) checked: bool,
+    history: replay::History,
 }
 
 pub(crate) const START_MS: u64 = 1_795_000_000_000;
@@ -121,6 +124,7 @@ impl World {
             window: WindowId(0),
             servers: Vec::new(),
             checked: true,
+            history: replay::History::default(),
         };
         world.bare(Command::Init { cluster: ClusterId([1; 16]), replicas, rise: false }).unwrap();
         for zone in zones {
@@ -133,12 +137,13 @@ impl World {
     /// The same world on another store with the same rows.
     pub(crate) fn on(&self, store: Box<dyn MetaStore>) -> World {
         let machine = Machine { members: self.machine.members().cloned() };
-        World { store, machine, servers: self.servers.clone(), ..*self }
+        World { store, machine, servers: self.servers.clone(), history: self.history.clone(), ..*self }
     }
 
     /// Applies one entry at the next stamp.
     pub(crate) fn entry(&mut self, commands: &[Envelope]) -> Vec<CommandResult> {
         let base = self.now.next(1);
+        self.history.note(base, commands);
         let applied = self.machine.apply_entry(&*self.store, base, commands).unwrap();
         self.now = applied.stamp;
         self.index += 1;
