@@ -83,8 +83,7 @@ impl Client {
     /// Has gateways write a bucket's access logs to another bucket of the same tenant, or stop. In force within a second. What the policy of that
     /// bucket does not let [`SERVICE`](cairn_common::logging::SERVICE) store is lost.
     pub async fn set_logging(&self, name: &BucketName, logging: Option<BucketLogging>) -> Result<(), Error> {
-        self.write(Command::SetLogging { bucket: name.clone(), logging }).await?;
-        Ok(())
+        self.set_bucket_setting(name, logging).await
     }
 
     /// Gateways only: the lifecycle rules of a bucket; none if it does not exist.

@@ -272,6 +272,11 @@ impl Client {
         self.at
     }
 
+    /// Whether this is a node's client that acts on no one else's behalf.
+    pub(crate) fn is_node_itself(&self) -> bool {
+        matches!(self.inner.caller, Caller::Node(_)) && self.asker.actor.is_none()
+    }
+
     /// The version to read when `which` is requested.
     pub(crate) fn wanted(&self, which: VersionSelector) -> VersionSelector {
         match (which, self.at) {

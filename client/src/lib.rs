@@ -29,6 +29,7 @@
 mod address;
 mod admin;
 mod backup;
+mod bucket_settings;
 #[cfg(feature = "object_store")]
 mod bucket_store;
 mod buckets;

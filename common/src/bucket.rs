@@ -215,13 +215,18 @@ impl BucketChange {
         if period.is_some_and(|period| period.days().is_none()) {
             return Err(SettingsError::LockPeriod);
         }
-        self.tags.as_ref().map_or(Ok(()), |tags| check_tags(tags, BUCKET_TAGS_MAX))
+        self.tags.as_ref().map_or(Ok(()), check_bucket_tags)
     }
 }
 
 /// The first limit that the tags of a file break, if any.
 pub fn check_file_tags(tags: &Tags) -> Result<(), SettingsError> {
     check_tags(tags, FILE_TAGS_MAX)
+}
+
+/// The first limit that the tags of a bucket break, if any.
+pub fn check_bucket_tags(tags: &Tags) -> Result<(), SettingsError> {
+    check_tags(tags, BUCKET_TAGS_MAX)
 }
 
 fn check_tags(tags: &Tags, max: u32) -> Result<(), SettingsError> {

@@ -8,6 +8,7 @@
 pub mod auth;
 pub mod backup;
 pub mod bucket;
+pub mod bucket_setting;
 pub mod chunk;
 pub mod cors;
 pub mod encryption;

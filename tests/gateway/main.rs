@@ -23,6 +23,7 @@ mod s3_objects;
 mod s3_operations;
 mod s3_requests;
 mod s3_routes;
+mod settings;
 mod signature_v2;
 mod support;
 mod uploads;

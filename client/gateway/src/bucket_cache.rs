@@ -4,9 +4,11 @@
 //! cost a request to the masters.
 
 use crate::limits::{REMEMBERED_MAX, REMEMBERED_MS};
+use cairn_common::bucket_setting::SettingKind;
 use cairn_common::name::BucketName;
+use std::any::Any;
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// Each value, and when it was requested.
@@ -56,6 +58,28 @@ impl<V: Clone> BucketCache<V> {
 
     pub(crate) fn forget(&self, bucket: &BucketName) {
         self.entries().remove(bucket);
+    }
+}
+
+/// A value of any type of the table of settings.
+pub(crate) type AnySetting = Arc<dyn Any + Send + Sync>;
+
+/// A cache for each [setting of the table](cairn_common::bucket_setting).
+pub(crate) struct SettingsCache([BucketCache<AnySetting>; SettingKind::ALL.len()]);
+
+impl Default for SettingsCache {
+    fn default() -> SettingsCache {
+        SettingsCache(std::array::from_fn(|_| BucketCache::default()))
+    }
+}
+
+impl SettingsCache {
+    pub(crate) fn of(&self, kind: SettingKind) -> &BucketCache<AnySetting> {
+        &self.0[kind as usize]
+    }
+
+    pub(crate) fn forget(&self, bucket: &BucketName) {
+        self.0.iter().for_each(|cache| cache.forget(bucket));
     }
 }
 

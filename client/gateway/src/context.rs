@@ -1,7 +1,7 @@
 //! What both APIs share: the client, the clocks, and the limits.
 
 use crate::access_log::RequestLog;
-use crate::bucket_cache::BucketCache;
+use crate::bucket_cache::{AnySetting, BucketCache, SettingsCache};
 use crate::bucket_log::{BucketLogs, RequestNotes};
 use crate::credentials::{AccessKey, Credentials};
 use crate::limits::{APPENDS_MAX, LOGGED_REMEMBERED_MAX, LONG_JSON_MAX, REMEMBERED_MS};
@@ -14,16 +14,16 @@ use crate::upload::{Drain, IncomingBody};
 use axum::body::Body;
 use cairn_client::Client;
 use cairn_common::auth::Secret;
-use cairn_common::cors::CorsRule;
+use cairn_common::bucket_setting::BucketSetting;
 use cairn_common::encryption::GatewayKey;
 use cairn_common::file::FileInfo;
 use cairn_common::ids::TenantId;
-use cairn_common::lifecycle::LifecycleRule;
 use cairn_common::logging::{self, LoggedBucket};
 use cairn_common::name::BucketName;
 use cairn_common::policy::{Acl, Action, Context, Decision, Resource, Scope, authorize};
 use cairn_common::seam::{Clock, Random};
 use cairn_common::website::Website;
+use cairn_common::wire::command::Refusal;
 use cairn_common::wire::master::{Actor, BucketAccess, MasterError, RequestContext};
 use http::{HeaderMap, HeaderName, HeaderValue, header};
 use std::sync::atomic::AtomicBool;
@@ -46,9 +46,9 @@ pub(crate) struct GatewayContext {
     pub(crate) appends: Arc<Shares>,
     /// One permit per long document that is being read.
     pub(crate) long_documents: Arc<Shares>,
-    cors: BucketCache<Arc<[CorsRule]>>,
+    settings: SettingsCache,
+    /// These four are what the masters make of several rows, or of several buckets.
     websites: BucketCache<Option<Arc<Website>>>,
-    lifecycle: BucketCache<Arc<[LifecycleRule]>>,
     encrypts: BucketCache<Option<GatewayKey>>,
     access: BucketCache<Option<Arc<BucketAccess>>>,
     logged: BucketCache<Option<Arc<LoggedBucket>>>,
@@ -130,9 +130,8 @@ impl GatewayContext {
             signed,
             appends: Shares::new(APPENDS_MAX),
             long_documents: Shares::new(LONG_JSON_MAX),
-            cors: BucketCache::default(),
+            settings: SettingsCache::default(),
             websites: BucketCache::default(),
-            lifecycle: BucketCache::default(),
             encrypts: BucketCache::default(),
             access: BucketCache::default(),
             logged: BucketCache::with_capacity(LOGGED_REMEMBERED_MAX),
@@ -216,23 +215,25 @@ impl GatewayContext {
         Ok(value)
     }
 
-    /// The CORS rules of a bucket, less than [`REMEMBERED_MS`] old; none if the bucket does not exist.
-    pub(crate) async fn cors(&self, bucket: &BucketName) -> Result<Arc<[CorsRule]>, cairn_client::Error> {
-        let missing = |problem: &cairn_client::Error| {
-            tracing::debug!(%problem, "rules for cross-origin access cannot be had");
+    /// A setting of a bucket, less than [`REMEMBERED_MS`] old; its default if the bucket does not exist.
+    pub(crate) async fn setting<S: BucketSetting>(&self, bucket: &BucketName) -> Result<Arc<S>, cairn_client::Error> {
+        let ask = async {
+            // Boxed: nearly every request finds the value cached, and would carry this future for nothing.
+            let value = match Box::pin(self.client.bucket_setting::<S>(bucket)).await {
+                Err(cairn_client::Error::Master(MasterError::Refused(Refusal::NoSuchBucket(_)))) => S::default(),
+                value => {
+                    value.inspect_err(|error| tracing::debug!(%error, kind = ?S::KIND, "cannot read a setting"))?
+                }
+            };
+            Ok(Arc::new(value) as AnySetting)
         };
-        let ask = async { Ok(self.client.cors(bucket).await.inspect_err(missing)?.into()) };
-        self.recall(&self.cors, bucket, ask).await
+        let value = self.recall(self.settings.of(S::KIND), bucket, ask).await?;
+        Ok(value.downcast().expect("a setting has one type"))
     }
 
     /// The website configuration of a bucket, less than [`REMEMBERED_MS`] old; `None` if it does not exist.
     pub(crate) async fn website(&self, bucket: &BucketName) -> Result<Option<Arc<Website>>, cairn_client::Error> {
         self.recall(&self.websites, bucket, async { Ok(self.client.website(bucket).await?.map(Arc::new)) }).await
-    }
-
-    /// The lifecycle rules of a bucket, less than [`REMEMBERED_MS`] old; none if the bucket does not exist.
-    pub(crate) async fn lifecycle(&self, bucket: &BucketName) -> Result<Arc<[LifecycleRule]>, cairn_client::Error> {
-        self.recall(&self.lifecycle, bucket, async { Ok(self.client.lifecycle(bucket).await?.into()) }).await
     }
 
     /// The key that a bucket encrypts everything with, if any, less than [`REMEMBERED_MS`] old. The masters know the current
@@ -293,9 +294,8 @@ impl GatewayContext {
 
     /// Drops a bucket's cached settings: they were changed through this gateway, or proved stale.
     pub(crate) fn forget(&self, bucket: &BucketName) {
-        self.cors.forget(bucket);
+        self.settings.forget(bucket);
         self.websites.forget(bucket);
-        self.lifecycle.forget(bucket);
         self.encrypts.forget(bucket);
         self.access.forget(bucket);
         self.forget_log(bucket);

@@ -3,18 +3,16 @@
 use super::QueryError;
 use crate::state::MembershipIndex;
 use crate::store::key::{
-    BucketAclKey, BucketKey, BucketOfTenantKey, BucketRow, BucketTagsKey, CorsKey, EncryptionKey, HorizonKey,
-    LifecycleKey, LoggingKey, NotificationsKey, PolicyKey, PublicKey, QuotaKey, RowKey as _, SharingKey, UsageKey,
-    WebsiteKey, decode_row,
+    BucketAclKey, BucketKey, BucketOfTenantKey, BucketRow, EncryptionKey, HorizonKey, PolicyKey, PublicKey, QuotaKey,
+    RowKey as _, SettingKey, SharingKey, UsageKey, decode_row,
 };
 use crate::store::{KeyRange, MetaView, ScanDirection, StoreError, Table};
 use cairn_common::bucket::BucketSettings;
-use cairn_common::cors::CorsRule;
+use cairn_common::bucket_setting::{BucketSetting, SettingKind, SettingValue};
 use cairn_common::encryption::GatewayKey;
 use cairn_common::ids::{BucketId, TenantId};
-use cairn_common::lifecycle::LifecycleRule;
 use cairn_common::limits::{BUCKETS_PAGE_BYTES, BUCKETS_PAGE_MAX};
-use cairn_common::logging::LoggedBucket;
+use cairn_common::logging::{BucketLogging, LoggedBucket};
 use cairn_common::name::BucketName;
 use cairn_common::policy::{
     AccessLists, Acl, Action, Context, ObjectOwnership, Policy, Principal, Resource, Rules, Scope, authorize,
@@ -80,28 +78,28 @@ pub fn is_public(view: &dyn MetaView, bucket: &BucketName, key: &str) -> Result<
     Ok(authorize(&everybody, Action::GetObject, &file, &Context::new([])).is_allowed())
 }
 
-/// A bucket's CORS rules; none if it does not exist.
-pub fn cors(view: &dyn MetaView, name: &BucketName) -> Result<Vec<CorsRule>, QueryError> {
-    let Some(bucket) = view.row(&BucketKey(name))? else { return Ok(Vec::new()) };
-    Ok(view.row(&CorsKey(bucket.id))?.unwrap_or_default())
+/// One setting of a bucket that must exist.
+pub fn setting(view: &dyn MetaView, name: &BucketName, kind: SettingKind) -> Result<SettingValue, QueryError> {
+    Ok(view.setting_value(kind, find(view, name)?.id)?)
 }
 
-/// A bucket's lifecycle rules; none if it does not exist.
-pub fn lifecycle(view: &dyn MetaView, name: &BucketName) -> Result<Vec<LifecycleRule>, QueryError> {
-    let Some(bucket) = view.row(&BucketKey(name))? else { return Ok(Vec::new()) };
-    Ok(view.row(&LifecycleKey(bucket.id))?.unwrap_or_default())
+/// One setting of a bucket; its default if the bucket does not exist.
+pub fn setting_or_default<S: BucketSetting>(view: &dyn MetaView, name: &BucketName) -> Result<S, QueryError> {
+    let Some(bucket) = view.row(&BucketKey(name))? else { return Ok(S::default()) };
+    Ok(view.setting(bucket.id)?)
 }
 
 /// A bucket's access log target, if the bucket exists and has one.
 pub fn logging(view: &dyn MetaView, name: &BucketName) -> Result<Option<LoggedBucket>, QueryError> {
     let Some(bucket) = view.row(&BucketKey(name))? else { return Ok(None) };
-    let logging = view.row(&LoggingKey(bucket.id))?.flatten();
+    let logging: Option<BucketLogging> = view.setting(bucket.id)?;
     Ok(logging.map(|logging| LoggedBucket { owner: bucket.tenant, logging }))
 }
 
 /// Whether requests for any bucket are logged.
 pub fn is_any_logged(view: &dyn MetaView) -> Result<bool, QueryError> {
-    let logged = view.scan(Table::System, KeyRange::prefix(LoggingKey::all()), ScanDirection::Forward)?;
+    let all = SettingKey::all(SettingKind::Logging.row());
+    let logged = view.scan(Table::System, KeyRange::prefix(all), ScanDirection::Forward)?;
     Ok(logged.row().is_some())
 }
 
@@ -206,17 +204,17 @@ fn info(
         settings: BucketSettings {
             quota: view.row(&QuotaKey(row.id))?.unwrap_or_default(),
             public: view.row(&PublicKey(row.id))?.unwrap_or_default(),
-            tags: view.row(&BucketTagsKey(row.id))?.unwrap_or_default(),
+            tags: view.setting(row.id)?,
             versioning: row.versioning,
             lock: row.lock,
-            cors: view.row(&CorsKey(row.id))?.unwrap_or_default(),
-            website: view.row(&WebsiteKey(row.id))?.flatten(),
+            cors: view.setting(row.id)?,
+            website: view.setting(row.id)?,
             public_access_block: sharing.block,
             owner_enforced: sharing.owner_enforced,
-            lifecycle: view.row(&LifecycleKey(row.id))?.unwrap_or_default(),
+            lifecycle: view.setting(row.id)?,
             encrypts: encrypts_under(view, &row)?,
             history_ms: view.expect_row(&HorizonKey(row.id))?.window_ms,
-            notifications: view.row(&NotificationsKey(row.id))?.unwrap_or_default(),
+            notifications: view.setting(row.id)?,
         },
     })
 }

@@ -3,8 +3,7 @@
 use super::changes::to_event;
 use super::{Names, QueryError, bucket};
 use crate::store::key::{
-    BucketKey, ChangeKey, ClockKey, DeliveryKey, DeliveryRow, HorizonKey, NotificationsKey, RowKey, WebhookKey,
-    decode_row,
+    BucketKey, ChangeKey, ClockKey, DeliveryKey, DeliveryRow, HorizonKey, RowKey, WebhookKey, decode_row,
 };
 use crate::store::{KeyRange, MetaView, ScanDirection, StoreError, successor};
 use cairn_common::event::EventPosition;
@@ -119,7 +118,7 @@ pub fn undelivered(view: &dyn MetaView, key: &DeliveryKey, row: &DeliveryRow) ->
         }
         stretch => stretch?,
     };
-    let rules = view.row(&NotificationsKey(key.bucket))?.unwrap_or_default();
+    let rules: Vec<NotificationRule> = view.setting(key.bucket)?;
     let rules: Vec<NotificationRule> = rules.into_iter().filter(|rule| rule.webhook == key.webhook).collect();
     let wanted = |change: FileEvent| {
         let rule = rules.iter().find(|rule| rule.wants(change.cause, change.key.as_str()))?;
@@ -132,7 +131,7 @@ pub fn undelivered(view: &dyn MetaView, key: &DeliveryKey, row: &DeliveryRow) ->
 /// The delivery position of each webhook of a bucket; none if the bucket does not exist.
 pub fn deliveries_of(view: &dyn MetaView, name: &BucketName) -> Result<Vec<(DeliveryKey, DeliveryRow)>, QueryError> {
     let Some(row) = view.row(&BucketKey(name))? else { return Ok(Vec::new()) };
-    let rules = view.row(&NotificationsKey(row.id))?.unwrap_or_default();
+    let rules: Vec<NotificationRule> = view.setting(row.id)?;
     let webhooks: BTreeSet<WebhookName> = rules.into_iter().map(|rule| rule.webhook).collect();
     let mut deliveries = Vec::new();
     for webhook in webhooks {

@@ -4,8 +4,9 @@ use super::common_prefix::CommonPrefixes;
 use super::{QueryError, bucket, walk};
 use crate::state::ended;
 use crate::store::key::decode_row;
-use crate::store::key::{BucketKey, BucketRow, CurrentKey, LifecycleKey, MultipartKey, NoncurrentKey, Record, RowKey};
+use crate::store::key::{BucketKey, BucketRow, CurrentKey, MultipartKey, NoncurrentKey, Record, RowKey, SettingKey};
 use crate::store::{KeyRange, MetaView, ScanDirection, StoreError, Table, successor};
+use cairn_common::bucket_setting::SettingKind;
 use cairn_common::ids::{BucketId, Stamp, UploadId};
 use cairn_common::lifecycle::{EvaluationTime, LifecycleRule};
 use cairn_common::limits::{EXPIRED_AT_ONCE_MAX, LIFECYCLE_WALK_MAX};
@@ -32,7 +33,7 @@ pub fn lifecycle_buckets(view: &dyn MetaView) -> Result<Vec<BucketName>, QueryEr
     while let Some((key, value)) = cursor.row() {
         let damaged = |reason| StoreError::row(Table::System, key, reason);
         let row = BucketRow::from_slice(value).map_err(damaged)?;
-        if view.row(&LifecycleKey(row.id))?.is_some() {
+        if view.row(&SettingKey::of(SettingKind::Lifecycle, row.id))?.is_some() {
             let name = key.get(all.len()..).and_then(|name| std::str::from_utf8(name).ok());
             let name = name.and_then(|name| BucketName::new(name).ok());
             names.push(name.ok_or_else(|| damaged(DecodeError::Malformed))?);
@@ -51,7 +52,7 @@ pub fn lifecycle_work(
     at: EvaluationTime,
 ) -> Result<LifecycleWork, QueryError> {
     let bucket = bucket::find(view, name)?;
-    let rules = view.row(&LifecycleKey(bucket.id))?.unwrap_or_default();
+    let rules: Vec<LifecycleRule> = view.setting(bucket.id)?;
     let mut work = LifecycleWork::default();
     if rules.is_empty() {
         return Ok(work);

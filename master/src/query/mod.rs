@@ -32,8 +32,8 @@ pub use access::{
     certificate_names, certificate_names_of, cluster_keys, join_token, key, keys, sealed_secrets, without_secret,
 };
 pub use bucket::{
-    BucketRules, bucket, bucket_access, buckets, cors, encrypts, is_any_logged, is_public, lifecycle, logging,
-    policies, policy, rules,
+    BucketRules, bucket, bucket_access, buckets, encrypts, is_any_logged, is_public, logging, policies, policy, rules,
+    setting, setting_or_default,
 };
 pub use changes::{changes, snapshots};
 pub use cluster::{BucketSizes, Counts, bucket_sizes, counts, holds, left_silent, release_due, replaced_nodes};

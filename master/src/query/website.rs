@@ -6,7 +6,7 @@
 //! website that would displace another tenant's is refused.
 
 use super::QueryError;
-use crate::store::key::{BucketKey, BucketRow, WebsiteKey};
+use crate::store::key::{BucketKey, BucketRow};
 use crate::store::{KeyRange, MetaView, ScanDirection, StoreError, Table};
 use cairn_common::name::BucketName;
 use cairn_common::website::{Website, is_below};
@@ -90,5 +90,5 @@ fn shorter(name: &BucketName) -> Option<BucketName> {
 /// A bucket and its website, if it is one.
 fn site(view: &dyn MetaView, name: &BucketName) -> Result<Option<(BucketRow, Website)>, StoreError> {
     let Some(bucket) = view.row(&BucketKey(name))? else { return Ok(None) };
-    Ok(view.row(&WebsiteKey(bucket.id))?.flatten().map(|website| (bucket, website)))
+    Ok(view.setting::<Option<Website>>(bucket.id)?.map(|website| (bucket, website)))
 }

@@ -143,6 +143,7 @@ fn brings(command: &Command) -> bool {
         Command::AtomicBatch { changes, .. } => {
             !changes.iter().all(|change| matches!(change, BatchItem::Delete { .. }))
         }
+        Command::SetBucketSetting(set) => !set.value.is_default(),
         Command::TakeBack(back) => brings(&back.to_command()),
         Command::ImportFile(import) => brings(&import.to_command()),
         Command::CreateBucket { .. }

@@ -1,19 +1,17 @@
 //! Buckets, and the counters of what is in them.
 
 use super::tx::{ApplyResult, Tx};
-use super::{acl, fork, notify, old_store, past, snapshot};
+use super::{acl, fork, notify, old_store, past, setting, snapshot};
 use crate::store::StoreError;
 use crate::store::key::RowKey;
 use crate::store::key::{
-    BucketAclKey, BucketKey, BucketOfTenantKey, BucketRow, BucketTagsKey, CorsKey, EncryptionKey, HistoryPolicy,
-    HorizonKey, LifecycleKey, LoggingKey, PolicyKey, PolicyRow, Present, PublicKey, QuotaKey, SharingKey, TenantKey,
-    TenantRow, UsageKey, WebsiteKey,
+    BucketKey, BucketOfTenantKey, BucketRow, EncryptionKey, HistoryPolicy, HorizonKey, PolicyKey, PolicyRow, Present,
+    PublicKey, QuotaKey, SharingKey, TenantKey, TenantRow, UsageKey,
 };
 use cairn_common::bucket::{BucketChange, ExpectedSettings, Quota, SettingsError};
 use cairn_common::file::Attributes;
 use cairn_common::ids::{BucketId, TenantId};
 use cairn_common::limits::{BUCKETS_MAX, HISTORY_MS, REPLICAS_MAX};
-use cairn_common::logging::BucketLogging;
 use cairn_common::name::BucketName;
 use cairn_common::policy::{Policy, PolicyError};
 use cairn_common::version::{ObjectLock, Versioning};
@@ -74,23 +72,10 @@ pub(super) fn delete(tx: &mut Tx<'_>, name: &BucketName) -> ApplyResult<CommandO
     let owner = tx.get(&TenantKey(row.tenant))?.unwrap_or_default();
     tx.delete(&BucketKey(name));
     tx.delete(&BucketOfTenantKey { tenant: row.tenant, name: name.clone() });
-    notify::set(tx, name, &row, &[])?;
+    notify::subscribe(tx, name, &row, &[])?;
     past::close(tx, row.id)?;
     tx.delete(&UsageKey(row.id));
-    tx.delete(&QuotaKey(row.id));
-    tx.delete(&PublicKey(row.id));
-    tx.delete(&BucketTagsKey(row.id));
-    tx.delete(&LifecycleKey(row.id));
-    tx.delete(&CorsKey(row.id));
-    tx.delete(&WebsiteKey(row.id));
-    tx.delete(&SharingKey(row.id));
-    tx.delete(&PolicyKey(row.id));
-    tx.delete(&EncryptionKey(row.id));
-    // The digest covers the deletion of an absent row too, and 0.1.0 does not know these.
-    if tx.all_have_level(3)? {
-        tx.delete(&LoggingKey(row.id));
-        tx.delete(&BucketAclKey(row.id));
-    }
+    setting::delete_all(tx, row.id)?;
     tx.put(&TenantKey(row.tenant), &TenantRow { buckets: owner.buckets.saturating_sub(1) });
     tx.totals(|totals| totals.buckets = totals.buckets.saturating_sub(1))?;
     Ok(CommandOutput::Nothing)
@@ -103,7 +88,7 @@ pub(super) fn set(tx: &mut Tx<'_>, name: &BucketName, change: &BucketChange) -> 
     let before = tx.get(&QuotaKey(row.id))?.unwrap_or_default();
     if let Some(seen) = &change.seen {
         let public = tx.get(&PublicKey(row.id))?.unwrap_or_default();
-        let tags = tx.get(&BucketTagsKey(row.id))?.unwrap_or_default();
+        let tags = tx.view().setting(row.id)?;
         let history_ms = tx.expect(&HorizonKey(row.id))?.window_ms;
         if **seen != (ExpectedSettings { quota: before, public, tags, history_ms }) {
             return Err(Refusal::BucketChanged(name.clone()).into());
@@ -129,23 +114,13 @@ pub(super) fn set(tx: &mut Tx<'_>, name: &BucketName, change: &BucketChange) -> 
         }
         set_row(tx, &PublicKey(row.id), public);
     }
-    if let Some(tags) = &change.tags {
-        set_row(tx, &BucketTagsKey(row.id), tags);
-    }
-    if let Some(rules) = &change.lifecycle {
-        set_row(tx, &LifecycleKey(row.id), rules);
-    }
-    if let Some(rules) = &change.cors {
-        set_row(tx, &CorsKey(row.id), rules);
-    }
-    if let Some(website) = &change.website {
-        set_row(tx, &WebsiteKey(row.id), website);
-    }
     if let Some(key) = &change.encrypts {
         set_row(tx, &EncryptionKey(row.id), &key.clone().unwrap_or_default());
     }
-    if let Some(rules) = &change.notifications {
-        notify::set(tx, name, &find(tx, name)?, rules)?;
+    // Notifications need the history as this change leaves it.
+    let row = find(tx, name)?;
+    for value in change.settings() {
+        setting::store(tx, name, &row, &value)?;
     }
     if change.history_ms == Some(0) {
         notify::check_history(tx, name)?;
@@ -166,28 +141,6 @@ pub(super) fn set_policy(tx: &mut Tx<'_>, name: &BucketName, policy: Option<&str
     }
     set_row(tx, &PolicyKey(row.id), &PolicyRow { text });
     note_rules(tx, name)?;
-    Ok(CommandOutput::Nothing)
-}
-
-/// Directs a bucket's access logs to itself or another bucket of its tenant. Whether the target accepts logs is checked each time one is stored.
-pub(super) fn set_logging(
-    tx: &mut Tx<'_>,
-    name: &BucketName,
-    logging: Option<&BucketLogging>,
-) -> ApplyResult<CommandOutput> {
-    let row = find(tx, name)?;
-    if let Some(logging) = logging {
-        let target = tx.get(&BucketKey(&logging.target))?;
-        if target.is_none_or(|target| target.tenant != row.tenant) {
-            let reason =
-                format!("access logs are stored in a bucket of the same owner, which {} is not", logging.target);
-            return Err(Refusal::Invalid(reason).into());
-        }
-        if !logging.is_valid() {
-            return Err(Refusal::Invalid("the prefix of the access logs is too long".to_owned()).into());
-        }
-    }
-    set_row(tx, &LoggingKey(row.id), &logging.cloned());
     Ok(CommandOutput::Nothing)
 }
 

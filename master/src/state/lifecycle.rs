@@ -7,7 +7,7 @@ use super::bucket;
 use super::tx::{ApplyResult, Tx};
 use super::{file, fork, multipart, noncurrent};
 use crate::store::key::{
-    AttributesKey, BucketRow, CurrentKey, CurrentRow, LifecycleKey, NoncurrentKey, NoncurrentRow, RowKey, decode_row,
+    AttributesKey, BucketRow, CurrentKey, CurrentRow, NoncurrentKey, NoncurrentRow, RowKey, decode_row,
 };
 use crate::store::{KeyRange, MetaView, ScanDirection, StoreError, inherited};
 use cairn_common::bucket::Tags;
@@ -124,7 +124,7 @@ pub(super) fn expire(
 ) -> ApplyResult<CommandOutput> {
     let at = EvaluationTime { now: tx.stamp(), day };
     let bucket = bucket::find(tx, name)?;
-    let rules = tx.get(&LifecycleKey(bucket.id))?.unwrap_or_default();
+    let rules: Vec<LifecycleRule> = tx.view().setting(bucket.id)?;
     let mut versions = 0;
     for key in keys {
         for what in ended(tx.view(), &bucket, &rules, key.as_str(), at)? {

@@ -41,6 +41,7 @@ mod release_0_2_0;
 mod release_queue;
 mod ring;
 mod session;
+mod setting;
 mod snapshot;
 mod staging;
 #[cfg(test)]
@@ -181,7 +182,8 @@ fn dispatch(tx: &mut Tx<'_>, command: &Command) -> ApplyResult<CommandOutput> {
         Command::DeleteBucket { name } => bucket::delete(tx, name),
         Command::SetBucket { name, change } => bucket::set(tx, name, change),
         Command::SetPolicy { bucket, policy } => bucket::set_policy(tx, bucket, policy.as_deref()),
-        Command::SetLogging { bucket, logging } => bucket::set_logging(tx, bucket, logging.as_ref()),
+        Command::SetLogging { bucket, logging } => setting::set(tx, bucket, &logging.clone().into()),
+        Command::SetBucketSetting(set) => setting::set(tx, &set.bucket, &set.value),
         Command::SetOldStore { bucket, store } => old_store::set(tx, bucket, store),
         Command::EndOldStore { bucket } => old_store::end(tx, bucket),
         Command::ImportFile(import) => old_store::import(tx, import),

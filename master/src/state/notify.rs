@@ -4,10 +4,9 @@
 //! webhook starts after the command that subscribed it, and only the position stored here prevents duplicates. The
 //! sender advances it after events are accepted, so a new leader repeats some and skips none.
 
-use super::bucket::{self, set_row};
-use super::past;
 use super::tx::{ApplyResult, Tx};
-use crate::store::key::{BucketRow, DeliveryKey, DeliveryRow, NotificationsKey, UsageKey, WebhookKey};
+use super::{bucket, past};
+use crate::store::key::{BucketRow, DeliveryKey, DeliveryRow, UsageKey, WebhookKey};
 use crate::store::{KeyRange, StoreError};
 use cairn_common::event::EventPosition;
 use cairn_common::ids::{BucketId, Stamp};
@@ -39,13 +38,17 @@ pub(super) fn remove_webhook(tx: &mut Tx<'_>, name: &WebhookName) -> ApplyResult
     Ok(CommandOutput::Nothing)
 }
 
-/// Replaces a bucket's rules. A webhook that already had rules keeps its position; a new one starts now.
-pub(super) fn set(tx: &mut Tx<'_>, name: &BucketName, row: &BucketRow, rules: &[NotificationRule]) -> ApplyResult<()> {
+/// Before a bucket's rules are replaced: a webhook that already had rules keeps its position; a new one starts now.
+pub(super) fn subscribe(
+    tx: &mut Tx<'_>,
+    name: &BucketName,
+    row: &BucketRow,
+    rules: &[NotificationRule],
+) -> ApplyResult<()> {
     if !rules.is_empty() && !row.past.all {
         return Err(Refusal::NoHistory(name.clone()).into());
     }
-    let key = NotificationsKey(row.id);
-    let before = tx.get(&key)?.unwrap_or_default();
+    let before: Vec<NotificationRule> = tx.view().setting(row.id)?;
     let (before, after) = (webhooks(&before), webhooks(rules));
     let delivery = |webhook: &WebhookName| DeliveryKey { webhook: webhook.clone(), bucket: row.id };
     for webhook in before.difference(&after) {
@@ -58,7 +61,6 @@ pub(super) fn set(tx: &mut Tx<'_>, name: &BucketName, row: &BucketRow, rules: &[
         let at = EventPosition::after(tx.stamp());
         tx.put(&delivery(webhook), &DeliveryRow { bucket: name.clone(), at, lost: None });
     }
-    set_row(tx, &key, &rules.to_vec());
     Ok(())
 }
 
@@ -88,7 +90,7 @@ pub(super) fn delivered(
 
 /// The first stamp with undelivered events of a bucket; `None`: it has no webhooks.
 pub(super) fn undelivered(tx: &Tx<'_>, bucket: BucketId) -> Result<Option<Stamp>, StoreError> {
-    let rules = tx.get(&NotificationsKey(bucket))?.unwrap_or_default();
+    let rules: Vec<NotificationRule> = tx.view().setting(bucket)?;
     let mut first: Option<Stamp> = None;
     for webhook in webhooks(&rules) {
         let at = tx.expect(&DeliveryKey { webhook, bucket })?.at.stamp;
@@ -100,7 +102,7 @@ pub(super) fn undelivered(tx: &Tx<'_>, bucket: BucketId) -> Result<Option<Stamp>
 /// Refuses to leave a bucket without the history that its notifications are read from.
 pub(super) fn check_history(tx: &Tx<'_>, name: &BucketName) -> ApplyResult<()> {
     let row = bucket::find(tx, name)?;
-    match !row.past.all && tx.get(&NotificationsKey(row.id))?.is_some() {
+    match !row.past.all && !tx.view().setting::<Vec<NotificationRule>>(row.id)?.is_empty() {
         true => Err(Refusal::HistoryNeeded(name.clone()).into()),
         false => Ok(()),
     }

@@ -181,6 +181,7 @@ fn changed<'a>(command: &'a Command, output: &CommandOutput) -> Option<(&'a Buck
         | Command::SetMaster { .. }
         | Command::SetVoters { .. }
         | Command::SetBucket { .. }
+        | Command::SetBucketSetting(_)
         | Command::DrainNode { .. }
         | Command::RemoveNode { .. }
         | Command::ForgetMisplaced { .. }

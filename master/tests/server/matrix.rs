@@ -7,6 +7,8 @@ use super::{ADMIN, Talk, admin, ask, bucket, commit, config, read, seams};
 use bytes::Bytes;
 use cairn_common::auth::{JoinToken, Mac, OpenTicket};
 use cairn_common::bucket::BucketChange;
+use cairn_common::bucket::Tags;
+use cairn_common::bucket_setting::SettingKind;
 use cairn_common::chunk::Chunking;
 use cairn_common::event::EventPosition;
 use cairn_common::file::{Attributes, Condition};
@@ -24,6 +26,8 @@ use cairn_common::notify::Webhook;
 use cairn_common::old_store::OldStore;
 use cairn_common::policy::{Action, ObjectOwnership};
 use cairn_common::version::{LockChange, VersionId, VersionSelector};
+use cairn_common::wire::Extensible;
+use cairn_common::wire::bucket_setting::{GetSetting, SetSetting};
 use cairn_common::wire::command::{
     AclChange, BatchItem, Command, CommitPart, CompleteMultipart, CopyFile, Grant, KeyRecord, MultipartRef, NewContent,
     Origin, Rights, SecretChange, TakeBack, TakeBackStep,
@@ -89,7 +93,9 @@ fn needs(request: &MasterRequest) -> Needs {
         | R::KeptHistory { .. }
         | R::CheckAccess { .. }
         | R::LocateChunks { .. } => Needs::Files,
-        R::BucketAccess { .. } | R::Logging { .. } | R::OldStore { .. } | R::ImportJob { .. } => Needs::Access,
+        R::BucketSetting(_) | R::BucketAccess { .. } | R::Logging { .. } | R::OldStore { .. } | R::ImportJob { .. } => {
+            Needs::Access
+        }
         R::Credential { .. }
         | R::Cors { .. }
         | R::Lifecycle { .. }
@@ -146,6 +152,7 @@ fn command_needs(command: &Command) -> Needs {
         C::CreateBucket { .. } => Needs::Buckets,
         C::DeleteBucket { .. }
         | C::SetBucket { .. }
+        | C::SetBucketSetting(_)
         | C::SetPolicy { .. }
         | C::SetLogging { .. }
         | C::MakeSnapshot { .. }
@@ -326,6 +333,7 @@ fn commands(session: SessionId) -> Vec<Command> {
         Command::Init { cluster: ClusterId([9; 16]), replicas: 1, rise: false },
         Command::SetMaster { node: THERE, master: false },
         Command::SetVoters { voters: 5 },
+        Command::SetBucketSetting(Extensible(SetSetting { bucket: photos(), value: Tags::new().into() })),
         Command::SetBucket {
             name: photos(),
             change: BucketChange { public: Some(vec![String::new()]), ..BucketChange::default() },
@@ -387,6 +395,7 @@ fn requests(session: SessionId) -> Vec<MasterRequest> {
         MasterRequest::Membership { revision: 0 },
         MasterRequest::WriteTokens { window: WindowId(1), bucket: photos() },
         MasterRequest::Bucket { name: photos() },
+        MasterRequest::BucketSetting(Extensible(GetSetting { bucket: photos(), kind: SettingKind::Cors })),
         MasterRequest::Buckets { after: None },
         MasterRequest::Stat { path: path(), version: VersionSelector::Current, condition: none() },
         MasterRequest::Open {
@@ -486,13 +495,13 @@ fn requests(session: SessionId) -> Vec<MasterRequest> {
 /// That nothing was forgotten: numbers of variants on the wire have no gaps.
 fn check_complete(requests: &[MasterRequest]) {
     let kinds: BTreeSet<u8> = requests.iter().map(|request| encode(request)[1]).collect();
-    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..69).collect::<Vec<u8>>());
+    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..70).collect::<Vec<u8>>());
     let commands = requests.iter().filter_map(|request| match request {
         MasterRequest::Write { command, .. } => Some(encode(command)[1]),
         _ => None,
     });
     let kinds: BTreeSet<u8> = commands.collect();
-    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..68).collect::<Vec<u8>>());
+    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..69).collect::<Vec<u8>>());
 }
 
 /// Somebody, and what of all this somebody may do.

@@ -19,6 +19,7 @@ pub(crate) struct MasterSpy {
 struct SpyState {
     calls: BTreeMap<String, usize>,
     failure: Option<MasterError>,
+    refusals: BTreeMap<String, MasterError>,
     alter: Option<fn(&mut MasterReply)>,
 }
 
@@ -45,6 +46,11 @@ impl MasterSpy {
         self.state.lock().unwrap().failure = Some(error);
     }
 
+    /// The same for the calls of one name only.
+    pub(crate) fn refuse(&self, name: &str, error: MasterError) {
+        self.state.lock().unwrap().refusals.insert(name.to_owned(), error);
+    }
+
     /// From now on `alter` changes each reply: for what a sound master never says.
     pub(crate) fn alter_replies(&self, alter: fn(&mut MasterReply)) {
         self.state.lock().unwrap().alter = Some(alter);
@@ -60,8 +66,9 @@ impl Master for MasterSpy {
         };
         let (failure, alter) = {
             let mut state = self.state.lock().unwrap();
+            let failure = state.failure.as_ref().or(state.refusals.get(&name)).cloned();
             *state.calls.entry(name).or_default() += 1;
-            (state.failure.clone(), state.alter)
+            (failure, state.alter)
         };
         if let Some(error) = failure {
             return Err(error);

@@ -3,13 +3,12 @@
 //! A preflight request carries no signature, so it is answered for any client, from rules that only the masters know. An
 //! origin that no rule is for gets no headers, and the browser keeps the answer from its script.
 
-use super::buckets::{look, set};
 use super::error::{self, custom, error};
 use super::host::BaseDomains;
 use super::service::{Answer, Caller};
+use super::settings;
 use crate::context::GatewayContext;
 use axum::response::{IntoResponse as _, Response};
-use cairn_common::bucket::BucketChange;
 use cairn_common::cors::{CorsError, CorsRule, check_cors};
 use cairn_common::name::BucketName;
 use http::request::Parts;
@@ -20,11 +19,11 @@ use s3s::{S3Error, S3ErrorCode, S3Response, S3Result};
 
 /// The rules of a bucket.
 pub(crate) async fn get(caller: &Caller, input: GetBucketCorsInput) -> Answer<GetBucketCorsOutput> {
-    let info = look(caller, &input.bucket, input.expected_bucket_owner.as_deref()).await?;
-    if info.settings.cors.is_empty() {
+    let rules: Vec<CorsRule> = settings::get(caller, &input.bucket).await?;
+    if rules.is_empty() {
         return Err(error(S3ErrorCode::NoSuchCORSConfiguration, "The CORS configuration does not exist"));
     }
-    let cors_rules = Some(info.settings.cors.into_iter().map(shown).collect());
+    let cors_rules = Some(rules.into_iter().map(shown).collect());
     Ok(S3Response::new(GetBucketCorsOutput { cors_rules }))
 }
 
@@ -36,7 +35,7 @@ pub(crate) async fn put(caller: &Caller, input: PutBucketCorsInput) -> Answer<Pu
     }
     let rules = rules.into_iter().map(read).collect::<S3Result<Vec<_>>>()?;
     check_cors(&rules).map_err(refused)?;
-    set(caller, &input.bucket, BucketChange { cors: Some(rules), ..BucketChange::default() }).await
+    settings::put(caller, &input.bucket, rules).await
 }
 
 fn read(rule: CORSRule) -> S3Result<CorsRule> {
@@ -120,7 +119,7 @@ impl CrossOrigin {
     /// The headers that let the script see the answer; `None`: no rule is for it.
     pub(crate) async fn headers(&self, context: &GatewayContext) -> S3Result<Option<HeaderMap>> {
         let Some(bucket) = &self.bucket else { return Ok(None) };
-        let rules = context.cors(bucket).await.map_err(error::operation)?;
+        let rules = context.setting::<Vec<CorsRule>>(bucket).await.map_err(error::operation)?;
         Ok(self.judge(&rules))
     }
 

@@ -1,13 +1,14 @@
 //! The lifecycle of a bucket: rules are read whole or refused, and shown as they were given. The masters apply them.
 
-use super::buckets::{look, name_all, set};
+use super::buckets::name_all;
 use super::dto;
 use super::error::{error, unsupported};
 use super::service::{Answer, Caller};
+use super::settings;
 use super::tagging;
 use crate::context::GatewayContext;
 use crate::reading::http_date;
-use cairn_common::bucket::{BucketChange, Tags};
+use cairn_common::bucket::Tags;
 use cairn_common::ids::Stamp;
 use cairn_common::lifecycle::{
     Expiration, LifecycleError, LifecycleFilter, LifecycleObject, LifecycleRule, NoncurrentExpiration, ScopeForm,
@@ -33,8 +34,7 @@ pub(crate) async fn get(
     caller: &Caller,
     input: GetBucketLifecycleConfigurationInput,
 ) -> Answer<GetBucketLifecycleConfigurationOutput> {
-    let info = look(caller, &input.bucket, input.expected_bucket_owner.as_deref()).await?;
-    let (rules, size) = take_size(info.settings.lifecycle);
+    let (rules, size) = take_size(settings::get(caller, &input.bucket).await?);
     if rules.is_empty() {
         let message = "The lifecycle configuration does not exist";
         return Err(error(S3ErrorCode::NoSuchLifecycleConfiguration, message));
@@ -69,7 +69,7 @@ pub(crate) async fn put(
         }
     }
     check_rules(&rules).map_err(refused)?;
-    set::<()>(caller, &input.bucket, BucketChange { lifecycle: Some(rules), ..BucketChange::default() }).await?;
+    settings::put::<()>(caller, &input.bucket, rules).await?;
     let transition_default_minimum_object_size = Some(size);
     Ok(S3Response::new(PutBucketLifecycleConfigurationOutput { transition_default_minimum_object_size }))
 }
@@ -104,7 +104,7 @@ pub(crate) async fn expiration(
     (tags, length): (&Tags, u64),
     made: Stamp,
 ) -> Option<String> {
-    let rules = context.lifecycle(&path.bucket).await.ok()?;
+    let rules = context.setting::<Vec<LifecycleRule>>(&path.bucket).await.ok()?;
     let subject = LifecycleObject { key: path.key.as_str(), tags, length };
     let (end_ms, rule) = ends_at(&rules, subject, made)?;
     let (date, rule) = (http_date(end_ms), utf8_percent_encode(rule, ID));
@@ -113,7 +113,7 @@ pub(crate) async fn expiration(
 
 /// `x-amz-abort-date` and `x-amz-abort-rule-id`: when an open upload is aborted, and by which rule.
 pub(crate) async fn abortion(context: &GatewayContext, upload: &MultipartRef) -> (Option<Timestamp>, Option<String>) {
-    let Ok(rules) = context.lifecycle(&upload.path.bucket).await else { return (None, None) };
+    let Ok(rules) = context.setting::<Vec<LifecycleRule>>(&upload.path.bucket).await else { return (None, None) };
     // The id of an upload is when it began.
     let end = upload_ends_at(&rules, upload.path.key.as_str(), Stamp(upload.upload.0));
     end.map(|(end_ms, rule)| (dto::time_ms(end_ms), rule.to_owned())).unzip()
@@ -121,7 +121,7 @@ pub(crate) async fn abortion(context: &GatewayContext, upload: &MultipartRef) ->
 
 /// The same for a new object whose tags only the masters know.
 pub(crate) async fn expiration_of(caller: &Caller, path: &FilePath, committed: &Committed) -> Option<String> {
-    if caller.context.lifecycle(&path.bucket).await.ok()?.is_empty() {
+    if caller.context.setting::<Vec<LifecycleRule>>(&path.bucket).await.ok()?.is_empty() {
         return None;
     }
     let info = caller.stat_version(path, None).await.ok().filter(|info| info.stamp == committed.stamp)?;

@@ -42,6 +42,7 @@ mod request_context;
 mod rest_name;
 mod route;
 mod service;
+mod settings;
 mod signature_v2;
 mod signature_v4;
 mod signed;

@@ -1,10 +1,10 @@
 //! Notifications of a bucket: queues and topics that are webhooks of the cluster. Configurations are read whole or refused, and shown as they
 //! were given; the masters send the events.
 
-use super::buckets::{look, name_all, set};
+use super::buckets::name_all;
 use super::error::{error, unsupported};
 use super::service::{Answer, Caller};
-use cairn_common::bucket::BucketChange;
+use super::settings;
 use cairn_common::limits::NOTIFICATIONS_MAX;
 use cairn_common::name::WebhookName;
 use cairn_common::notify::{NotificationRule, NotifyError, check_notifications};
@@ -21,9 +21,8 @@ pub(crate) async fn get(
     caller: &Caller,
     input: GetBucketNotificationConfigurationInput,
 ) -> Answer<GetBucketNotificationConfigurationOutput> {
-    let info = look(caller, &input.bucket, input.expected_bucket_owner.as_deref()).await?;
-    let NotificationConfiguration { queue_configurations, topic_configurations, .. } =
-        shown(info.settings.notifications);
+    let rules: Vec<NotificationRule> = settings::get(caller, &input.bucket).await?;
+    let NotificationConfiguration { queue_configurations, topic_configurations, .. } = shown(rules);
     let output = GetBucketNotificationConfigurationOutput {
         queue_configurations,
         topic_configurations,
@@ -39,7 +38,7 @@ pub(crate) async fn put(
 ) -> Answer<PutBucketNotificationConfigurationOutput> {
     let rules = read(input.notification_configuration)?;
     check_notifications(&rules).map_err(invalid)?;
-    set(caller, &input.bucket, BucketChange { notifications: Some(rules), ..BucketChange::default() }).await
+    settings::put(caller, &input.bucket, rules).await
 }
 
 fn read(given: NotificationConfiguration) -> S3Result<Vec<NotificationRule>> {

@@ -8,7 +8,7 @@ use super::upload_body::PendingBody;
 use super::xml_body::BodyFailure;
 use super::{
     acl, buckets, copy, cors, delete, encryption, get, lifecycle, list, lock, logging, multipart, notify, policy,
-    public_access, put, tagging, unconfigured, versioning, website,
+    public_access, put, settings, tagging, unconfigured, versioning, website,
 };
 use crate::access_log::RequestLog;
 use crate::bucket_log::{OtherObject, RequestNotes};
@@ -17,13 +17,16 @@ use crate::import::origin;
 use crate::old_store::{self, Fetched};
 use async_trait::async_trait;
 use cairn_client::Client;
-use cairn_common::bucket::BucketChange;
+use cairn_common::bucket::{BucketChange, Tags};
+use cairn_common::cors::CorsRule;
 use cairn_common::file::{Condition, FileInfo};
 use cairn_common::ids::TenantId;
+use cairn_common::lifecycle::LifecycleRule;
 use cairn_common::listen::Peer;
 use cairn_common::name::{BucketName, FilePath};
 use cairn_common::policy::Action;
 use cairn_common::version::VersionId;
+use cairn_common::website::Website;
 use cairn_common::wire::master::{FilesPage, ListRequest, ListingDetails, MasterError};
 use http::HeaderMap;
 use s3s::dto::{self, TagSet};
@@ -194,7 +197,7 @@ impl Service {
 
 /// Hands operations on to functions of the same parameters; those that put a setting of a bucket back, with what it becomes.
 macro_rules! operations {
-    ($($operation:ident($input:ident) -> $output:ident = $function:path $({ $setting:ident: $value:expr })?;)*) => {
+    ($($operation:ident($input:ident) -> $output:ident = $function:path $(, $value:expr)?;)*) => {
         #[async_trait]
         impl S3 for Service {
             $(async fn $operation(
@@ -202,13 +205,13 @@ macro_rules! operations {
                 request: S3Request<dto::$input>,
             ) -> S3Result<S3Response<dto::$output>> {
                 let (caller, input) = self.caller(request)?;
-                operations!(@call $function, caller, input $(, $setting, $value)?)
+                operations!(@call $function, caller, input $(, $value)?)
             })*
         }
     };
     (@call $function:path, $caller:ident, $input:ident) => { $function(&$caller, $input).await };
-    (@call $function:path, $caller:ident, $input:ident, $setting:ident, $value:expr) => {
-        $function(&$caller, &$input.bucket, BucketChange { $setting: Some($value), ..BucketChange::default() }).await
+    (@call $function:path, $caller:ident, $input:ident, $value:expr) => {
+        $function(&$caller, &$input.bucket, $value).await
     };
 }
 
@@ -245,14 +248,14 @@ operations! {
     put_object_tagging(PutObjectTaggingInput) -> PutObjectTaggingOutput = tagging::put_object;
     delete_object_tagging(DeleteObjectTaggingInput) -> DeleteObjectTaggingOutput = tagging::delete_object;
     put_bucket_tagging(PutBucketTaggingInput) -> PutBucketTaggingOutput = tagging::put_bucket;
-    delete_bucket_tagging(DeleteBucketTaggingInput) -> DeleteBucketTaggingOutput = tagging::delete_bucket;
+    delete_bucket_tagging(DeleteBucketTaggingInput) -> DeleteBucketTaggingOutput = settings::put, Tags::new();
     get_object_legal_hold(GetObjectLegalHoldInput) -> GetObjectLegalHoldOutput = lock::legal_hold;
     put_object_legal_hold(PutObjectLegalHoldInput) -> PutObjectLegalHoldOutput = lock::put_legal_hold;
     get_object_retention(GetObjectRetentionInput) -> GetObjectRetentionOutput = lock::retention;
     put_object_retention(PutObjectRetentionInput) -> PutObjectRetentionOutput = lock::put_retention;
     get_bucket_lifecycle_configuration(GetBucketLifecycleConfigurationInput) -> GetBucketLifecycleConfigurationOutput = lifecycle::get;
     put_bucket_lifecycle_configuration(PutBucketLifecycleConfigurationInput) -> PutBucketLifecycleConfigurationOutput = lifecycle::put;
-    delete_bucket_lifecycle(DeleteBucketLifecycleInput) -> DeleteBucketLifecycleOutput = buckets::set { lifecycle: Vec::new() };
+    delete_bucket_lifecycle(DeleteBucketLifecycleInput) -> DeleteBucketLifecycleOutput = settings::put, Vec::<LifecycleRule>::new();
     get_bucket_policy(GetBucketPolicyInput) -> GetBucketPolicyOutput = policy::get;
     get_bucket_policy_status(GetBucketPolicyStatusInput) -> GetBucketPolicyStatusOutput = policy::status;
     put_bucket_policy(PutBucketPolicyInput) -> PutBucketPolicyOutput = policy::put;
@@ -260,18 +263,18 @@ operations! {
     get_bucket_tagging(GetBucketTaggingInput) -> GetBucketTaggingOutput = tagging::bucket;
     get_bucket_cors(GetBucketCorsInput) -> GetBucketCorsOutput = cors::get;
     put_bucket_cors(PutBucketCorsInput) -> PutBucketCorsOutput = cors::put;
-    delete_bucket_cors(DeleteBucketCorsInput) -> DeleteBucketCorsOutput = buckets::set { cors: Vec::new() };
+    delete_bucket_cors(DeleteBucketCorsInput) -> DeleteBucketCorsOutput = settings::put, Vec::<CorsRule>::new();
     get_bucket_website(GetBucketWebsiteInput) -> GetBucketWebsiteOutput = website::get;
     put_bucket_website(PutBucketWebsiteInput) -> PutBucketWebsiteOutput = website::put;
-    delete_bucket_website(DeleteBucketWebsiteInput) -> DeleteBucketWebsiteOutput = buckets::set { website: None };
+    delete_bucket_website(DeleteBucketWebsiteInput) -> DeleteBucketWebsiteOutput = settings::put, None::<Website>;
     get_bucket_encryption(GetBucketEncryptionInput) -> GetBucketEncryptionOutput = encryption::get_bucket;
     put_bucket_encryption(PutBucketEncryptionInput) -> PutBucketEncryptionOutput = encryption::put_bucket;
-    delete_bucket_encryption(DeleteBucketEncryptionInput) -> DeleteBucketEncryptionOutput = buckets::set { encrypts: None };
+    delete_bucket_encryption(DeleteBucketEncryptionInput) -> DeleteBucketEncryptionOutput = buckets::set, BucketChange { encrypts: Some(None), ..BucketChange::default() };
     get_object_lock_configuration(GetObjectLockConfigurationInput) -> GetObjectLockConfigurationOutput = lock::configuration;
     put_object_lock_configuration(PutObjectLockConfigurationInput) -> PutObjectLockConfigurationOutput = lock::configure;
     get_public_access_block(GetPublicAccessBlockInput) -> GetPublicAccessBlockOutput = public_access::get_block;
     put_public_access_block(PutPublicAccessBlockInput) -> PutPublicAccessBlockOutput = public_access::put_block;
-    delete_public_access_block(DeletePublicAccessBlockInput) -> DeletePublicAccessBlockOutput = buckets::set { public_access_block: None };
+    delete_public_access_block(DeletePublicAccessBlockInput) -> DeletePublicAccessBlockOutput = buckets::set, BucketChange { public_access_block: Some(None), ..BucketChange::default() };
     get_bucket_ownership_controls(GetBucketOwnershipControlsInput) -> GetBucketOwnershipControlsOutput = public_access::get_ownership;
     put_bucket_ownership_controls(PutBucketOwnershipControlsInput) -> PutBucketOwnershipControlsOutput = public_access::put_ownership;
     delete_bucket_ownership_controls(DeleteBucketOwnershipControlsInput) -> DeleteBucketOwnershipControlsOutput = public_access::delete_ownership;
@@ -280,7 +283,7 @@ operations! {
     put_bucket_logging(PutBucketLoggingInput) -> PutBucketLoggingOutput = logging::put;
     get_bucket_notification_configuration(GetBucketNotificationConfigurationInput) -> GetBucketNotificationConfigurationOutput = notify::get;
     put_bucket_notification_configuration(PutBucketNotificationConfigurationInput) -> PutBucketNotificationConfigurationOutput = notify::put;
-    get_bucket_request_payment(GetBucketRequestPaymentInput) -> GetBucketRequestPaymentOutput = unconfigured::request_payment;
-    get_bucket_accelerate_configuration(GetBucketAccelerateConfigurationInput) -> GetBucketAccelerateConfigurationOutput = unconfigured::accelerate;
-    get_bucket_replication(GetBucketReplicationInput) -> GetBucketReplicationOutput = unconfigured::replication;
+    get_bucket_request_payment(GetBucketRequestPaymentInput) -> GetBucketRequestPaymentOutput = settings::request_payment;
+    get_bucket_accelerate_configuration(GetBucketAccelerateConfigurationInput) -> GetBucketAccelerateConfigurationOutput = settings::accelerate;
+    get_bucket_replication(GetBucketReplicationInput) -> GetBucketReplicationOutput = settings::replication;
 }

@@ -2,21 +2,21 @@
 //!
 //! The tags of an object belong to its version and go with its copies; changing them makes no new version.
 
-use super::buckets::{self, look};
 use super::dto;
 use super::error::{self, error};
 use super::get::with_version;
 use super::service::{Answer, Caller};
-use cairn_common::bucket::{BucketChange, Tags, check_file_tags};
+use super::settings;
+use cairn_common::bucket::{Tags, check_bucket_tags, check_file_tags};
 use cairn_common::file::AttributesError;
 use cairn_common::name::FilePath;
 use cairn_common::version::VersionId;
 use http::HeaderMap;
 use percent_encoding::percent_decode_str;
 use s3s::dto::{
-    DeleteBucketTaggingInput, DeleteBucketTaggingOutput, DeleteObjectTaggingInput, DeleteObjectTaggingOutput,
-    GetBucketTaggingInput, GetBucketTaggingOutput, GetObjectTaggingInput, GetObjectTaggingOutput,
-    PutBucketTaggingInput, PutBucketTaggingOutput, PutObjectTaggingInput, PutObjectTaggingOutput, Tag, TagSet, Tagging,
+    DeleteObjectTaggingInput, DeleteObjectTaggingOutput, GetBucketTaggingInput, GetBucketTaggingOutput,
+    GetObjectTaggingInput, GetObjectTaggingOutput, PutBucketTaggingInput, PutBucketTaggingOutput,
+    PutObjectTaggingInput, PutObjectTaggingOutput, Tag, TagSet, Tagging,
 };
 use s3s::xml::{Deserialize as _, Deserializer};
 use s3s::{S3Error, S3ErrorCode, S3Response, S3Result};
@@ -89,29 +89,18 @@ async fn set_tags(
 
 /// The tags of a bucket; having none is an error.
 pub(crate) async fn bucket(caller: &Caller, input: GetBucketTaggingInput) -> Answer<GetBucketTaggingOutput> {
-    let info = look(caller, &input.bucket, input.expected_bucket_owner.as_deref()).await?;
-    if info.settings.tags.is_empty() {
+    let tags: Tags = settings::get(caller, &input.bucket).await?;
+    if tags.is_empty() {
         return Err(error(S3ErrorCode::NoSuchTagSet, "The TagSet does not exist"));
     }
-    Ok(S3Response::new(GetBucketTaggingOutput { tag_set: set(info.settings.tags) }))
+    Ok(S3Response::new(GetBucketTaggingOutput { tag_set: set(tags) }))
 }
 
 /// Gives a bucket other tags.
 pub(crate) async fn put_bucket(caller: &Caller, input: PutBucketTaggingInput) -> Answer<PutBucketTaggingOutput> {
-    let info = look(caller, &input.bucket, input.expected_bucket_owner.as_deref()).await?;
-    let change = BucketChange { tags: Some(read(input.tagging.tag_set)?), ..BucketChange::default() };
-    change.check().map_err(|problem| invalid(problem.to_string()))?;
-    buckets::set(caller, info.name.as_str(), change).await
-}
-
-/// Takes all tags off a bucket.
-pub(crate) async fn delete_bucket(
-    caller: &Caller,
-    input: DeleteBucketTaggingInput,
-) -> Answer<DeleteBucketTaggingOutput> {
-    let info = look(caller, &input.bucket, input.expected_bucket_owner.as_deref()).await?;
-    let change = BucketChange { tags: Some(Tags::new()), ..BucketChange::default() };
-    buckets::set(caller, info.name.as_str(), change).await
+    let tags = read(input.tagging.tag_set)?;
+    check_bucket_tags(&tags).map_err(|problem| invalid(problem.to_string()))?;
+    settings::put(caller, &input.bucket, tags).await
 }
 
 pub(crate) fn read(set: TagSet) -> S3Result<Tags> {

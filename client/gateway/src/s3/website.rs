@@ -1,9 +1,8 @@
 //! What a bucket shows as a website: its configuration. [`crate::website`] serves it.
 
-use super::buckets::{look, set};
 use super::error::error;
 use super::service::{Answer, Caller};
-use cairn_common::bucket::BucketChange;
+use super::settings;
 use cairn_common::website::{KeyReplacement, RoutingRule, Scheme, Website, WebsiteError};
 use s3s::dto::{
     Condition, ErrorDocument, GetBucketWebsiteInput, GetBucketWebsiteOutput, IndexDocument, Protocol,
@@ -14,13 +13,13 @@ use s3s::{S3Error, S3ErrorCode, S3Response, S3Result};
 
 /// The website of a bucket.
 pub(crate) async fn get(caller: &Caller, input: GetBucketWebsiteInput) -> Answer<GetBucketWebsiteOutput> {
-    let info = look(caller, &input.bucket, input.expected_bucket_owner.as_deref()).await?;
+    let website: Option<Website> = settings::get(caller, &input.bucket).await?;
     let missing = || {
         let message = "The specified bucket does not have a website configuration";
         error(S3ErrorCode::NoSuchWebsiteConfiguration, message)
     };
     let WebsiteConfiguration { error_document, index_document, redirect_all_requests_to, routing_rules } =
-        shown(info.settings.website.ok_or_else(missing)?);
+        shown(website.ok_or_else(missing)?);
     let output = GetBucketWebsiteOutput { error_document, index_document, redirect_all_requests_to, routing_rules };
     Ok(S3Response::new(output))
 }
@@ -28,7 +27,7 @@ pub(crate) async fn get(caller: &Caller, input: GetBucketWebsiteInput) -> Answer
 /// Makes a bucket a website, in place of what it was.
 pub(crate) async fn put(caller: &Caller, input: PutBucketWebsiteInput) -> Answer<PutBucketWebsiteOutput> {
     let website = read(input.website_configuration)?;
-    set(caller, &input.bucket, BucketChange { website: Some(Some(website)), ..BucketChange::default() }).await
+    settings::put(caller, &input.bucket, Some(website)).await
 }
 
 fn read(given: WebsiteConfiguration) -> S3Result<Website> {

@@ -36,6 +36,8 @@ use crate::notify::Webhook;
 pub use crate::old_names::wire_command::*;
 use crate::old_store::OldStore;
 use crate::version::{LockChange, VersionId};
+use crate::wire::Extensible;
+use crate::wire::bucket_setting::SetSetting;
 use serde::{Deserialize, Serialize};
 
 /// A command and what makes its retry exact.
@@ -540,6 +542,8 @@ pub enum Command {
     /// Stores how far an import is, unless that was changed since it was read: [`Refusal::Invalid`]. With its report the old store is forgotten. Answer:
     /// [`CommandOutput::Nothing`].
     UpdateImportJob(Box<ImportJob>),
+    /// Replaces one setting of a bucket. Answer: [`CommandOutput::Nothing`].
+    SetBucketSetting(Extensible<SetSetting>),
 }
 
 impl Command {
@@ -549,6 +553,7 @@ impl Command {
     pub fn level(&self) -> u16 {
         match self {
             Command::SetLevel { level } => *level,
+            Command::SetBucketSetting(set) => set.level(),
             Command::SetLost { .. } | Command::DrainVolume { .. } => 2,
             Command::ChangeSecret(_)
             | Command::TakeBack(_)

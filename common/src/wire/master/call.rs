@@ -3,7 +3,7 @@
 //! A row makes a variant of [`MasterRequest`], which travels by its number, and a type of the same name, which is a [`Call`]. Rows are only
 //! ever appended, and take no new field.
 //!
-//! A feature adds one row, whose value and reply are [`Extensible`](crate::wire::Extensible) types of its own module.
+//! A feature adds one row, whose value and reply are [`Extensible`] types of its own module, as [`BucketSetting`] does.
 
 use super::{
     AuditCursor, AuditPage, BucketInfo, BucketsPage, Call, ChangesPage, ChunkLocationsPage, ClusterKeyStatus,
@@ -12,6 +12,7 @@ use super::{
     Snapshot, StatePosition, UndoHistoryPage, UpgradeOrder, UpgradeStatus, UploadsPage, VersionsPage, WebhookInfo,
 };
 use crate::auth::{OpenTicket, ReadToken, WriteToken};
+use crate::bucket_setting::SettingValue;
 use crate::chunk::ChunkAddress;
 use crate::cors::CorsRule;
 use crate::event::EventPosition;
@@ -23,6 +24,8 @@ use crate::membership::{self, Roles};
 use crate::name::{BucketName, FilePath, WebhookName};
 use crate::policy::Action;
 use crate::version::{VersionId, VersionSelector};
+use crate::wire::Extensible;
+use crate::wire::bucket_setting::GetSetting;
 use crate::wire::command::{CertificateName, Command, CommandOutput, Grant, SessionSequence};
 use crate::wire::repair::{self, CompareSlots, LeaderDirectives, ReferencePage, SlotsDiff};
 use crate::{import, old_store, website};
@@ -577,4 +580,7 @@ requests! {
         /// Which bucket.
         bucket: BucketName,
     } -> Option<import::ImportJob> { R::ImportJobs(jobs) => jobs.into_iter().next() }
+
+    /// One setting of a bucket. Masters of 0.2.0 refuse it as one that they cannot read.
+    BucketSetting(Extensible<GetSetting>) -> SettingValue { R::BucketSetting(reply) => reply.0.value }
 }

@@ -70,6 +70,7 @@ impl MasterRequest {
             | MasterRequest::Membership { .. }
             | MasterRequest::WriteTokens { .. }
             | MasterRequest::Bucket { .. }
+            | MasterRequest::BucketSetting(_)
             | MasterRequest::Buckets { .. }
             | MasterRequest::Stat { .. }
             | MasterRequest::Open { .. }

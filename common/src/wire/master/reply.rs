@@ -23,6 +23,8 @@ use crate::old_store::OldStore;
 use crate::policy::{Acl, ObjectOwnership};
 use crate::version::VersionId;
 use crate::website::Website;
+use crate::wire::Extensible;
+use crate::wire::bucket_setting::SettingReply;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -177,6 +179,8 @@ pub enum MasterReply {
     ChangedNames(Option<Vec<bool>>),
     /// Imports that run in the cluster, or have.
     ImportJobs(Vec<ImportJob>),
+    /// One setting of a bucket.
+    BucketSetting(Extensible<SettingReply>),
 }
 
 /// How far the history of a bucket goes back.

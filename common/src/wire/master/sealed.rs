@@ -39,6 +39,7 @@ impl MasterReply {
             | MasterReply::Membership(_)
             | MasterReply::WriteTokens { .. }
             | MasterReply::Bucket(_)
+            | MasterReply::BucketSetting(_)
             | MasterReply::Buckets(_)
             | MasterReply::File(_)
             | MasterReply::Opened(_)

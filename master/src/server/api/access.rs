@@ -5,6 +5,7 @@
 //! that is not in the table does not compile.
 
 use super::policy_actions::{looks_at_object, of_attributes, of_change, with_bypass};
+use super::settings;
 use cairn_common::file::{Attributes, Condition};
 use cairn_common::ids::NodeId;
 use cairn_common::limits::CHANGES_MAX;
@@ -93,7 +94,7 @@ pub(super) fn forks(request: &MasterRequest) -> bool {
 }
 
 impl<'a> Demand<'a> {
-    fn new(bucket: &'a BucketName, scope: Scope<'a>, actions: &[Action]) -> Demand<'a> {
+    pub(super) fn new(bucket: &'a BucketName, scope: Scope<'a>, actions: &[Action]) -> Demand<'a> {
         Demand {
             bucket,
             scope,
@@ -193,7 +194,7 @@ impl<'a> Demand<'a> {
         Demand { listing: Some(Listing { prefix, delimiter }), ..Demand::new(bucket, Scope::Prefix(prefix), actions) }
     }
 
-    fn configure(bucket: &'a BucketName, actions: &[Action]) -> Demand<'a> {
+    pub(super) fn configure(bucket: &'a BucketName, actions: &[Action]) -> Demand<'a> {
         Demand::new(bucket, Scope::Bucket, actions)
     }
 }
@@ -217,6 +218,7 @@ pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Requireme
             let scope = if action.shows_names() { Scope::Bucket } else { Scope::Any };
             Demand::new(name, scope, &[action])
         }
+        MasterRequest::BucketSetting(get) => return settings::need_to_get(get),
         MasterRequest::Stat { path, version, .. } => {
             let mut read = Demand::see(path, *version);
             match stated.filter(|action| looks_at_object(*action)) {
@@ -334,7 +336,8 @@ fn need_of_command(command: &Command, stated: Option<Action>) -> Requirement<'_>
             let action = if policy.is_some() { Action::PutBucketPolicy } else { Action::DeleteBucketPolicy };
             vec![Demand::configure(bucket, &[action])]
         }
-        Command::SetLogging { bucket, .. } => vec![Demand::configure(bucket, &[Action::PutBucketLogging])],
+        Command::SetLogging { bucket, logging } => return settings::need_to_set(bucket, &logging.clone().into()),
+        Command::SetBucketSetting(set) => return settings::need_to_set(&set.bucket, &set.value),
         Command::MakeSnapshot { bucket, .. } | Command::RemoveSnapshot { bucket, .. } => {
             vec![Demand::configure(bucket, ADMIN)]
         }

@@ -180,6 +180,7 @@ impl MasterServer {
                 let members = self.members()?;
                 Ok(MasterReply::Bucket(self.read(|view| query::bucket(view, &members, &name))?))
             }
+            MasterRequest::BucketSetting(get) => self.bucket_setting(&get),
             MasterRequest::Buckets { after } => self.buckets(request, after.as_ref()),
             MasterRequest::Stat { path, version, condition } => self.stat(path, version, condition).await,
             MasterRequest::Open { path, version, condition, range } => self.open((&path, version), &condition, range),
@@ -190,7 +191,9 @@ impl MasterServer {
             | MasterRequest::Uploads { .. }
             | MasterRequest::Parts { .. } => self.listing(request, body).await,
             MasterRequest::Encryption { bucket } => self.encryption(bucket.as_ref()),
-            MasterRequest::Cors { bucket } => Ok(MasterReply::Cors(self.read(|view| query::cors(view, &bucket))?)),
+            MasterRequest::Cors { bucket } => {
+                Ok(MasterReply::Cors(self.read(|view| query::setting_or_default(view, &bucket))?))
+            }
             MasterRequest::Website { bucket } => Ok(MasterReply::Website(
                 self.read(|view| query::website(view, &bucket, self.website_domain.as_deref()))?,
             )),
@@ -206,7 +209,7 @@ impl MasterServer {
                 Ok(MasterReply::Logging { logged, any })
             }),
             MasterRequest::Lifecycle { bucket } => {
-                Ok(MasterReply::Lifecycle(self.read(|view| query::lifecycle(view, &bucket))?))
+                Ok(MasterReply::Lifecycle(self.read(|view| query::setting_or_default(view, &bucket))?))
             }
             MasterRequest::FileParts { path, version, after, limit } => {
                 let page = self.read(|view| query::file_parts(view, &path, version, after, limit))?;

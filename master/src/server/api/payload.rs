@@ -84,6 +84,7 @@ impl<'a> Payload<'a> {
             | Command::SetMaster { .. }
             | Command::SetVoters { .. }
             | Command::SetBucket { .. }
+            | Command::SetBucketSetting(_)
             | Command::DrainNode { .. }
             | Command::RemoveNode { .. }
             | Command::ForgetMisplaced { .. }

@@ -7,6 +7,7 @@ use super::request::Request;
 use crate::query::{self, QueryError};
 use crate::server::MasterServer;
 use cairn_common::bucket::{BucketSettings, Tags};
+use cairn_common::bucket_setting::SettingKind;
 use cairn_common::file::{Attributes, Condition};
 use cairn_common::ids::{BucketId, Domain};
 use cairn_common::name::{BucketName, FilePath};
@@ -175,11 +176,11 @@ impl MasterServer {
         let may = |action| authorize(request.principal, action, &bucket, &context).is_allowed();
         let settings = info.settings;
         let settings = BucketSettings {
-            tags: shown(may(Action::GetBucketTagging), settings.tags),
-            lifecycle: shown(may(Action::GetLifecycleConfiguration), settings.lifecycle),
-            cors: shown(may(Action::GetBucketCORS), settings.cors),
-            website: settings.website.filter(|_| may(Action::GetBucketWebsite)),
-            notifications: shown(may(Action::GetBucketNotification), settings.notifications),
+            tags: shown(may(SettingKind::Tags.actions().get), settings.tags),
+            lifecycle: shown(may(SettingKind::Lifecycle.actions().get), settings.lifecycle),
+            cors: shown(may(SettingKind::Cors.actions().get), settings.cors),
+            website: settings.website.filter(|_| may(SettingKind::Website.actions().get)),
+            notifications: shown(may(SettingKind::Notifications.actions().get), settings.notifications),
             ..settings
         };
         let usage = if may(Action::ListBucket) { info.usage } else { Usage::HIDDEN };

@@ -29,35 +29,30 @@ pub(super) fn of_change(change: &BucketChange) -> Vec<Action> {
         quota_bytes,
         quota_files,
         public,
-        tags,
+        tags: _,
         versioning,
         lock,
-        lifecycle,
-        cors,
-        website,
+        lifecycle: _,
+        cors: _,
+        website: _,
         public_access_block,
         owner_enforced,
         encrypts,
         history_ms,
-        notifications,
+        notifications: _,
         seen: _,
     } = change;
     let each = [
         // A caller that may make a bucket public by policy may also do so by prefixes.
         (public.is_some(), Action::PutBucketPolicy),
-        (tags.is_some(), Action::PutBucketTagging),
         (versioning.is_some(), Action::PutBucketVersioning),
         (lock.is_some(), Action::PutBucketObjectLockConfiguration),
-        (lifecycle.is_some(), Action::PutLifecycleConfiguration),
-        (cors.is_some(), Action::PutBucketCORS),
-        (notifications.is_some(), Action::PutBucketNotification),
-        (matches!(website, Some(Some(_))), Action::PutBucketWebsite),
-        (matches!(website, Some(None)), Action::DeleteBucketWebsite),
         (public_access_block.is_some(), Action::PutBucketPublicAccessBlock),
         (owner_enforced.is_some(), Action::PutBucketOwnershipControls),
         (encrypts.is_some(), Action::PutEncryptionConfiguration),
     ];
     let mut actions: Vec<Action> = each.into_iter().filter_map(|(changes, action)| changes.then_some(action)).collect();
+    actions.extend(change.settings().map(|value| value.action()));
     if quota_bytes.is_some() || quota_files.is_some() || history_ms.is_some() || actions.is_empty() {
         actions.push(Action::Own(Right::Admin));
     }

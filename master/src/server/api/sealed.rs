@@ -54,6 +54,7 @@ fn version_in(reply: &mut MasterReply) -> Option<(&mut FileInfo, Option<&mut Opt
         | MasterReply::Membership(_)
         | MasterReply::WriteTokens { .. }
         | MasterReply::Bucket(_)
+        | MasterReply::BucketSetting(_)
         | MasterReply::Buckets(_)
         | MasterReply::Page(_)
         | MasterReply::ReadTokens(_)

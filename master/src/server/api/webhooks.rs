@@ -5,6 +5,7 @@ use super::request::Request;
 use crate::query;
 use crate::server::MasterServer;
 use crate::server::webhooks::Requester;
+use cairn_common::bucket_setting::SettingKind;
 use cairn_common::name::WebhookName;
 use cairn_common::notify::{Webhook, check_webhook};
 use cairn_common::policy::{Action, ConditionKey, Scope};
@@ -19,8 +20,8 @@ impl MasterServer {
     /// Before a command that causes events: records the caller; if it changes the rules, first delivers earlier events under the old rules.
     pub(super) async fn prepare_events(&self, request: &Request<'_>, body: &MasterRequest) {
         let MasterRequest::Write { command, .. } = body else { return };
-        if let Command::SetBucket { name, change } = command
-            && change.notifications.is_some()
+        if let Some((name, values)) = command.bucket_settings()
+            && values.iter().any(|value| value.kind() == SettingKind::Notifications)
             && self.leads()
         {
             self.webhooks.requests.expect(name);

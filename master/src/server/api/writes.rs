@@ -61,12 +61,14 @@ impl MasterServer {
             let reason = format!("changes that are made together have at most {CHANGES_MAX_BYTES} bytes");
             return Err(MasterError::Refused(Refusal::Unsupported(reason)));
         }
+        if let Some((bucket, values)) = command.bucket_settings() {
+            values.iter().try_for_each(|value| self.check_setting(request, bucket, value))?;
+        }
         match &mut command {
             Command::OpenSession { owner, .. } => *owner = request.caller.clone(),
             Command::CreateBucket { name, tenant, .. } | Command::ForkBucket { name, tenant, .. } => {
                 *tenant = owner_of(name, request.principal)?;
             }
-            Command::SetBucket { name, change } => self.check_settings(request, name, change)?,
             Command::Boot { node, .. } => self.check_not_running(*node).await?,
             _ => {}
         }

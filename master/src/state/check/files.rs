@@ -3,9 +3,8 @@
 use super::tally::{Counted, Tally};
 use super::{Violation, Violations, each, past, versions};
 use crate::store::key::{
-    AttributesKey, BodyLocation, BucketAclKey, BucketKey, BucketRow, BucketTagsKey, CorsKey, CurrentKey, CurrentRow,
-    EncryptionKey, HoldersKey, InlineKey, InlineRow, LifecycleKey, LoggingKey, MultipartKey, NotificationsKey, PartKey,
-    PolicyKey, PublicKey, QuotaKey, Record, RowKey, ScannedKey, SharingKey, StagingKey, UsageKey, WebsiteKey,
+    AttributesKey, BodyLocation, BucketKey, BucketRow, CurrentKey, CurrentRow, HoldersKey, InlineKey, InlineRow,
+    MultipartKey, PartKey, Record, RowKey, SettingKey, StagingKey, UsageKey, setting_rows,
 };
 use crate::store::{KeyRange, MetaView, ScanDirection, StoreError, Table};
 use cairn_common::ids::{BucketId, UploadId};
@@ -33,18 +32,7 @@ impl FileTotals {
 pub(super) fn check(view: &dyn MetaView, tally: Tally, violations: &mut Violations) -> Result<Tally, StoreError> {
     let mut found = FileTotals { usage: BTreeMap::new(), tally };
     buckets(view, &mut found)?;
-    settings::<QuotaKey>(view, QuotaKey::all(), &found, violations, |key| key.0)?;
-    settings::<PublicKey>(view, PublicKey::all(), &found, violations, |key| key.0)?;
-    settings::<BucketTagsKey>(view, BucketTagsKey::all(), &found, violations, |key| key.0)?;
-    settings::<LifecycleKey>(view, LifecycleKey::all(), &found, violations, |key| key.0)?;
-    settings::<CorsKey>(view, CorsKey::all(), &found, violations, |key| key.0)?;
-    settings::<NotificationsKey>(view, NotificationsKey::all(), &found, violations, |key| key.0)?;
-    settings::<WebsiteKey>(view, WebsiteKey::all(), &found, violations, |key| key.0)?;
-    settings::<LoggingKey>(view, LoggingKey::all(), &found, violations, |key| key.0)?;
-    settings::<SharingKey>(view, SharingKey::all(), &found, violations, |key| key.0)?;
-    settings::<BucketAclKey>(view, BucketAclKey::all(), &found, violations, |key| key.0)?;
-    settings::<PolicyKey>(view, PolicyKey::all(), &found, violations, |key| key.0)?;
-    settings::<EncryptionKey>(view, EncryptionKey::all(), &found, violations, |key| key.0)?;
+    settings(view, &found, violations)?;
     current(view, &mut found, violations)?;
     attributes(view, violations)?;
     versions::check(view, &mut found, violations)?;
@@ -75,19 +63,15 @@ fn buckets(view: &dyn MetaView, found: &mut FileTotals) -> Result<(), StoreError
     Ok(())
 }
 
-/// Settings are those of buckets that are there.
-fn settings<K: ScannedKey>(
-    view: &dyn MetaView,
-    prefix: Vec<u8>,
-    found: &FileTotals,
-    violations: &mut Violations,
-    bucket: impl Fn(&K) -> BucketId,
-) -> Result<(), StoreError> {
-    each::<K>(view, prefix, |key, _| {
-        if !found.usage.contains_key(&bucket(&key)) {
-            violations.push(Violation::Orphan { table: Table::System, key: hex::encode(key.encode()) });
-        }
-        Ok(())
+/// Settings decode, and are those of buckets that are there.
+fn settings(view: &dyn MetaView, found: &FileTotals, violations: &mut Violations) -> Result<(), StoreError> {
+    setting_rows().try_for_each(|row| {
+        each::<SettingKey>(view, SettingKey::all(row), |key, bytes| {
+            if !found.usage.contains_key(&key.bucket) {
+                violations.push(Violation::Orphan { table: Table::System, key: hex::encode(key.encode()) });
+            }
+            (row.verify)(&bytes).map_err(|reason| key.damaged(reason))
+        })
     })
 }
 

@@ -2,17 +2,20 @@
 //! history, and for no other.
 
 use super::{Violation, Violations, each};
-use crate::store::key::{BucketKey, ClockKey, DeliveryKey, NotificationsKey, RowKey, WebhookKey};
+use crate::store::key::{BucketKey, ClockKey, DeliveryKey, RowKey, SettingKey, WebhookKey};
 use crate::store::{MetaView, StoreError, Table};
+use cairn_common::bucket_setting::SettingKind;
 use cairn_common::event::EventPosition;
 use cairn_common::ids::BucketId;
 use cairn_common::name::WebhookName;
+use cairn_common::notify::NotificationRule;
 use std::collections::BTreeSet;
 
 pub(super) fn check(view: &dyn MetaView, violations: &mut Violations) -> Result<(), StoreError> {
     let mut wanted: BTreeSet<(WebhookName, BucketId)> = BTreeSet::new();
-    each::<NotificationsKey>(view, NotificationsKey::all(), |key, rules| {
-        wanted.extend(rules.into_iter().map(|rule| (rule.webhook, key.0)));
+    each::<SettingKey>(view, SettingKey::all(SettingKind::Notifications.row()), |SettingKey { bucket, .. }, _| {
+        let rules: Vec<NotificationRule> = view.setting(bucket)?;
+        wanted.extend(rules.into_iter().map(|rule| (rule.webhook, bucket)));
         Ok(())
     })?;
     let now = EventPosition::after(view.row(&ClockKey)?.unwrap_or_default());

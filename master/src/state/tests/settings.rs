@@ -2,12 +2,23 @@
 
 use super::*;
 use crate::query;
+use crate::state::apply;
+use crate::store::Table;
+use crate::store::key::{QuotaKey, RowKey as _};
 use cairn_common::bucket::{BucketChange, ExpectedSettings, PublicAccessBlock, Quota, SettingsError, Tags};
+use cairn_common::bucket_setting::SettingValue;
+use cairn_common::cors::CorsRule;
 use cairn_common::file::AttributesError;
+use cairn_common::lifecycle::LifecycleRule;
 use cairn_common::limits::{FILE_TAGS_MAX, LOG_PREFIX_MAX_BYTES};
 use cairn_common::logging::{BucketLogging, LogKeyFormat, LoggedBucket};
+use cairn_common::name::WebhookName;
+use cairn_common::notify::{NotificationRule, Webhook};
 use cairn_common::policy::PolicyError;
 use cairn_common::version::VersionSelector;
+use cairn_common::website::Website;
+use cairn_common::wire::Extensible;
+use cairn_common::wire::bucket_setting::SetSetting;
 use cairn_common::wire::command::{CommitPart, CompleteMultipart, CopyFile, MultipartRef};
 use std::collections::BTreeMap;
 
@@ -302,4 +313,64 @@ fn settings_are_changed_only_if_they_are_what_was_seen() {
     set(&mut world, change(&seen, "b")).unwrap();
     let found = query::bucket(world.view(), &world.members(), &name("one")).unwrap().settings.public;
     assert_eq!(found, ["b"]);
+}
+
+#[test]
+fn the_one_command_for_settings_writes_and_refuses_what_the_earlier_ones_do() {
+    let mut world = World::new();
+    let hook = |name: &str| WebhookName::new(name).unwrap();
+    let webhook = Webhook { name: hook("there"), url: "http://127.0.0.1:1".to_owned(), sealed_token: None };
+    world.run(Command::SetWebhook(Box::new(webhook))).unwrap();
+    world.set_history("one", 1000);
+    world.run(Command::SetLevel { level: 4 }).unwrap();
+    let none = BucketChange::default;
+    let cors = |method: &str| CorsRule {
+        id: None,
+        origins: vec!["*".to_owned()],
+        methods: vec![method.to_owned()],
+        headers: Vec::new(),
+        expose: Vec::new(),
+        max_age_s: None,
+    };
+    let rule = |days| LifecycleRule { id: "r".to_owned(), abort_uploads_days: Some(days), ..LifecycleRule::default() };
+    let notify = |webhook| NotificationRule {
+        id: "n".to_owned(),
+        webhook: hook(webhook),
+        arn: String::new(),
+        topic: false,
+        events: vec!["s3:ObjectCreated:*".to_owned()],
+        prefix: None,
+        suffix: None,
+    };
+    let site = |index: &str| Some(Website::Files { index: index.to_owned(), error: None, rules: Vec::new() });
+    let log = |target| Some(BucketLogging { target: name(target), prefix: String::new(), format: None });
+    // Of each setting: its default, a value that is refused, and one that stays.
+    let changes = [
+        [Tags::new(), tags(&[("", "b")]), tags(&[("a", "b")])].map(|tags| BucketChange { tags: Some(tags), ..none() }),
+        [vec![], vec![cors("FLY")], vec![cors("GET")]].map(|cors| BucketChange { cors: Some(cors), ..none() }),
+        [vec![], vec![rule(0)], vec![rule(1)]].map(|rules| BucketChange { lifecycle: Some(rules), ..none() }),
+        [None, site(""), site("index.html")].map(|website| BucketChange { website: Some(website), ..none() }),
+        [vec![], vec![notify("gone")], vec![notify("there")]]
+            .map(|rules| BucketChange { notifications: Some(rules), ..none() }),
+    ];
+    let commands = changes.map(|three| three.map(|change| Command::SetBucket { name: name("one"), change }));
+    let logs = [None, log("gone"), log("one")].map(|logging| Command::SetLogging { bucket: name("one"), logging });
+    let bucket = world.view().expect_row(&BucketKey(&name("one"))).unwrap().id;
+    for (step, earlier) in commands.into_iter().chain([logs]).flat_map(|three| three.into_iter().enumerate()) {
+        let value: SettingValue = earlier.bucket_settings().unwrap().1.remove(0);
+        let generic = Command::SetBucketSetting(Extensible(SetSetting { bucket: name("one"), value: value.clone() }));
+        let applied = |command: &Command| {
+            let envelope = Envelope { session: None, command: command.clone(), judged: None };
+            let (outcome, mut batch) = apply(world.view(), world.now.next(1), &envelope).unwrap();
+            // SetBucket also writes the quota, whether or not it names one.
+            batch.delete(Table::System, QuotaKey(bucket).encode());
+            (outcome, batch)
+        };
+        assert_eq!(applied(&generic), applied(&earlier), "{value:?}");
+        assert_eq!(world.run(generic).is_err(), step == 1, "{value:?}");
+        let stored = query::setting(world.view(), &name("one"), value.kind()).unwrap();
+        assert_eq!(stored == value, step != 1, "{stored:?} after {value:?}");
+    }
+    // The check after each command finds a setting that outlives its bucket.
+    world.run(Command::DeleteBucket { name: name("one") }).unwrap();
 }

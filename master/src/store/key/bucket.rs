@@ -3,17 +3,12 @@
 use super::past::HistoryHorizon;
 use super::{KeyBytes, KeyReader, KeyWriter, Present, RowKey, ScannedKey, SystemKind, postcard_records};
 use crate::store::Table;
-use cairn_common::bucket::{PublicAccess, Quota, Tags};
-use cairn_common::cors::CorsRule;
+use cairn_common::bucket::{PublicAccess, Quota};
 use cairn_common::encryption::GatewayKey;
 use cairn_common::ids::{BucketId, Stamp, TenantId};
-use cairn_common::lifecycle::LifecycleRule;
-use cairn_common::logging::BucketLogging;
 use cairn_common::name::BucketName;
-use cairn_common::notify::NotificationRule;
 use cairn_common::policy::{Acl, ObjectOwnership};
 use cairn_common::version::{ObjectLock, Versioning};
-use cairn_common::website::Website;
 use cairn_common::wire::master::Usage;
 use serde::{Deserialize, Serialize};
 
@@ -83,29 +78,6 @@ pub struct QuotaKey(pub BucketId);
 /// A bucket's publicly readable prefixes, by bucket id. No row: none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PublicKey(pub BucketId);
-
-/// A bucket's tags, by bucket id. No row: none.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct BucketTagsKey(pub BucketId);
-
-/// A bucket's lifecycle rules, by bucket id. No row: none.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct LifecycleKey(pub BucketId);
-
-/// A bucket's CORS rules, by bucket id. No row: none.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct CorsKey(pub BucketId);
-
-/// A bucket's notification rules, by bucket id. No row: none.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct NotificationsKey(pub BucketId);
-/// A bucket's website configuration, by bucket id. No row: none.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct WebsiteKey(pub BucketId);
-
-/// A bucket's access log target, by bucket id. No row: no logging.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct LoggingKey(pub BucketId);
 
 /// A bucket's public access settings, apart from its public prefixes, by bucket id. No row: not configured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -231,13 +203,6 @@ macro_rules! settings {
             }
         }
 
-        impl $key {
-            /// Key prefix of all such rows.
-            pub(crate) fn all() -> Vec<u8> {
-                KeyWriter::system(SystemKind::$kind).prefix()
-            }
-        }
-
         impl ScannedKey for $key {
             fn decode(bytes: &[u8]) -> Option<$key> {
                 let mut reader = KeyReader::system(bytes, SystemKind::$kind)?;
@@ -251,17 +216,18 @@ macro_rules! settings {
 settings! {
     QuotaKey = Quota -> Quota;
     PublicKey = Public -> Vec<String>;
-    BucketTagsKey = BucketTags -> Tags;
-    LifecycleKey = Lifecycle -> Vec<LifecycleRule>;
-    CorsKey = Cors -> Vec<CorsRule>;
-    NotificationsKey = Notifications -> Vec<NotificationRule>;
-    WebsiteKey = Website -> Option<Website>;
-    LoggingKey = Logging -> Option<BucketLogging>;
     SharingKey = Sharing -> PublicAccess;
     BucketAclKey = BucketAcl -> BucketAclRow;
     PolicyKey = Policy -> PolicyRow;
     HorizonKey = Horizon -> HistoryHorizon;
     EncryptionKey = Encryption -> GatewayKey;
+}
+
+impl HorizonKey {
+    /// Key prefix of all horizons.
+    pub(crate) fn all() -> Vec<u8> {
+        KeyWriter::system(SystemKind::Horizon).prefix()
+    }
 }
 
 impl RowKey for TenantKey {
@@ -273,20 +239,4 @@ impl RowKey for TenantKey {
     }
 }
 
-postcard_records!(
-    BucketRow,
-    Usage,
-    TenantRow,
-    Quota,
-    Vec<String>,
-    Tags,
-    Vec<LifecycleRule>,
-    Vec<CorsRule>,
-    Vec<NotificationRule>,
-    Option<Website>,
-    Option<BucketLogging>,
-    PublicAccess,
-    BucketAclRow,
-    PolicyRow,
-    GatewayKey
-);
+postcard_records!(BucketRow, Usage, TenantRow, Quota, Vec<String>, PublicAccess, BucketAclRow, PolicyRow, GatewayKey);

@@ -17,15 +17,15 @@ mod old_store;
 mod past;
 mod queue;
 mod session;
+mod setting;
 #[cfg(test)]
 mod tests;
 mod upload;
 mod webhook;
 
 pub use bucket::{
-    BucketAclKey, BucketAclRow, BucketKey, BucketOfTenantKey, BucketRow, BucketTagsKey, CorsKey, EncryptionKey,
-    HistoryPolicy, HorizonKey, LifecycleKey, LoggingKey, NotificationsKey, PolicyKey, PolicyRow, PublicKey, QuotaKey,
-    SharingKey, TenantKey, TenantRow, UsageKey, WebsiteKey,
+    BucketAclKey, BucketAclRow, BucketKey, BucketOfTenantKey, BucketRow, EncryptionKey, HistoryPolicy, HorizonKey,
+    PolicyKey, PolicyRow, PublicKey, QuotaKey, SharingKey, TenantKey, TenantRow, UsageKey,
 };
 pub use cluster::{
     AccessKeyKey, CertificateNamesKey, ClockKey, ClusterKeysKey, ClusterKeysRow, Collection, CollectionKey, JoinSecret,
@@ -45,6 +45,8 @@ pub use past::{
 };
 pub use queue::{Due, DueKey, HoldKey, HoldRow};
 pub use session::{AnswerKey, ProgressKey, ProgressRow, SessionKey, SessionRow, WindowKey, WindowStartKey};
+pub use setting::SettingKey;
+pub(crate) use setting::setting_rows;
 pub use upload::{
     AppendedKey, AppendedRow, FinishedKey, FinishedRow, MultipartKey, MultipartRow, PartKey, PartRow, StagingKey,
     StagingRow,
@@ -122,7 +124,8 @@ pub struct Present;
 
 postcard_records!(Present);
 
-/// First byte of the keys of [`Table::System`]. Numbers are never reused.
+/// First byte of the keys of [`Table::System`]. Numbers are never reused. 16, 18, 19, 35, 37, 39 and those from 128 on belong to the table of
+/// [`cairn_common::bucket_setting`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub(crate) enum SystemKind {
@@ -140,10 +143,7 @@ pub(crate) enum SystemKind {
     Tenant = 13,
     Quota = 14,
     Public = 15,
-    BucketTags = 16,
     NullVersion = 17,
-    Lifecycle = 18,
-    Cors = 19,
     Staging = 20,
     Multipart = 21,
     Part = 22,
@@ -159,11 +159,8 @@ pub(crate) enum SystemKind {
     Misplaced = 32,
     Holders = 33,
     Encryption = 34,
-    Notifications = 35,
     Fork = 36,
-    Website = 37,
     BucketAcl = 38,
-    Logging = 39,
     AccessKey = 40,
     JoinToken = 41,
     Webhook = 42,

@@ -4,6 +4,7 @@ use super::*;
 use crate::store::{KeyRange, successor};
 use bytes::Bytes;
 use cairn_common::bucket::{Quota, Tags};
+use cairn_common::bucket_setting::{BucketSetting, SettingKind};
 use cairn_common::chunk::{ChunkAddress, ChunkId, Chunking, IdKind};
 use cairn_common::encryption::{GatewayKey, KeyName, StreamSalt};
 use cairn_common::event::{EventKind, EventPosition};
@@ -69,16 +70,16 @@ fn keys_are_pinned() {
         (TenantKey(TenantId(2)).encode(), "0d00000002".into()),
         (QuotaKey(BucketId(ID)).encode(), "0e0102030405060708".into()),
         (PublicKey(BucketId(ID)).encode(), "0f0102030405060708".into()),
-        (BucketTagsKey(BucketId(ID)).encode(), "100102030405060708".into()),
+        (SettingKey::of(SettingKind::Tags, BucketId(ID)).encode(), "100102030405060708".into()),
         (NullVersionKey { bucket: BucketId(7), key: "k".to_owned() }.encode(), "1100000000000000076b".into()),
-        (LifecycleKey(BucketId(ID)).encode(), "120102030405060708".into()),
-        (CorsKey(BucketId(ID)).encode(), "130102030405060708".into()),
+        (SettingKey::of(SettingKind::Lifecycle, BucketId(ID)).encode(), "120102030405060708".into()),
+        (SettingKey::of(SettingKind::Cors, BucketId(ID)).encode(), "130102030405060708".into()),
         (SharingKey(BucketId(ID)).encode(), "180102030405060708".into()),
         (BucketAclKey(BucketId(ID)).encode(), "260102030405060708".into()),
         (PolicyKey(BucketId(ID)).encode(), "190102030405060708".into()),
         (EncryptionKey(BucketId(ID)).encode(), "220102030405060708".into()),
-        (WebsiteKey(BucketId(ID)).encode(), "250102030405060708".into()),
-        (LoggingKey(BucketId(ID)).encode(), "270102030405060708".into()),
+        (SettingKey::of(SettingKind::Website, BucketId(ID)).encode(), "250102030405060708".into()),
+        (SettingKey::of(SettingKind::Logging, BucketId(ID)).encode(), "270102030405060708".into()),
         (StagingKey(upload).encode(), "140102030405060708".into()),
         (multipart.encode(), "1500000000000000076100ff6200000102030405060708".into()),
         (PartKey { upload, number: 3 }.encode(), "16010203040506070800000003".into()),
@@ -130,6 +131,20 @@ fn pin<R: Record + PartialEq + std::fmt::Debug>(row: R, wanted: &str) {
     other_format[0] = 9;
     assert_eq!(R::from_slice(&other_format), Err(DecodeError::Format(9)));
     assert!(R::from_slice(&[]).is_err());
+}
+
+/// The same for a setting of the table.
+fn pin_setting<S: BucketSetting + std::fmt::Debug>(value: S, wanted: &str) {
+    let row = value.to_row().unwrap();
+    assert_eq!(hex::encode(&row), wanted, "{value:?}");
+    assert_eq!(S::from_row(Some(&row)), Ok(value));
+    assert_eq!(S::from_row(Some(&[&[9], &row[1..]].concat())), Err(DecodeError::Format(9)));
+}
+
+#[test]
+fn no_two_settings_have_one_number() {
+    let numbers: std::collections::BTreeSet<u8> = setting_rows().map(|row| row.number).collect();
+    assert_eq!(numbers.len(), setting_rows().count());
 }
 
 #[test]
@@ -299,7 +314,7 @@ fn webhooks_are_pinned() {
     let key = DeliveryKey { webhook: webhook(), bucket: BucketId(ID) };
     assert_eq!(hex::encode(key.encode()), "2b6800000102030405060708");
     assert_eq!(DeliveryKey::decode(&key.encode()), Some(key));
-    assert_eq!(hex::encode(NotificationsKey(BucketId(7)).encode()), "230000000000000007");
+    assert_eq!(hex::encode(SettingKey::of(SettingKind::Notifications, BucketId(7)).encode()), "230000000000000007");
     pin(Webhook { name: webhook(), url: "u".to_owned(), sealed_token: Some(vec![7]) }, "0101680175010107");
     let at = EventPosition { stamp: Stamp(300), key: "k".to_owned() };
     let bucket = BucketName::new("abc").unwrap();
@@ -313,7 +328,7 @@ fn webhooks_are_pinned() {
         prefix: Some("p".to_owned()),
         suffix: None,
     };
-    pin(vec![rule], "01010169016801610101016501017000");
+    pin_setting(vec![rule], "01010169016801610101016501017000");
 }
 
 #[test]
@@ -337,7 +352,7 @@ fn values_of_the_cluster_are_pinned() {
     pin(PolicyRow { text: "{}".to_owned() }, "01027b7d");
     pin(GatewayKey::Named(KeyName::new("k").unwrap()), "0101016b");
     pin(vec!["a/".to_owned()], "010102612f");
-    pin(Tags::from([("a".to_owned(), "b".to_owned())]), "010101610162");
+    pin_setting(Tags::from([("a".to_owned(), "b".to_owned())]), "010101610162");
     pin(TenantRow { buckets: 3 }, "0103");
     let totals = Totals {
         buckets: 1,

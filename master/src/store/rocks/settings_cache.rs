@@ -4,37 +4,33 @@
 //! The cache is valid for one *edition* of these rows: the time between two batches that change any of them. A snapshot
 //! belongs to the edition in which it was taken, and reads from memory for as long as that lasts.
 
-use crate::store::key::SystemKind;
+use crate::store::key::{SystemKind, setting_rows};
 use crate::store::{StoreError, Table, WriteBatch};
 use bytes::Bytes;
 use cairn_common::seam::FastMap;
-use std::sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::{LazyLock, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-/// Which rows these are.
-const KINDS: [SystemKind; 22] = [
+/// Which rows these are, beside the settings of buckets.
+const KINDS: [SystemKind; 10] = [
     SystemKind::MembershipStamp,
     SystemKind::Rebalance,
     SystemKind::Level,
     SystemKind::Lost,
     SystemKind::Bucket,
-    SystemKind::Quota,
-    SystemKind::Public,
-    SystemKind::BucketTags,
-    SystemKind::Lifecycle,
-    SystemKind::Cors,
-    SystemKind::Sharing,
-    SystemKind::BucketAcl,
-    SystemKind::Policy,
     SystemKind::Horizon,
-    SystemKind::Encryption,
-    SystemKind::Notifications,
     SystemKind::Fork,
-    SystemKind::Website,
-    SystemKind::Logging,
     SystemKind::OldStore,
     SystemKind::AccessKey,
     SystemKind::Revoked,
 ];
+/// The same with the settings, by the first byte of a key: every read of a system row asks.
+static IS_CACHED: LazyLock<[bool; 256]> = LazyLock::new(|| {
+    let mut is_cached = [false; 256];
+    for number in KINDS.map(|kind| kind as u8).into_iter().chain(setting_rows().map(|row| row.number)) {
+        is_cached[usize::from(number)] = true;
+    }
+    is_cached
+});
 /// How much is kept, in bytes: hundreds of buckets with long policies, or tens of thousands of plain ones.
 const BYTES_MAX: usize = 4 << 20;
 /// What a row costs beside its key and its value, in bytes.
@@ -57,7 +53,7 @@ struct CachedRows {
 pub(super) type CacheVersion = Option<u64>;
 
 fn is_settled(table: Table, key: &[u8]) -> bool {
-    table == Table::System && key.first().is_some_and(|first| KINDS.iter().any(|kind| *kind as u8 == *first))
+    table == Table::System && key.first().is_some_and(|first| IS_CACHED[usize::from(*first)])
 }
 
 impl CachedRows {
