@@ -18,8 +18,10 @@ use cairn_common::seam::{Clock, HttpTransport, OsRandom, Pool, Random, SystemClo
 use cairn_common::version::VersionSelector;
 use cairn_common::wire::chunk::ChunkService;
 use cairn_common::wire::command::{Command, CommandOutput, Origin, Refusal};
+use cairn_common::wire::feature_level;
 use cairn_common::wire::master::{
-    Actor, Call, Caller, ListingDetails, Master, MasterCall, MasterError, MasterReply, MasterRequest, call,
+    Actor, Call, CallContext, Caller, ListingDetails, Master, MasterCall, MasterError, MasterReply, MasterRequest,
+    Subject, call,
 };
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -64,8 +66,7 @@ impl std::fmt::Debug for Client {
 /// On whose behalf requests go to the masters.
 #[derive(Clone, Default)]
 pub(crate) struct Asker {
-    /// `None`: the client's own.
-    actor: Option<Actor>,
+    context: CallContext,
     /// Where it is noted that only an access control list allowed something.
     by_acl: Option<Arc<AtomicBool>>,
     /// Where the details of the last listing are noted.
@@ -212,16 +213,16 @@ impl Client {
 
     /// The same client acting on behalf of `actor`. Only gateways may.
     pub fn acting_as(&self, actor: Actor) -> Client {
-        Client { asker: Asker { actor: Some(actor), ..Asker::default() }, ..self.clone() }
+        let mut context = CallContext::from(Some(actor));
+        context.level = feature_level();
+        Client { asker: Asker { context, by_acl: None, details: None }, ..self.clone() }
     }
 
     /// The same client, which sets `noted` as soon as the masters allow something only because of an access control list. For gateways, after
     /// [`Client::acting_as`]. Masters of earlier releases do not report it.
     pub fn noting_acls(&self, noted: Arc<AtomicBool>) -> Client {
         let mut asker = Asker { by_acl: Some(noted), ..self.asker.clone() };
-        if let Some(Actor::Asking(context)) = &mut asker.actor {
-            context.ask_for_acl_note();
-        }
+        asker.context.options.acl_note = true;
         Client { asker, ..self.clone() }
     }
 
@@ -229,9 +230,7 @@ impl Client {
     pub fn noting_details(&self) -> (Client, NotedDetails) {
         let noted = NotedDetails::default();
         let mut asker = Asker { details: Some(noted.clone()), ..self.asker.clone() };
-        if let Some(Actor::Asking(context)) = &mut asker.actor {
-            context.ask_for_details();
-        }
+        asker.context.options.listing_details = true;
         (Client { asker, ..self.clone() }, noted)
     }
 
@@ -274,7 +273,7 @@ impl Client {
 
     /// Whether this is a node's client that acts on no one else's behalf.
     pub(crate) fn is_node_itself(&self) -> bool {
-        matches!(self.inner.caller, Caller::Node(_)) && self.asker.actor.is_none()
+        matches!(self.inner.caller, Caller::Node(_)) && self.asker.context.subject == Subject::Caller
     }
 
     /// The version to read when `which` is requested.
@@ -348,7 +347,7 @@ impl ClientInner {
     }
 
     async fn send(&self, asker: &Asker, request: MasterRequest) -> Result<MasterReply, MasterError> {
-        let call = MasterCall { actor: asker.actor.clone(), request };
+        let call = MasterCall { actor: Some(Actor::Context(asker.context.clone())), request };
         let (reply, by_acl) = self.master.call(&self.caller, call).await?.without_acl_note()?;
         if let Some(noted) = asker.by_acl.as_ref().filter(|_| by_acl) {
             noted.store(true, Ordering::Relaxed);

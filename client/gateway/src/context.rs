@@ -24,7 +24,9 @@ use cairn_common::policy::{Acl, Action, Context, Decision, Resource, Scope, auth
 use cairn_common::seam::{Clock, Random};
 use cairn_common::website::Website;
 use cairn_common::wire::command::Refusal;
-use cairn_common::wire::master::{Actor, BucketAccess, MasterError, RequestContext};
+use cairn_common::wire::master::{
+    Actor, BucketAccess, CallContext, MasterError, RequestContext, ServedRequest, Subject,
+};
 use http::{HeaderMap, HeaderName, HeaderValue, header};
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
@@ -64,7 +66,7 @@ pub(crate) struct GatewayContext {
 #[derive(Clone)]
 pub(crate) struct RequestIdentity {
     /// On whose behalf the cluster is called, with what is known about the request.
-    asking: RequestContext,
+    served: Arc<ServedRequest>,
     /// What the request was signed with.
     pub(crate) key: Arc<AccessKey>,
     /// Where it is noted that an access control list was needed, if the request may be logged.
@@ -74,10 +76,11 @@ pub(crate) struct RequestIdentity {
 impl RequestIdentity {
     /// The holder of an access key whose signature or secret was checked, or the anonymous caller of a request without credentials. The
     /// masters show an anonymous caller only what a bucket makes public.
-    pub(crate) fn new(key: Option<Arc<AccessKey>>, asking: RequestContext) -> RequestIdentity {
+    pub(crate) fn new(key: Option<Arc<AccessKey>>, served: impl Into<ServedRequest>) -> RequestIdentity {
         let key = key.unwrap_or_else(|| Arc::new(AccessKey::none()));
-        let access = key.principal.access().map(str::to_owned);
-        RequestIdentity { asking: RequestContext { access, ..asking }, key, by_acl: None }
+        let mut served = served.into();
+        served.context.access = key.principal.access().map(str::to_owned);
+        RequestIdentity { served: Arc::new(served), key, by_acl: None }
     }
 
     /// The same identity, recording what the bucket's access log needs for this request.
@@ -87,12 +90,12 @@ impl RequestIdentity {
 
     /// The access key that the request came with, if it came with one.
     pub(crate) fn access(&self) -> Option<&str> {
-        self.asking.access.as_deref()
+        self.served.context.access.as_deref()
     }
 
     /// Whether the request is anonymous.
     pub(crate) fn is_nobody(&self) -> bool {
-        self.asking.access.is_none()
+        self.served.context.access.is_none()
     }
 
     /// Whether the grants of the key show of a listing only the file that is called like its prefix, and those below it.
@@ -152,16 +155,16 @@ impl GatewayContext {
 
     /// The client, acting on behalf of the caller.
     pub(crate) fn client_of(&self, identity: &RequestIdentity) -> Client {
-        let client = self.client.acting_as(Actor::Asking(Box::new(identity.asking.clone())));
+        let client = self.acting_for(Subject::Client(Arc::clone(&identity.served)));
         match &identity.by_acl {
             Some(noted) => client.noting_acls(Arc::clone(noted)),
             None => client,
         }
     }
 
-    /// The client, acting on behalf of an actor that sent no request.
-    pub(crate) fn acting_as(&self, actor: Actor) -> Client {
-        self.client.acting_as(actor)
+    /// The client, acting on behalf of anyone.
+    pub(crate) fn acting_for(&self, subject: Subject) -> Client {
+        self.client.acting_as(Actor::Context(CallContext::new(subject)))
     }
 
     /// The client, acting as this gateway.
@@ -288,8 +291,8 @@ impl GatewayContext {
     /// The client, acting as the service that delivers a bucket's access log. It writes only to buckets of the owner.
     pub(crate) fn log_client(&self, source: &BucketName, owner: TenantId) -> Client {
         let facts = logging::facts(source, owner);
-        let asking = RequestContext { access: None, action: Some(Action::PutObject), owner: Some(owner), facts };
-        self.client.acting_as(Actor::LogDelivery(Box::new(asking)))
+        let context = RequestContext { access: None, action: Some(Action::PutObject), owner: Some(owner), facts };
+        self.acting_for(Subject::LogDelivery(Arc::new(context.into())))
     }
 
     /// Drops a bucket's cached settings: they were changed through this gateway, or proved stale.

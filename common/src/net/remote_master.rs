@@ -2,14 +2,17 @@
 //!
 //! A master that is stopped or cut off does not answer, and the others name it as their leader until they notice. So one that was
 //! unresponsive is suspect for a while, longer than they need: until then it is called last and not taken for the leader.
+//!
+//! A master of 0.2.0 cannot decode a call with a [`CallContext`](crate::wire::master::CallContext), and does nothing. It gets the call again in
+//! the form that it knows, and so all further ones on that connection. A master that is upgraded, or rolled back, has a new connection.
 
 use super::FrameClient;
-use super::handshake::{PeerCredential, SecretSlot};
+use super::handshake::{Hello, PeerCredential, SecretSlot};
 use crate::ids::ClusterId;
 use crate::limits::{CONNECT_TIMEOUT_MS, MASTER_CONNECT_MS, MASTER_SILENCE_MAX_MS, MASTER_SUSPECT_MS};
 use crate::seam::{CallError, Clock, Random, Transport};
 use crate::wire::frame::Service;
-use crate::wire::master::{Caller, Master, MasterCall, MasterError, MasterReply};
+use crate::wire::master::{Actor, Caller, Master, MasterCall, MasterError, MasterReply};
 use crate::wire::{decode, encode};
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -45,6 +48,8 @@ struct RemoteMasterState {
     order: Vec<String>,
     /// Addresses that were unresponsive, and when on the clock.
     silent: BTreeMap<String, Duration>,
+    /// Addresses of masters of 0.2.0, each with the first words of the connection on which that was found.
+    earlier: BTreeMap<String, Hello>,
 }
 
 impl RemoteMaster {
@@ -57,8 +62,12 @@ impl RemoteMaster {
         credential: PeerCredential,
         cluster: Option<ClusterId>,
     ) -> RemoteMaster {
-        let state =
-            Mutex::new(RemoteMasterState { clients: BTreeMap::new(), order: addresses, silent: BTreeMap::new() });
+        let state = Mutex::new(RemoteMasterState {
+            clients: BTreeMap::new(),
+            order: addresses,
+            silent: BTreeMap::new(),
+            earlier: BTreeMap::new(),
+        });
         let (next_secret, fails_early) = (SecretSlot::default(), false);
         RemoteMaster { transport, clock, random, credential, next_secret, cluster, fails_early, state }
     }
@@ -93,6 +102,7 @@ impl RemoteMaster {
         }
         state.clients.retain(|address, _| addresses.contains(address));
         state.silent.retain(|address, _| addresses.contains(address));
+        state.earlier.retain(|address, _| addresses.contains(address));
     }
 
     /// Address of the master that answered last, or of any if none did yet.
@@ -182,23 +192,51 @@ impl RemoteMaster {
         state.order.push(address.to_owned());
     }
 
+    /// Sends `call`, which `body` encodes, to one master.
     async fn ask(
         &self,
         address: &str,
+        call: &MasterCall,
         body: Bytes,
         (connect_limit, patience): (Duration, Duration),
     ) -> Result<Result<MasterReply, MasterError>, CallError> {
         let client = self.client(address);
         // If connecting fails, nothing was sent, and another master may be tried.
-        tokio::select! {
+        let hello = tokio::select! {
             biased;
-            connected = client.hello() => connected.map(drop)?,
+            connected = client.hello() => connected?,
             () = self.clock.sleep(connect_limit) => {
                 let reason = "connecting took too long".to_owned();
                 self.suspect(address);
                 return Err(CallError::Unreachable { address: address.to_owned(), reason });
             }
+        };
+        let Some(Actor::Context(context)) = &call.actor else {
+            return self.exchange(address, &client, body, patience).await;
+        };
+        let is_unknown = |answer: &Result<_, MasterError>| answer.as_ref().is_err_and(MasterError::is_unknown_request);
+        if self.state.lock().unwrap_or_else(PoisonError::into_inner).earlier.get(address) != Some(&hello) {
+            let answer = self.exchange(address, &client, body, patience).await?;
+            if !is_unknown(&answer) {
+                return Ok(answer);
+            }
         }
+        let body = encode(&MasterCall { actor: context.to_earlier(), request: call.request.clone() });
+        let answer = self.exchange(address, &client, body.into(), patience).await?;
+        // Otherwise it may be the request that this master does not know.
+        if !is_unknown(&answer) {
+            self.state.lock().unwrap_or_else(PoisonError::into_inner).earlier.insert(address.to_owned(), hello);
+        }
+        Ok(answer)
+    }
+
+    async fn exchange(
+        &self,
+        address: &str,
+        client: &FrameClient,
+        body: Bytes,
+        patience: Duration,
+    ) -> Result<Result<MasterReply, MasterError>, CallError> {
         let answer = tokio::select! {
             biased;
             answer = client.call_within(Service::Master, body, patience) => answer?,
@@ -247,7 +285,7 @@ impl Master for RemoteMaster {
                 let mut at = address;
                 // A hint is followed immediately, but only once: two masters may each name the other as leader.
                 for _ in 0..2 {
-                    match self.ask(&at, body.clone(), (connect_limit, patience)).await {
+                    match self.ask(&at, &call, body.clone(), (connect_limit, patience)).await {
                         Ok(Err(MasterError::NotLeader { leader })) => {
                             reasons.push(format!("{at} does not lead"));
                             hint = leader.filter(|leader| *leader != at && !self.is_suspect(leader));
@@ -287,7 +325,8 @@ mod tests {
     use super::*;
     use crate::net::handshake::PeerCredential;
     use crate::seam::{BodyStream, BoxedIo, OsRandom};
-    use crate::wire::master::MasterRequest;
+    use crate::wire::DecodeError;
+    use crate::wire::master::{CallContext, MasterRequest, Subject};
     use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
     /// A master that leads from some moment on, and before that names another.
@@ -368,6 +407,57 @@ mod tests {
         answer.unwrap();
         assert!(new.asked.load(Ordering::Relaxed) > 0, "the other one was asked");
         assert_eq!(two.tried_a.load(Ordering::Relaxed), 1, "the silent one was not tried again");
+    }
+
+    /// A master that runs 0.2.0 or this release, and notes of each call whether it has a context.
+    #[derive(Default)]
+    struct Upgraded {
+        is_new: AtomicBool,
+        calls: Mutex<Vec<bool>>,
+    }
+
+    #[async_trait]
+    impl FrameHandler for Upgraded {
+        async fn request(&self, _: &Caller, _: Option<Peer>, _: Service, body: Bytes) -> Option<Bytes> {
+            let MasterCall { actor, request } = decode(&body).unwrap();
+            assert_eq!(actor.as_ref().and_then(Actor::access), Some("k"));
+            let has_context = matches!(actor, Some(Actor::Context(_)));
+            self.calls.lock().unwrap().push(has_context);
+            let is_known = request != MasterRequest::Metrics && (!has_context || self.is_new.load(Ordering::Relaxed));
+            let unknown = MasterError::BadRequest(DecodeError::Malformed.to_string());
+            Some(encode(&is_known.then_some(MasterReply::Membership(None)).ok_or(unknown)).into())
+        }
+
+        async fn message(&self, _: &Caller, _: Service, _: Bytes) -> Option<()> {
+            None
+        }
+    }
+
+    #[tokio::test]
+    async fn a_master_of_0_2_0_gets_the_form_that_it_knows_until_it_has_a_new_connection() {
+        let master = Arc::new(Upgraded::default());
+        let transport = Arc::new(StoppableServer::new(Arc::clone(&master) as Arc<dyn FrameHandler>));
+        let (clock, credential) = (Arc::new(QuickClock::default()), PeerCredential::anonymous());
+        let masters = RemoteMaster::new(vec!["a".to_owned()], transport, clock, Arc::new(OsRandom), credential, None);
+        let call = async |request| {
+            let actor = Some(Actor::Context(CallContext::new(Subject::Key("k".to_owned()))));
+            let answer = masters.call(&Caller::Anonymous, MasterCall { actor, request }).await;
+            (answer.is_ok(), std::mem::take(&mut *master.calls.lock().unwrap()))
+        };
+        let known = || MasterRequest::Membership { revision: 0 };
+        let restart = |is_new| {
+            master.is_new.store(is_new, Ordering::Relaxed);
+            masters.state.lock().unwrap().clients.clear();
+        };
+        assert_eq!(call(known()).await, (true, vec![true, false]));
+        assert_eq!(call(known()).await, (true, vec![false]));
+        restart(true);
+        assert_eq!(call(known()).await, (true, vec![true]));
+        // A request that it does not know says nothing about contexts.
+        assert_eq!(call(MasterRequest::Metrics).await, (false, vec![true, false]));
+        assert_eq!(call(known()).await, (true, vec![true]));
+        restart(false);
+        assert_eq!(call(known()).await, (true, vec![true, false]));
     }
 
     /// Servers that may not be there yet.

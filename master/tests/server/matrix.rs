@@ -627,8 +627,9 @@ async fn nothing_is_answered_to_those_who_may_not_ask_it() {
     let mut refused = 0;
     for Somebody { caller, actor, may } in &everybody {
         for request in requests.iter().filter(|request| !may.contains(&needs(request))) {
-            let call = MasterCall { actor: actor.clone(), request: request.clone() };
-            let answer = server.call(caller, call).await;
+            let call = |actor| server.call(caller, MasterCall { actor, request: request.clone() });
+            let answer = call(actor.clone()).await;
+            assert_eq!(call(Some(Actor::Context(actor.clone().into()))).await, answer, "in the form of this release");
             let is_refused = match needs(request) {
                 // Who asks counts for nothing with a ticket, unless it is one that may not speak for the other.
                 Needs::Ticket => matches!(answer, Err(MasterError::BadTicket | MasterError::Denied)),

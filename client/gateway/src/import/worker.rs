@@ -10,7 +10,7 @@ use crate::old_store;
 use crate::s3_client::S3Failure;
 use cairn_client::{Client, RateLimiter};
 use cairn_common::import::{Amount, ImportJob, ImportOptions, ImportPass, ImportReport, ImportTask, NextTask};
-use cairn_common::wire::master::Actor;
+use cairn_common::wire::master::Subject;
 use futures::{FutureExt as _, TryStreamExt as _};
 use std::convert::Infallible;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -86,7 +86,7 @@ impl Worker<'_> {
         let importer = Importer::new(source, target, &store.prefix, options).with_flow(self.flow(&pass));
         let Some(task) = self.take(next, &importer, &pass).await? else { return Ok(true) };
         self.count_sharers().await;
-        let writer = self.context.acting_as(Actor::Key(store.writer));
+        let writer = self.context.acting_for(Subject::Key(store.writer));
         let (end, ended) = oneshot::channel();
         let work = async {
             // The receiver lives as long as this.

@@ -21,7 +21,7 @@ use cairn_common::error::ErrorKind;
 use cairn_common::file::{Condition, FileInfo};
 use cairn_common::name::{BucketName, FilePath};
 use cairn_common::wire::command::Origin;
-use cairn_common::wire::master::{Actor, MasterError};
+use cairn_common::wire::master::{MasterError, Subject};
 use fetch::Running;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -120,7 +120,7 @@ async fn find_in(
     if changed.is_none_or(|changed| changed.contains(&true)) {
         return Ok(None);
     }
-    let writer = context.acting_as(Actor::Key(old.store.writer.clone()));
+    let writer = context.acting_for(Subject::Key(old.store.writer.clone()));
     let (here, there) = tokio::join!(writer.stat(path, Condition::default()), old.head(path, context.clock.wall_ms()));
     let here = match here {
         Ok(found) => Some(found.into_info()),

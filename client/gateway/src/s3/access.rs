@@ -14,8 +14,8 @@ use crate::old_store::{self, Fetched};
 use async_trait::async_trait;
 use cairn_common::ids::TenantId;
 use cairn_common::name::BucketName;
-use cairn_common::policy::{Action, ConditionKey};
-use cairn_common::wire::master::Right;
+use cairn_common::policy::Action;
+use cairn_common::wire::master::{Right, ServedRequest};
 use s3s::S3Result;
 use s3s::access::{S3Access, S3AccessContext};
 use s3s::auth::{S3Auth, SecretKey};
@@ -62,11 +62,15 @@ impl S3Access for Access {
                 return Err(error::busy());
             }
         }
-        let mut asking = request_context::of_operation(operation, access, context);
-        asking.facts.extend(told_of_events(context, self.0.options.region()));
-        let action = asking.action;
+        let mut served = ServedRequest::from(request_context::of_operation(operation, access, context));
+        let action = served.context.action;
         let log = context.extensions_mut().get::<Arc<RequestLog>>();
-        let identity = RequestIdentity::new(credential, asking).noted_by(log.and_then(|log| log.notes()));
+        // Only a change causes events.
+        if operation.changes() {
+            served.id = log.map(|log| log.id.clone());
+            served.region = Some(self.0.options.region().to_owned());
+        }
+        let identity = RequestIdentity::new(credential, served).noted_by(log.and_then(|log| log.notes()));
         let owner = dto::stated_owner(context.headers(), EXPECTED_OWNER);
         let path = context.s3_path();
         match (action, path.get_bucket_name().map(BucketName::new)) {
@@ -104,13 +108,6 @@ pub(super) async fn must(
         Some(_) => context.client_of(identity).check_access(bucket, name, action.right(), action).await,
     };
     dto::must_own(owner, found.map_err(error::operation)?)
-}
-
-/// What masters put into the events of a request.
-fn told_of_events(context: &mut S3AccessContext<'_>, region: &str) -> [(ConditionKey, String); 2] {
-    let id = context.extensions_mut().get::<Arc<RequestLog>>().map(|log| log.id.clone()).unwrap_or_default();
-    let header = |name: &str| ConditionKey::Header(name.to_owned());
-    [(header("x-amz-request-id"), id), (header("x-amz-bucket-region"), region.to_owned())]
 }
 
 /// The prefix of a listing.

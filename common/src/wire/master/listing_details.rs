@@ -1,16 +1,12 @@
 //! What S3 shows in listings beside names, sizes and times: owners and storage classes.
 //!
-//! A gateway requests them among the facts of its request, which masters of earlier releases pass over. Few entries have any, so they travel
+//! A gateway requests them with [`CallOptions::listing_details`](super::CallOptions::listing_details). Few entries have any, so they travel
 //! beside the page.
 
-use super::{FilesPage, MasterReply, PartsPage, RequestContext, UploadsPage, VersionsPage};
+use super::{FilesPage, MasterReply, PartsPage, UploadsPage, VersionsPage};
 use crate::ids::TenantId;
 use crate::name::Key;
-use crate::policy::ConditionKey;
 use serde::{Deserialize, Serialize};
-
-/// No header of any request: no policy speaks of it.
-const WANTED: &str = "x-amz-listing-details";
 
 /// A page of one of the four listings of S3.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -76,17 +72,5 @@ impl From<ListingPage> for MasterReply {
             ListingPage::Uploads(page) => MasterReply::Uploads(page),
             ListingPage::Parts(page) => MasterReply::Parts(*page),
         }
-    }
-}
-
-impl RequestContext {
-    /// Requests that listings are answered with [`MasterReply::Detailed`].
-    pub fn ask_for_details(&mut self) {
-        self.facts.push((ConditionKey::Header(WANTED.to_owned()), String::new()));
-    }
-
-    /// Whether that was requested.
-    pub fn wants_details(&self) -> bool {
-        self.facts.iter().any(|(fact, _)| matches!(fact, ConditionKey::Header(name) if name == WANTED))
     }
 }

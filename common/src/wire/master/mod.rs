@@ -3,7 +3,9 @@
 mod access;
 mod acl_note;
 pub mod call;
+mod context;
 mod dry_run;
+mod earlier_context;
 mod error;
 mod listing_details;
 mod reply;
@@ -23,6 +25,7 @@ use serde::{Deserialize, Serialize};
 pub use crate::old_names::wire_master::*;
 pub use access::{ClusterKeyStatus, Credential, JoinResponse, KeyInfo, NodeKeys};
 pub use call::MasterRequest;
+pub use context::{CallContext, CallOptions, ServedRequest, Subject};
 pub use error::MasterError;
 pub use listing_details::{EntryDetails, ListingDetails, ListingPage};
 pub use reply::{
@@ -62,7 +65,8 @@ pub trait Call: Into<MasterRequest> {
         master: &'a dyn Master,
         caller: &'a Caller,
     ) -> impl Future<Output = Result<Self::Reply, MasterError>> + Send {
-        let reply = master.call(caller, MasterCall { actor: None, request: self.into() });
+        let reply = master
+            .call(caller, MasterCall { actor: Some(Actor::Context(CallContext::default())), request: self.into() });
         async { Self::reply(reply.await?) }
     }
 }
@@ -83,7 +87,7 @@ pub enum Caller {
     Joiner(String),
 }
 
-/// On whose behalf a gateway calls. Other callers act for themselves.
+/// On whose behalf a call is made. This release sends [`Actor::Context`]; the other variants are what 0.2.0 sends and reads.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Actor {
     /// A request without credentials.
@@ -94,6 +98,8 @@ pub enum Actor {
     Asking(Box<RequestContext>),
     /// The service that stores access logs, which every gateway is a part of.
     LogDelivery(Box<RequestContext>),
+    /// Any of these, or the caller itself, with all else that a call says.
+    Context(CallContext),
 }
 
 impl Actor {
@@ -103,6 +109,7 @@ impl Actor {
             Actor::Anonymous | Actor::LogDelivery(_) => None,
             Actor::Key(access) => Some(access),
             Actor::Asking(asking) => asking.access.as_deref(),
+            Actor::Context(context) => context.subject.access(),
         }
     }
 
@@ -111,6 +118,7 @@ impl Actor {
         match self {
             Actor::Anonymous | Actor::Key(_) => None,
             Actor::Asking(asking) | Actor::LogDelivery(asking) => Some(asking),
+            Actor::Context(context) => context.subject.served().map(|served| &served.context),
         }
     }
 }
@@ -131,7 +139,7 @@ pub struct RequestContext {
 /// A request with its actor.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MasterCall {
-    /// In whose name; only nodes with the gateway role may set it.
+    /// In whose name; `None`: the caller's own. Only nodes with the gateway role may name anyone else.
     pub actor: Option<Actor>,
     /// What.
     pub request: MasterRequest,

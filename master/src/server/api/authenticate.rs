@@ -9,26 +9,28 @@ use cairn_common::membership::{NodeState, Roles};
 use cairn_common::net::handshake::{SecretLookup, Verifier, VerifierUnavailable, key_secret};
 use cairn_common::policy::Principal;
 use cairn_common::wire::command::KeyRecord;
-use cairn_common::wire::master::{Actor, Caller, MasterError, MasterReply};
+use cairn_common::wire::master::{Caller, MasterError, MasterReply, Subject};
 
 impl MasterServer {
     /// Identifies the caller. A deleted or expired key counts as anonymous, also on a connection opened while it was valid.
-    pub(super) fn authenticate(&self, caller: &Caller, actor: Option<&Actor>) -> Result<Principal, MasterError> {
+    pub(super) fn authenticate(&self, caller: &Caller, subject: &Subject) -> Result<Principal, MasterError> {
         let nobody = || Ok(Principal::new(Caller::Anonymous));
-        match (caller, actor) {
-            (Caller::Anonymous | Caller::Master | Caller::Joiner(_), None) => Ok(Principal::new(caller.clone())),
-            (Caller::Key(access), None) => self.holder_of(access),
-            (Caller::Node(node), actor) => match (self.roles_of(*node)?, actor) {
+        match (caller, subject) {
+            (Caller::Anonymous | Caller::Master | Caller::Joiner(_), Subject::Caller) => {
+                Ok(Principal::new(caller.clone()))
+            }
+            (Caller::Key(access), Subject::Caller) => self.holder_of(access),
+            (Caller::Node(node), subject) => match (self.roles_of(*node)?, subject) {
                 (None, _) => nobody(),
-                (Some(roles), None) => Ok(Principal::node(*node, roles)),
-                (Some(Roles { gateway: true, .. }), Some(Actor::LogDelivery(_))) => Ok(Principal::log_delivery()),
-                (Some(Roles { gateway: true, .. }), Some(actor)) => {
-                    actor.access().map_or_else(nobody, |access| self.holder_of(access))
+                (Some(roles), Subject::Caller) => Ok(Principal::node(*node, roles)),
+                (Some(Roles { gateway: true, .. }), Subject::LogDelivery(_)) => Ok(Principal::log_delivery()),
+                (Some(Roles { gateway: true, .. }), Subject::Anonymous | Subject::Key(_) | Subject::Client(_)) => {
+                    subject.access().map_or_else(nobody, |access| self.holder_of(access))
                 }
                 _ => Err(MasterError::Denied),
             },
             // Only gateways act on behalf of others.
-            (_, Some(_)) => Err(MasterError::Denied),
+            _ => Err(MasterError::Denied),
         }
     }
 

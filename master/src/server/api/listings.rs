@@ -10,7 +10,7 @@ use cairn_common::wire::master::{ListingDetails, ListingPage, MasterError, Maste
 impl MasterServer {
     /// Answers a request for files, versions, uploads or parts.
     pub(super) async fn listing(&self, request: &Request<'_>, body: MasterRequest) -> Result<MasterReply, MasterError> {
-        let (shown, detailed) = (request.shown, request.context.wants_details());
+        let (shown, detailed) = (request.shown, request.call.options.listing_details);
         let reply = self.read_on_pool(move |view| page(view, body, shown, detailed)).await?;
         reply.ok_or_else(|| MasterError::Bug("a request was taken for a listing".to_owned()))
     }

@@ -52,8 +52,8 @@ use cairn_common::net::Peer;
 use cairn_common::policy::{Decision, Principal};
 use cairn_common::wire::command::AuthorizationSnapshot;
 use cairn_common::wire::master::{
-    Actor, Caller, ChangesPage, Master, MasterCall, MasterError, MasterReply, MasterRequest, RequestContext,
-    UndoHistoryPage,
+    CallContext, Caller, ChangesPage, Master, MasterCall, MasterError, MasterReply, MasterRequest, RequestContext,
+    Subject, UndoHistoryPage,
 };
 use nodes::NewKey;
 use payload::Payload;
@@ -89,19 +89,20 @@ impl MasterServer {
             MasterRequest::DryRun(encoded) => (MasterRequest::of_dry_run(&encoded)?, true),
             body => (body, false),
         };
+        let call = &CallContext::from(actor);
         // A gateway's own connection says nothing about those of its clients.
-        let facts = peer.filter(|_| actor.is_none()).map(Peer::facts).unwrap_or_default();
+        let facts = peer.filter(|_| matches!(call.subject, Subject::Caller)).map(Peer::facts).unwrap_or_default();
         let direct = RequestContext { access: None, action: None, owner: None, facts };
-        let context = actor.as_ref().and_then(Actor::context).unwrap_or(&direct);
+        let context = call.subject.served().map_or(&direct, |served| &served.context);
         let Judgement { who, judged, shown, by_acl } =
-            match self.authorize_without_barrier(caller, actor.as_ref(), context, &body) {
+            match self.authorize_without_barrier(caller, call, context, &body) {
                 Some(judgement) => judgement,
                 None => {
                     self.barrier().await?;
-                    self.authorize(caller, actor.as_ref(), context, &body)?
+                    self.authorize(caller, call, context, &body)?
                 }
             };
-        let request = &Request { caller, principal: &who, context, authorization: &judged, shown, dry_run };
+        let request = &Request { caller, principal: &who, call, context, authorization: &judged, shown, dry_run };
         self.check_has_passed(&body)?;
         if dry_run {
             // Only the leader knows what it would refuse.
@@ -121,22 +122,21 @@ impl MasterServer {
             MasterReply::Bucket(info) => MasterReply::Bucket(self.visible(request, info)?),
             reply => sealed::shown(request, reply)?,
         };
-        Ok(if by_acl && context.wants_acl_note() { reply.with_acl_note() } else { reply })
+        Ok(if by_acl && call.options.acl_note { reply.with_acl_note() } else { reply })
     }
 
     /// Returns the caller, and what its authorization was based on.
     fn authorize(
         &self,
         caller: &Caller,
-        actor: Option<&Actor>,
+        call: &CallContext,
         context: &RequestContext,
         request: &MasterRequest,
     ) -> Result<Judgement, MasterError> {
         // Before reading anything that the decision is based on.
         let at = self.seen.stamp();
-        let who = self.authenticate(caller, actor)?;
-        let by_gateway = actor.is_some_and(|actor| actor.context().is_some());
-        let question = AccessQuery { who: &who, asking: context, by_gateway, request };
+        let who = self.authenticate(caller, &call.subject)?;
+        let question = AccessQuery { who: &who, asking: context, call, request };
         let mut grounds = Grounds::default();
         let decision = self.decide(question, &mut grounds)?;
         let shown = match decision {
@@ -154,7 +154,7 @@ impl MasterServer {
     fn authorize_without_barrier(
         &self,
         caller: &Caller,
-        actor: Option<&Actor>,
+        call: &CallContext,
         context: &RequestContext,
         request: &MasterRequest,
     ) -> Option<Judgement> {
@@ -162,7 +162,7 @@ impl MasterServer {
         if !self.leads() || !self.time.is_agreed() {
             return None;
         }
-        let judgement = self.authorize(caller, actor, context, request).ok()?;
+        let judgement = self.authorize(caller, call, context, request).ok()?;
         let may = self.check_owner(caller, place.session).is_ok()
             && self.check_encryption(caller, &Payload::of(command)).is_ok();
         may.then_some(judgement)

@@ -16,7 +16,7 @@ use cairn_common::policy::{
 };
 use cairn_common::version::VersionSelector;
 use cairn_common::wire::command::{Command, TagsDigest};
-use cairn_common::wire::master::{BucketInfo, Caller, MasterError, MasterRequest, RequestContext, Usage};
+use cairn_common::wire::master::{BucketInfo, CallContext, Caller, MasterError, MasterRequest, RequestContext, Usage};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -65,8 +65,7 @@ pub(super) struct AccessQuery<'a> {
     pub(super) who: &'a Principal,
     /// What is known of the request that is served by it.
     pub(super) asking: &'a RequestContext,
-    /// Whether a gateway asks, in its own session.
-    pub(super) by_gateway: bool,
+    pub(super) call: &'a CallContext,
     pub(super) request: &'a MasterRequest,
 }
 
@@ -106,7 +105,7 @@ impl MasterServer {
             Requirement::GatewayOr(demand) => vec![demand],
             Requirement::Each(commands) => return self.decide_each(question, commands, grounds),
             // An anonymous caller that a policy lets write through a gateway uses the gateway's session.
-            Requirement::Session if question.by_gateway => return Ok(Decision::Allow),
+            Requirement::Session if question.call.subject.served().is_some() => return Ok(Decision::Allow),
             need => return Ok(if need.is_met_by(question.who) { Decision::Allow } else { Decision::NoMatch }),
         };
         let mut decision = Decision::Allow;
@@ -156,7 +155,7 @@ impl MasterServer {
             condition: Condition::default(),
         };
         let question =
-            AccessQuery { who: request.principal, asking: request.context, by_gateway: false, request: &stat };
+            AccessQuery { who: request.principal, asking: request.context, call: request.call, request: &stat };
         let demand = Demand::read(path, VersionSelector::Current).listed();
         let rules = self.rules(&path.bucket)?;
         Ok(self.evaluate(question, rules.as_ref(), &demand, &mut Grounds::default())?.is_allowed())
@@ -248,7 +247,7 @@ impl MasterServer {
         };
         if decision.is_allowed() {
             // Files under a public prefix need no ACL.
-            let may_need_none = decision == Decision::AllowByAcl && question.asking.wants_acl_note();
+            let may_need_none = decision == Decision::AllowByAcl && question.call.options.acl_note;
             let needs_none =
                 may_need_none && matches!(demand.instead, Instead::Public | Instead::Listed) && is_public()?;
             return Ok(if needs_none { Decision::Allow } else { decision });

@@ -7,7 +7,7 @@ use crate::query::Shown;
 use crate::server::MasterServer;
 use cairn_common::policy::Principal;
 use cairn_common::wire::command::{AuthorizationSnapshot, Command, CommandOutput, Envelope, SessionSequence};
-use cairn_common::wire::master::{Caller, MasterError, RequestContext};
+use cairn_common::wire::master::{CallContext, Caller, MasterError, RequestContext};
 
 /// Who asks, and what it was allowed.
 #[derive(Clone, Copy)]
@@ -16,7 +16,9 @@ pub(super) struct Request<'a> {
     pub(super) caller: &'a Caller,
     /// Whose rights count.
     pub(super) principal: &'a Principal,
-    /// What policies can test.
+    /// What the call says beside its request.
+    pub(super) call: &'a CallContext,
+    /// What policies can test: of the request that a gateway serves, or else of the connection.
     pub(super) context: &'a RequestContext,
     /// What the decision was based on.
     pub(super) authorization: &'a AuthorizationSnapshot,

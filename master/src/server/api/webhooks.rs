@@ -12,10 +12,6 @@ use cairn_common::policy::{Action, ConditionKey, Scope};
 use cairn_common::wire::command::{Command, Refusal};
 use cairn_common::wire::master::{MasterError, MasterReply, MasterRequest, Right};
 
-/// Response headers that gateways pass to masters, for events: the id of the request, and where the cluster is.
-const REQUEST_ID: &str = "x-amz-request-id";
-const REGION: &str = "x-amz-bucket-region";
-
 impl MasterServer {
     /// Before a command that causes events: records the caller; if it changes the rules, first delivers earlier events under the old rules.
     pub(super) async fn prepare_events(&self, request: &Request<'_>, body: &MasterRequest) {
@@ -38,15 +34,16 @@ impl MasterServer {
             if !self.webhooks.requests.are_wanted(bucket) {
                 return;
             }
-            let fact = |wanted: &ConditionKey| {
-                request.context.facts.iter().find(|(fact, _)| fact == wanted).map(|(_, value)| value.clone())
-            };
-            if let Some(region) = fact(&ConditionKey::Header(REGION.to_owned())) {
-                self.webhooks.requests.set_region(&region);
+            let served = request.call.subject.served();
+            if let Some(region) = served.and_then(|served| served.region.as_deref()) {
+                self.webhooks.requests.set_region(region);
             }
-            let access = request.principal.access().map(str::to_owned);
-            let request = fact(&ConditionKey::Header(REQUEST_ID.to_owned()));
-            let requester = Requester { access, address: fact(&ConditionKey::SourceIp), request };
+            let address = request.context.facts.iter().find(|(fact, _)| *fact == ConditionKey::SourceIp);
+            let requester = Requester {
+                access: request.principal.access().map(str::to_owned),
+                address: address.map(|(_, address)| address.clone()),
+                request: served.and_then(|served| served.id.clone()),
+            };
             self.webhooks.requests.remember(bucket, key, self.seen.stamp(), requester);
         }
     }

@@ -1,0 +1,148 @@
+//! What a call says beside its request: for whom it is made, what the caller knows, and how it wants to be answered.
+//!
+//! What every call has is packed by position, and is closed like any such struct. A new field goes into [`CallOptions`], which takes one
+//! byte and no MessagePack while all of its fields have their defaults.
+
+use super::RequestContext;
+use crate::wire::{Extensible, feature_level};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use std::sync::Arc;
+
+/// The context of a call. Cheap to clone. Masters of 0.2.0 cannot read it, and get [`CallContext::to_earlier`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct CallContext {
+    /// The feature level of the calling program; 0: it does not say, as no release before level 4 does.
+    pub level: u16,
+    /// Whose rights count.
+    pub subject: Subject,
+    /// What few calls have.
+    #[serde(serialize_with = "unless_default", deserialize_with = "or_default")]
+    pub options: CallOptions,
+}
+
+/// For whom a call is made. Only nodes with the gateway role may name anyone but themselves. Variants are only ever appended.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Subject {
+    /// The peer of the connection.
+    Caller,
+    /// No one, apart from any request.
+    Anonymous,
+    /// The holder of an access key, apart from any request.
+    Key(String),
+    /// The client of a gateway, whose signature the gateway checked.
+    Client(#[serde(serialize_with = "shared", deserialize_with = "share")] Arc<ServedRequest>),
+    /// The service that stores access logs, which every gateway is a part of.
+    LogDelivery(#[serde(serialize_with = "shared", deserialize_with = "share")] Arc<ServedRequest>),
+}
+
+/// The request that a gateway serves. All calls that are made for it share it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServedRequest {
+    /// Who sent it, and what policies can test.
+    pub context: RequestContext,
+    /// The id that its response has, for the events that it causes.
+    pub id: Option<String>,
+    /// The gateway's region, for the same.
+    pub region: Option<String>,
+}
+
+/// The options of a call. They are [`Extensible`], and only Cairn's own code sets them: none is a header or a fact of policies.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct CallOptions {
+    /// What only an access control list allows is answered with [`MasterReply::ByAcl`](super::MasterReply::ByAcl).
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub acl_note: bool,
+    /// Listings are answered with [`MasterReply::Detailed`](super::MasterReply::Detailed).
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub listing_details: bool,
+}
+
+impl CallContext {
+    /// A call of this program, without options.
+    pub fn new(subject: Subject) -> CallContext {
+        CallContext { level: feature_level(), subject, options: CallOptions::default() }
+    }
+}
+
+impl Default for CallContext {
+    fn default() -> CallContext {
+        CallContext::new(Subject::Caller)
+    }
+}
+
+impl Subject {
+    /// The access key that a gateway names.
+    pub fn access(&self) -> Option<&str> {
+        match self {
+            Subject::Caller | Subject::Anonymous | Subject::LogDelivery(_) => None,
+            Subject::Key(access) => Some(access),
+            Subject::Client(served) => served.context.access.as_deref(),
+        }
+    }
+
+    /// The request that a gateway serves by the call.
+    pub fn served(&self) -> Option<&ServedRequest> {
+        match self {
+            Subject::Caller | Subject::Anonymous | Subject::Key(_) => None,
+            Subject::Client(served) | Subject::LogDelivery(served) => Some(served),
+        }
+    }
+}
+
+impl From<RequestContext> for ServedRequest {
+    fn from(context: RequestContext) -> ServedRequest {
+        ServedRequest { context, id: None, region: None }
+    }
+}
+
+fn unless_default<S: Serializer>(options: &CallOptions, serializer: S) -> Result<S::Ok, S::Error> {
+    (*options != CallOptions::default()).then_some(Extensible(options)).serialize(serializer)
+}
+
+fn or_default<'de, D: Deserializer<'de>>(deserializer: D) -> Result<CallOptions, D::Error> {
+    Ok(Option::<Extensible<CallOptions>>::deserialize(deserializer)?.unwrap_or_default().0)
+}
+
+fn shared<S: Serializer>(served: &Arc<ServedRequest>, serializer: S) -> Result<S::Ok, S::Error> {
+    ServedRequest::serialize(served, serializer)
+}
+
+fn share<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Arc<ServedRequest>, D::Error> {
+    ServedRequest::deserialize(deserializer).map(Arc::new)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::wire::master::Actor;
+    use crate::wire::{DecodeError, decode, encode};
+
+    fn context(subject: Subject) -> CallContext {
+        CallContext { level: 4, ..CallContext::new(subject) }
+    }
+
+    fn pin(context: CallContext, bytes: &[u8]) {
+        let actor = Actor::Context(context);
+        assert_eq!(encode(&actor), bytes);
+        assert_eq!(decode(bytes), Ok(actor));
+    }
+
+    #[test]
+    fn a_call_without_options_has_no_messagepack() {
+        pin(context(Subject::Caller), b"\x01\x04\x04\x00\x00");
+        let request = RequestContext { access: Some("k".to_owned()), action: None, owner: None, facts: Vec::new() };
+        let served = ServedRequest { context: request, id: Some("i".to_owned()), region: None };
+        pin(context(Subject::Client(Arc::new(served))), b"\x01\x04\x04\x03\x01\x01k\x00\x00\x00\x01\x01i\x00\x00");
+    }
+
+    #[test]
+    fn options_go_by_their_names_and_an_unknown_one_is_refused() {
+        let mut noting = context(Subject::Caller);
+        noting.options.acl_note = true;
+        pin(noting, b"\x01\x04\x04\x00\x01\x0b\x81\xa8acl_note\xc3");
+        assert_eq!(decode::<Actor>(b"\x01\x04\x04\x00\x01\x0b\x81\xa8acl_nope\xc3"), Err(DecodeError::Malformed));
+    }
+}
