@@ -7,8 +7,8 @@ use cairn_common::membership::Roles;
 use cairn_common::name::WebhookName;
 use cairn_common::wire::command::{CertificateName, Command, Grant};
 use cairn_common::wire::master::{
-    AuditCursor, AuditPage, ClusterKeyStatus, Credential, KeyInfo, MastersStatus, Status, UpgradeOrder, UpgradeStatus,
-    WebhookInfo, call,
+    AuditCursor, AuditPage, ClusterKeyStatus, ClusterStatus, Credential, KeyInfo, MastersStatus, Status, StatusDetails,
+    UpgradeOrder, UpgradeStatus, WebhookInfo, call,
 };
 use std::time::Duration;
 
@@ -33,6 +33,16 @@ impl Client {
     /// The cluster's status. Requires cluster admin rights.
     pub async fn status(&self) -> Result<Status, Error> {
         Ok(self.call(call::Status).await?)
+    }
+
+    /// The same with what masters report since 0.3.0; those of earlier releases leave the details empty.
+    pub async fn cluster_status(&self) -> Result<ClusterStatus, Error> {
+        match self.call(call::ClusterStatus).await {
+            Err(error) if error.is_unknown_request() => {
+                Ok(ClusterStatus { status: self.status().await?, details: StatusDetails::default() })
+            }
+            answer => Ok(answer?),
+        }
     }
 
     /// The Raft group, as its leader sees it. Requires cluster admin rights.

@@ -377,6 +377,9 @@ const _: () = assert!(SILENCE_MAX_MS < CALL_TIMEOUT_MS && MASTER_SILENCE_MAX_MS 
 /// How long one master may take to answer. Longer than a group needs for an election: a master that leads no more, or is
 /// stopped, should not hold a call for as long as a connection may stay silent.
 pub const MASTER_ANSWER_MS: u64 = 4_000;
+
+/// Pause between two reports of a node to the leader.
+pub const REPORT_MS: u64 = 2_000;
 /// How long a page of an audit may take.
 pub const AUDIT_ANSWER_MS: u64 = 10 * 60_000;
 /// The same for the first page, which recomputes counters from all rows.

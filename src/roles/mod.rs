@@ -28,6 +28,7 @@ mod readiness;
 mod ready;
 #[cfg(test)]
 mod reference;
+mod report;
 mod restore;
 mod server;
 mod settings;

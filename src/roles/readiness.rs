@@ -15,8 +15,6 @@ use std::time::Duration;
 const PAUSE: Duration = Duration::from_secs(1);
 /// A node stays ready this long without an answer. An election takes less, and must not make all nodes look lost together.
 const PATIENCE: Duration = Duration::from_secs(4);
-/// Questions for one word about the release that runs here.
-const TURNS_TO_RELEASE: u32 = 10;
 /// Pause after the masters have refused this node, which rarely changes.
 const REFUSED_PAUSE: Duration = Duration::from_secs(10);
 
@@ -34,12 +32,7 @@ impl ReadinessCheck<'_> {
     /// Runs until it is dropped.
     pub(super) async fn run(self) -> Infallible {
         let (caller, mut answered) = (Caller::Node(self.node), self.clock.monotonic());
-        let mut turn = 0_u32;
         loop {
-            if turn.is_multiple_of(TURNS_TO_RELEASE) {
-                self.tell_release(&caller).await;
-            }
-            turn = turn.wrapping_add(1);
             let call = MasterCall { actor: None, request: self.question() };
             let answer = tokio::select! {
                 biased;
@@ -55,16 +48,6 @@ impl ReadinessCheck<'_> {
                 self.tell(readiness);
             }
             self.clock.sleep(if readiness == Some(Readiness::Removed) { REFUSED_PAUSE } else { PAUSE }).await;
-        }
-    }
-
-    /// Reports to the masters which release runs here. Masters of 0.1.0 cannot read it; that and any other failure is ignored.
-    async fn tell_release(&self, caller: &Caller) {
-        let request = MasterRequest::Running { version: env!("CARGO_PKG_VERSION").to_owned() };
-        tokio::select! {
-            biased;
-            _ = self.master.call(caller, MasterCall { actor: None, request }) => {}
-            () = self.clock.sleep(PAUSE) => {}
         }
     }
 

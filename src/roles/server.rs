@@ -17,6 +17,7 @@ use super::node_metrics::NodeMetrics;
 use super::ports::{NodePort, Ports, RoleHandler};
 use super::readiness::ReadinessCheck;
 use super::ready;
+use super::report;
 use super::settings::RoleSettings;
 use super::tls::{self, OwnCertificates, Slots, TrustingTransport};
 use cairn_chunkserver::store::index::RocksIndexes;
@@ -256,7 +257,8 @@ async fn run(
         tracing::info!(node = ?addresses.node, s3 = ?addresses.s3, api = ?addresses.api, "ready");
     }
     let (clock, health) = (shared.clock.as_ref(), &shared.health);
-    let readiness = ReadinessCheck { clock, master: &*master, node: identity.node, boot, health };
+    let node = identity.node;
+    let readiness = ReadinessCheck { clock, master: &*master, node, boot, health };
     let (own_master, identity) = (own.as_deref(), identity.clone());
     let chunks = chunkserver.as_ref();
     let keys = NodeKeysFollower { shared, data, identity, master: &*master, own: own_master, chunkserver: chunks };
@@ -265,6 +267,7 @@ async fn run(
         is_replaced = until_the_end(shared, chunkserver.as_ref()) => is_replaced,
         never = keys.run() => match never {},
         never = readiness.run() => match never {},
+        never = report::run(clock, &*master, node) => match never {},
     };
 
     while serving.join_next().await.is_some() {}

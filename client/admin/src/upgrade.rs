@@ -5,6 +5,7 @@ use crate::operation::{Changed, Needs, Route, operations};
 use crate::{AdminError, Operation, moment};
 use cairn_client::{Client, Error};
 use cairn_common::membership::Membership;
+use cairn_common::wire::level::LEVEL_OF_0_2_0;
 use cairn_common::wire::master::{MasterError, RunningNode, UpgradeOrder, UpgradeStatus};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -82,7 +83,7 @@ pub struct Upgrade {
 /// How an upgrade goes.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct UpgradeRecord {
-    /// replacing: a master runs an earlier release; held: the upgrade waits until an operator finishes it; waiting: it
+    /// replacing: a node runs an earlier release; held: the upgrade waits until an operator finishes it; waiting: it
     /// finishes automatically.
     #[schemars(extend("enum" = ["finished", "replacing", "held", "waiting"]))]
     pub state: &'static str,
@@ -122,9 +123,12 @@ impl ReleaseRecord {
 
 impl UpgradeRecord {
     fn new(membership: &Membership, status: &UpgradeStatus) -> UpgradeRecord {
-        let is_master = |node: &&RunningNode| membership.nodes.get(&node.node).is_some_and(|node| node.roles.master);
-        let masters = status.nodes.iter().filter(is_master);
-        let behind = masters.filter(|node| node.level.is_none_or(|level| level < status.newest));
+        // A leader of 0.2.0 neither knows the levels of other nodes nor waits for them.
+        let counts = |node: &&RunningNode| {
+            status.newest > LEVEL_OF_0_2_0 || membership.nodes.get(&node.node).is_some_and(|node| node.roles.master)
+        };
+        let behind =
+            status.nodes.iter().filter(counts).filter(|node| node.level.is_none_or(|level| level < status.newest));
         let behind: Vec<String> = behind.map(|node| node_name(membership, node.node)).collect();
         let state = if status.level >= status.newest {
             "finished"
@@ -138,11 +142,11 @@ impl UpgradeRecord {
         let left = match state {
             "finished" => others_left(membership, status),
             "replacing" => format!(
-                "replace the program of these masters, or start them: {}. Until then all of them can go back to the release before",
+                "replace the program of these nodes, or start them: {}. Until then all nodes can go back to the release before",
                 behind.join(", ")
             ),
-            "held" => "all masters can go back to the release before, until you type `cairn admin upgrade finish`".to_owned(),
-            _ => "all masters can go back to the release before until then. `cairn admin upgrade finish` does not wait, `cairn admin upgrade hold` waits \
+            "held" => "all nodes can go back to the release before, until you type `cairn admin upgrade finish`".to_owned(),
+            _ => "all nodes can go back to the release before until then. `cairn admin upgrade finish` does not wait, `cairn admin upgrade hold` waits \
                   for you"
                 .to_owned(),
         };
@@ -156,7 +160,7 @@ impl UpgradeRecord {
     }
 }
 
-/// Of an upgrade that the masters are through with: nodes that run another release than most.
+/// Of a finished upgrade: nodes that run another release than most.
 fn others_left(membership: &Membership, status: &UpgradeStatus) -> String {
     let newest = status.nodes.iter().filter_map(|node| node.version.as_deref()).max_by_key(|version| numbers(version));
     let Some(newest) = newest else { return "nothing".to_owned() };

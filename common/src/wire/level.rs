@@ -6,6 +6,9 @@ use crate::seam::seeded_bug;
 /// release; a node that meets it stops, for skipping it would make its state differ from the others'.
 pub const FEATURE_LEVEL: u16 = 4;
 
+/// The feature level of release 0.2.0.
+pub const LEVEL_OF_0_2_0: u16 = 3;
+
 /// The feature level of this process.
 pub fn feature_level() -> u16 {
     if seeded_bug("older-release") { FEATURE_LEVEL - 1 } else { FEATURE_LEVEL }

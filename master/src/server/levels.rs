@@ -1,10 +1,11 @@
-//! Feature levels: when all masters know new commands, and only then, they are used.
+//! Feature levels: when all nodes know new commands and messages, and only then, they are used.
 //!
 //! A release that brings commands gives them its level. Masters of the release before would not know what to do with them, and must not guess:
-//! they stop where they meet one. So while any member of the group lacks a level, nothing of it is proposed, and both releases work together,
-//! whichever leads. A member that is down counts as one that lacks it.
+//! they stop where they meet one. Chunkservers and gateways would misread what the commands store. So while any node lacks a level,
+//! nothing of it is proposed, and both releases work together, whichever leads. A node that is down counts as one that lacks it. Masters are
+//! asked for their level; other nodes report theirs (`node_reports`).
 //!
-//! When the last member has been replaced by the newer release, a rollback to the older one stays possible for a day, or for as long as an
+//! When the last node has been replaced by the newer release, a rollback to the older one stays possible for a day, or for as long as an
 //! operator wants. Then the leader writes the level to the log, permanently: from then on the older release does not start on that state, and
 //! says why. A new cluster has the level of the release that makes it from its first command on.
 //!
@@ -16,6 +17,7 @@ use crate::server::MasterServer;
 use crate::server::peers::{PeerReply, PeerRequest, ReleaseReport};
 use crate::store::key::LevelKey;
 use cairn_common::ids::NodeId;
+use cairn_common::limits::REPORT_MS;
 use cairn_common::membership::{Node, NodeState};
 use cairn_common::seam::Disk;
 use cairn_common::wire::command::{Command, Refusal};
@@ -29,7 +31,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::Duration;
 
-/// For how long after the last master was replaced all can go back to the release before.
+/// For how long after the last node was replaced all can go back to the release before.
 const WAY_BACK_MS: u64 = 24 * 3_600_000;
 /// The first level whose masters can be asked for a [`ReleaseReport`].
 const REPORTING_LEVEL: u16 = 3;
@@ -61,15 +63,15 @@ impl UpgradeHold {
     }
 }
 
-/// What is known of the masters' releases.
-pub(crate) struct MasterReleases {
-    /// Of each master, this one included; `None`: it does not answer, or runs a release that cannot be asked.
+/// What is known of the nodes' releases.
+pub(crate) struct Releases {
+    /// Of each node, this one included; `None`: it does not answer, or runs a release that cannot be asked.
     pub(crate) each: BTreeMap<NodeId, Option<ReleaseReport>>,
     /// The feature level that is used.
     pub(crate) level: u16,
 }
 
-impl MasterReleases {
+impl Releases {
     /// The highest level that all of them know.
     fn common(&self) -> u16 {
         self.each.values().map(|report| report.map_or(0, |report| report.level)).min().unwrap_or(0)
@@ -80,7 +82,7 @@ impl MasterReleases {
         self.each.values().flatten().any(|report| report.held == self.level)
     }
 
-    /// Masters that do not know the newest level, or may not.
+    /// Nodes that do not know the newest level, or may not.
     pub(crate) fn behind(&self) -> Vec<NodeId> {
         let knows = |report: &Option<ReleaseReport>| report.is_some_and(|report| report.level >= feature_level());
         self.each.iter().filter(|(_, report)| !knows(report)).map(|(node, _)| *node).collect()
@@ -108,7 +110,7 @@ impl MasterServer {
         check(command.level(), self.level()?)
     }
 
-    /// Leader: raises the level to what every master has, standbys included, if rollback may be closed.
+    /// Leader: raises the level to what every node has, if rollback may be closed.
     pub(crate) async fn raise_level(&self) -> Result<(), MasterError> {
         if self.level()? >= feature_level() {
             return Ok(());
@@ -116,7 +118,7 @@ impl MasterServer {
         let releases = self.releases().await?;
         if releases.finishes_in_ms() == Some(0) {
             let level = releases.common();
-            tracing::info!(level, "all masters have had a new feature level for a day");
+            tracing::info!(level, "all nodes have had a new feature level for a day");
             self.execute(Command::SetLevel { level }).await?;
         }
         Ok(())
@@ -124,12 +126,19 @@ impl MasterServer {
 
     /// Leader: raises the level now.
     pub(crate) async fn finish_upgrade(&self, dry_run: bool) -> Result<(), MasterError> {
-        let releases = self.releases().await?;
+        let mut releases = self.releases().await?;
+        // A new leader has not heard the nodes yet.
+        if releases.level < feature_level()
+            && releases.each.iter().any(|(node, it)| it.is_none() && !self.may_speak(*node))
+        {
+            self.clock.sleep(Duration::from_millis(REPORT_MS + REPORT_MS / 4)).await;
+            releases = self.releases().await?;
+        }
         let behind: Vec<String> = releases.behind().into_iter().map(|node| self.called(node)).collect();
         if !behind.is_empty() && releases.level < feature_level() {
             let reason = format!(
-                "these masters run an earlier release, or do not answer: {}. Replace their program first; `cairn admin upgrade status` says \
-                 what runs where",
+                "these nodes run an earlier release, or do not answer: {}. Replace their program or start them first; `cairn admin upgrade \
+                 status` says what runs where",
                 behind.join(", ")
             );
             return Err(Refusal::Invalid(reason).into());
@@ -146,13 +155,16 @@ impl MasterServer {
     pub(crate) async fn hold_upgrade(&self, hold: bool) -> Result<(), MasterError> {
         let releases = self.releases().await?;
         if hold && releases.level >= feature_level() {
-            let reason = "no upgrade is under way: all masters run this release, and earlier ones do not start in this cluster. Hold the next \
+            let reason = "no upgrade is under way: all nodes run this release, and masters of earlier ones do not start in this cluster. Hold the next \
                           upgrade when its first master runs the new release";
             return Err(Refusal::Invalid(reason.to_owned()).into());
         }
         let level = if hold { releases.level } else { 0 };
         self.keep_hold(level).map_err(|error| MasterError::Unavailable(format!("it cannot be kept: {error}")))?;
-        let others = releases.each.iter().filter(|(node, report)| **node != self.node && report.is_some());
+        let others = releases
+            .each
+            .iter()
+            .filter(|(node, report)| **node != self.node && self.may_speak(**node) && report.is_some());
         let told = others.map(|(node, _)| async {
             matches!(self.peers.ask(*node, &PeerRequest::HoldLevel(level)).await, Some(PeerReply::Heard(true)))
         });
@@ -179,8 +191,8 @@ impl MasterServer {
         }
     }
 
-    /// The release reports of all masters, standbys included.
-    pub(crate) async fn releases(&self) -> Result<MasterReleases, MasterError> {
+    /// The release reports of all nodes.
+    pub(crate) async fn releases(&self) -> Result<Releases, MasterError> {
         let conf = self.group_members().conf;
         let ids = [conf.voters, conf.voters_outgoing, conf.learners, conf.learners_next].concat();
         let in_group = ids.into_iter().filter_map(|id| u32::try_from(id).ok()).map(NodeId);
@@ -188,8 +200,16 @@ impl MasterServer {
         let wanted = members.membership.nodes.keys().copied().filter(|node| self.is_master(*node));
         let others: BTreeSet<NodeId> = in_group.chain(wanted).filter(|node| *node != self.node).collect();
         let reports = join_all(others.into_iter().map(|node| async move { (node, self.release_of(node).await) }));
-        let each = reports.await.into_iter().chain([(self.node, Some(self.own_release()))]).collect();
-        Ok(MasterReleases { each, level: self.level()? })
+        let masters = reports.await.into_iter().chain([(self.node, Some(self.own_release()))]);
+        let heard = self.reports.current(&members.membership, self.clock.monotonic());
+        let reported = |node: &Node| {
+            let heard = heard.get(&node.id)?;
+            Some(ReleaseReport { level: heard.report.level, up_ms: heard.at_level_ms, held: 0 })
+        };
+        let nodes = members.membership.nodes.values().filter(|node| node.state != NodeState::Removed);
+        // What a master answers replaces what it has reported.
+        let each = nodes.map(|node| (node.id, reported(node))).chain(masters).collect();
+        Ok(Releases { each, level: self.level()? })
     }
 
     async fn release_of(&self, node: NodeId) -> Option<ReleaseReport> {
@@ -218,7 +238,7 @@ fn check(needed: u16, known: u16) -> Result<(), MasterError> {
     if needed <= known {
         return Ok(());
     }
-    let reason = "the upgrade that brings this is not finished: masters could still go back to the release before, which does not know it. \
+    let reason = "the upgrade that brings this is not finished: nodes could still go back to the release before, which does not know it. \
                   `cairn admin upgrade status` says when it will be, and `cairn admin upgrade finish` does it now";
     Err(Refusal::Unsupported(reason.to_owned()).into())
 }
@@ -239,7 +259,7 @@ mod tests {
     fn an_upgrade_is_finished_a_day_after_the_last_master_unless_one_holds_it() {
         let hour = 3_600_000;
         let report = |level, up_hours, held| Some(ReleaseReport { level, up_ms: up_hours * hour, held });
-        let releases = |each: &[Option<ReleaseReport>]| MasterReleases {
+        let releases = |each: &[Option<ReleaseReport>]| Releases {
             each: (1..).map(NodeId).zip(each.iter().copied()).collect(),
             level: feature_level() - 1,
         };

@@ -11,6 +11,7 @@ mod machine;
 mod majority;
 mod master_metrics;
 mod monitor;
+mod node_reports;
 mod open;
 mod own_roles;
 mod peer_connections;
@@ -32,7 +33,7 @@ use crate::raft::{GroupError, GroupMembers, GroupStatus, LogError, RaftMember};
 use crate::state::{self, MembershipIndex};
 use crate::store::key::ClockKey;
 use crate::store::{MetaStore as _, MetaView, RocksMemory};
-use api::{KeptMetrics, Keyring, Policies, RunningReleases};
+use api::{KeptMetrics, Keyring, Policies};
 use arc_swap::ArcSwapOption;
 use cairn_common::auth::{ClusterKey, Secret};
 use cairn_common::ids::{ClusterId, Generation, NodeId, SessionId, Stamp, TenantId};
@@ -49,6 +50,7 @@ use disk_reserve::ReservedDisk;
 use levels::UpgradeHold;
 use machine::{StoreMachine, VisibleStamp};
 use monitor::{ChunkserverMonitor, Heartbeats};
+use node_reports::NodeReports;
 use open::{last_ms, open_log, start_group};
 use peers::{FetchedStates, SnapshotServer};
 use periodic::BackgroundTasks;
@@ -236,8 +238,8 @@ pub struct MasterServer {
     pub(crate) policies: Policies,
     /// Metrics of the cluster, made while this master leads.
     pub(crate) metrics: KeptMetrics,
-    /// Which release each node runs.
-    pub(crate) running: RunningReleases,
+    /// What the nodes report while this master leads.
+    pub(crate) reports: NodeReports,
     pub(crate) upgrade: UpgradeHold,
     members: Arc<ArcSwapOption<MembershipIndex>>,
     group: Arc<RaftMember>,
@@ -334,7 +336,7 @@ impl MasterServer {
             owners: Mutex::default(),
             policies: Policies::default(),
             metrics: KeptMetrics::default(),
-            running: RunningReleases::default(),
+            reports: NodeReports::default(),
             upgrade,
             members,
             group,

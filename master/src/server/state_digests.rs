@@ -12,6 +12,7 @@ use crate::server::peers::{PeerReply, PeerRequest};
 use crate::server::{MasterServer, PeerConnections, periodic};
 use crate::store::Position;
 use cairn_common::ids::{NodeId, Stamp};
+use cairn_common::wire::level::LEVEL_OF_0_2_0;
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
@@ -29,8 +30,6 @@ const PAUSE: Duration = Duration::from_secs(5);
 const PAUSE_FIRST: Duration = Duration::from_millis(100);
 /// A member that is outvoted again within this time ends.
 const PROBATION: Duration = Duration::from_secs(3600);
-/// The feature level of release 0.2.0.
-const LEVEL_OF_0_2_0: u16 = 3;
 
 /// A position in the log, and the digest there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -36,7 +36,7 @@ use cairn_common::wire::encode;
 use cairn_common::wire::frame::Service;
 use cairn_common::wire::master::{
     Actor, Caller, GetRange, Heartbeat, ListAfter, ListRequest, ListVersions, Master as _, MasterCall, MasterError,
-    MasterReply, MasterRequest, RequestContext, Right, UpgradeOrder,
+    MasterReply, MasterRequest, NodeReport, RequestContext, Right, UpgradeOrder,
 };
 use cairn_common::wire::repair::CompareSlots;
 use cairn_master::{MasterFrames, MasterServer};
@@ -125,7 +125,7 @@ fn needs(request: &MasterRequest) -> Needs {
         | R::Upgrade(UpgradeOrder::Hold | UpgradeOrder::Resume | UpgradeOrder::Finish)
         | R::Audit { .. } => Needs::Administrator,
         R::BeginBackup | R::BackupPage { .. } => Needs::Backup,
-        R::Status | R::Masters | R::Metrics | R::Upgrade(UpgradeOrder::Show) => Needs::Monitor,
+        R::Status | R::ClusterStatus | R::Masters | R::Metrics | R::Upgrade(UpgradeOrder::Show) => Needs::Monitor,
         R::Join { .. } => Needs::Joiner,
         R::Heartbeat(_)
         | R::Certificate { .. }
@@ -134,6 +134,7 @@ fn needs(request: &MasterRequest) -> Needs {
         | R::References { .. }
         | R::Released { .. }
         | R::Running { .. }
+        | R::Report(_)
         | R::Placement { .. } => Needs::Node,
         R::DryRun(encoded) => needs(&R::of_dry_run(encoded).unwrap()),
     }
@@ -476,6 +477,8 @@ fn requests(session: SessionId) -> Vec<MasterRequest> {
         MasterRequest::KeptHistory { bucket: photos() },
         MasterRequest::RunningImportJobs,
         MasterRequest::Running { version: text() },
+        MasterRequest::Report(cairn_common::wire::Extensible(NodeReport::new("0.3.0", 4, 0))),
+        MasterRequest::ClusterStatus,
         MasterRequest::Upgrade(UpgradeOrder::Show),
         MasterRequest::Upgrade(UpgradeOrder::Finish),
         MasterRequest::ReplaceNode { node: THERE },
@@ -495,7 +498,7 @@ fn requests(session: SessionId) -> Vec<MasterRequest> {
 /// That nothing was forgotten: numbers of variants on the wire have no gaps.
 fn check_complete(requests: &[MasterRequest]) {
     let kinds: BTreeSet<u8> = requests.iter().map(|request| encode(request)[1]).collect();
-    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..70).collect::<Vec<u8>>());
+    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..72).collect::<Vec<u8>>());
     let commands = requests.iter().filter_map(|request| match request {
         MasterRequest::Write { command, .. } => Some(encode(command)[1]),
         _ => None,

@@ -11,6 +11,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+const CHUNKSERVER: &str = "chunkserver-1";
 const OLDER: &str = "older-release";
 /// The feature level of today's release. The older one has one less.
 const LEVEL: u64 = cairn_common::wire::level::FEATURE_LEVEL as u64;
@@ -18,8 +19,8 @@ const LEVEL: u64 = cairn_common::wire::level::FEATURE_LEVEL as u64;
 const LOOK: Duration = Duration::from_secs(6);
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Three masters are replaced by the newer release, one after the other, under load. Only with the last of them the new level is
-/// used, and then the older release does not come back, whether it finds that in the log or in its state. No operation fails.
+/// Three masters are replaced by the newer release, one after the other, under load. Only with the last of them, and the chunkserver, the new
+/// level is used, and then the older release does not come back, whether it finds that in the log or in its state. No operation fails.
 pub fn one_by_one(seed: u64) -> Result<Counted> {
     block_on(async {
         let shape = Shape::Split { masters: 3, chunkservers: 1, gateways: 0 };
@@ -45,11 +46,21 @@ pub fn one_by_one(seed: u64) -> Result<Counted> {
         cluster.cli_json(&["admin", "upgrade", "hold"])?;
         tokio::time::sleep(LOOK).await;
         ensure!(level(&cluster)? == LEVEL - 1, "the way back is closed, though nobody said so");
+        let early = cluster.cli(&["admin", "upgrade", "finish"])?;
+        let told = String::from_utf8_lossy(&early.stderr).into_owned();
+        ensure!(
+            !early.status.success() && told.contains(CHUNKSERVER),
+            "it is finished without the chunkserver: {told}"
+        );
+        load.finish().await?;
+        cluster.kill(CHUNKSERVER, "TERM")?;
+        cluster.start_process_as(CHUNKSERVER, None)?;
+        let load = Load::start(&client, &oracle, &LoadOptions { name: "later".to_owned(), ..options });
         let is_finished = async || Ok(cluster.cli(&["admin", "upgrade", "finish"])?.status.success());
         ensure!(super::eventually(PATIENCE, is_finished).await?, "the upgrade cannot be finished");
         ensure!(level(&cluster)? == LEVEL, "the level is not raised");
         load.finish().await?;
-        check_everything(&client, &oracle, "load").await?;
+        check_everything(&client, &oracle, "").await?;
         // First it has the command in its log only, then in its state.
         for (signal, complaint) in
             [("KILL", format!("log entry of feature level {LEVEL}")), ("TERM", format!("is of feature level {LEVEL}"))]

@@ -26,13 +26,14 @@ impl Operation for GetCluster {
     type Output = Cluster;
 
     async fn run(self, client: &Client) -> Result<Cluster, AdminError> {
-        let status = client.status().await?;
+        let whole = client.cluster_status().await?;
+        let status = &whole.status;
         Ok(Cluster {
-            cluster: ClusterRecord::from(&status),
-            alarms: alarms(&status).collect(),
-            nodes: NodeRecord::all(&status),
-            disks: VolumeRecord::all(&status),
-            kept: KeptRecord::all(&status),
+            cluster: ClusterRecord::from(status),
+            alarms: alarms(status).collect(),
+            nodes: NodeRecord::all(&whole),
+            disks: VolumeRecord::all(status),
+            kept: KeptRecord::all(status),
         })
     }
 }

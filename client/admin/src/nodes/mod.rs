@@ -30,7 +30,7 @@ impl Operation for ListNodes {
     type Output = Nodes;
 
     async fn run(self, client: &Client) -> Result<Nodes, AdminError> {
-        Ok(Nodes { nodes: NodeRecord::all(&client.status().await?) })
+        Ok(Nodes { nodes: NodeRecord::all(&client.cluster_status().await?) })
     }
 }
 

@@ -4,7 +4,7 @@ use crate::Missing;
 use cairn_common::ids::NodeId;
 use cairn_common::membership::{Membership, Node, NodeState, Roles};
 use cairn_common::ring::{Ring, SLOTS};
-use cairn_common::wire::master::{Status, VolumeReport};
+use cairn_common::wire::master::{ClusterStatus, Status, VolumeReport};
 use schemars::JsonSchema;
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -29,6 +29,9 @@ pub struct NodeRecord {
     pub roles: Vec<&'static str>,
     /// Whether the node is the leader of the masters.
     pub leader: bool,
+    /// The version of the node's program. `null`: the node has not reported it, because it is down or has just
+    /// started, or because it or the leader runs an earlier release.
+    pub release: Option<String>,
     /// How many times the node was started.
     pub boot: u32,
     /// Number of disks in service.
@@ -70,16 +73,17 @@ pub struct NodeRecord {
 
 impl NodeRecord {
     /// The nodes of a status, removed ones last.
-    pub(crate) fn all(status: &Status) -> Vec<NodeRecord> {
+    pub(crate) fn all(cluster: &ClusterStatus) -> Vec<NodeRecord> {
+        let status = &cluster.status;
         let mut nodes: Vec<&Node> = status.membership.nodes.values().collect();
         nodes.sort_by_key(|node| (node.state == NodeState::Removed, node.id));
         let ring = status.membership.ring().and_then(|spec| Ring::new(spec.clone()).ok());
         let shares = ring.map_or_else(BTreeMap::new, |ring| ring.shares(usize::from(status.membership.replicas)));
         let share = |node: &Node| shares.get(&node.id).copied().unwrap_or(0.0);
-        nodes.into_iter().map(|node| NodeRecord::new(status, node, share(node))).collect()
+        nodes.into_iter().map(|node| NodeRecord::new(cluster, node, share(node))).collect()
     }
 
-    fn new(status: &Status, node: &Node, share: f64) -> NodeRecord {
+    fn new(ClusterStatus { status, details }: &ClusterStatus, node: &Node, share: f64) -> NodeRecord {
         let heard = status.heartbeats.get(&node.id);
         let reports = heard.map_or(&[][..], |(_, heartbeat)| &heartbeat.volumes);
         let upkeep = heard.map(|(_, heartbeat)| heartbeat.upkeep.clone()).unwrap_or_default();
@@ -92,6 +96,7 @@ impl NodeRecord {
             address: node.address.clone(),
             roles: role_names(node.roles),
             leader: status.leader == Some(node.id),
+            release: details.reports.get(&node.id).map(|report| report.version.clone()),
             boot: node.boot.0,
             volumes: node.volumes.values().filter(|volume| volume.state.is_in_service()).count(),
             used_bytes: reports.iter().map(|report| report.used_bytes).sum(),

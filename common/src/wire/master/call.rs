@@ -538,7 +538,7 @@ requests! {
     /// Gateways only: the first few imports that are theirs to make.
     RunningImportJobs -> Vec<import::ImportJob> { R::ImportJobs(jobs) => jobs }
 
-    /// A node reports which release it runs.
+    /// A node of 0.2.0 reports which release it runs.
     Running {
         /// Its version.
         version: String,
@@ -583,4 +583,12 @@ requests! {
 
     /// One setting of a bucket. Masters of 0.2.0 refuse it as one that they cannot read.
     BucketSetting(Extensible<GetSetting>) -> SettingValue { R::BucketSetting(reply) => reply.0.value }
+
+    /// A node reports about itself. Masters of 0.2.0 refuse it as one that they cannot read, and take [`Running`].
+    Report(Extensible<super::NodeReport>) -> CommandOutput { R::Done(output) => output }
+
+    /// The cluster's status with its details. Masters of 0.2.0 refuse it as one that they cannot read, and answer [`Status`].
+    ClusterStatus -> super::ClusterStatus {
+        R::ClusterStatus(status, details) => super::ClusterStatus { status: *status, details: details.0 }
+    }
 }

@@ -117,6 +117,8 @@ impl MasterRequest {
             | MasterRequest::KeptHistory { .. }
             | MasterRequest::RunningImportJobs
             | MasterRequest::Running { .. }
+            | MasterRequest::Report(_)
+            | MasterRequest::ClusterStatus
             | MasterRequest::OldStore { .. }
             | MasterRequest::ChangedNames { .. }
             | MasterRequest::ImportJob { .. } => Effect::None,

@@ -9,6 +9,7 @@ mod earlier_context;
 mod error;
 mod listing_details;
 mod reply;
+mod report;
 mod sealed;
 mod status;
 mod upgrade;
@@ -34,6 +35,7 @@ pub use reply::{
     MasterReply, Opened, PartInfo, PartsInRange, PartsPage, PlacedEntry, ReadOutcome, Snapshot, UndoHistoryPage,
     UploadInfo, UploadsPage, Usage, Version, VersionsPage, WebhookInfo,
 };
+pub use report::{ClusterStatus, NodeReport, StatusDetails};
 pub use sealed::EncryptedReply;
 pub use status::{
     AuditCursor, AuditFinding, AuditPage, Heartbeat, Hold, MasterMember, MasterRole, MastersStatus, StatePosition,

@@ -181,6 +181,8 @@ pub enum MasterReply {
     ImportJobs(Vec<ImportJob>),
     /// One setting of a bucket.
     BucketSetting(Extensible<SettingReply>),
+    /// The status of the cluster, and its details.
+    ClusterStatus(Box<Status>, Extensible<super::StatusDetails>),
 }
 
 /// How far the history of a bucket goes back.

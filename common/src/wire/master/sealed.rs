@@ -53,6 +53,7 @@ impl MasterReply {
             | MasterReply::HeartbeatAck { .. }
             | MasterReply::ChunkLocations(_)
             | MasterReply::Status(_)
+            | MasterReply::ClusterStatus(..)
             | MasterReply::Certificate { .. }
             | MasterReply::Masters(_)
             | MasterReply::Compared(_)

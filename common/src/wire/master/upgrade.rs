@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 pub enum UpgradeOrder {
     /// Nothing: only how it goes.
     Show,
-    /// It is not finished until an operator says so: all masters can roll back to the previous release.
+    /// It is not finished until an operator says so: all nodes can roll back to the previous release.
     Hold,
     /// It is finished automatically again.
     Resume,
@@ -38,6 +38,6 @@ pub struct RunningNode {
     pub node: NodeId,
     /// The version of its program; `None`: it has not said it, because it is down, has just started, or runs 0.1.0.
     pub version: Option<String>,
-    /// Of a master, the feature level of its program; `None`: it is none, or does not answer.
+    /// The feature level of its program; `None`: it is not known. A leader of 0.2.0 knows only those of masters.
     pub level: Option<u16>,
 }

@@ -301,6 +301,7 @@ pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Requireme
         | MasterRequest::Webhooks
         | MasterRequest::TransferLeader { .. } => return Requirement::ClusterAdmin,
         MasterRequest::Status
+        | MasterRequest::ClusterStatus
         | MasterRequest::Masters
         | MasterRequest::Metrics
         | MasterRequest::Upgrade(UpgradeOrder::Show) => return Requirement::Monitor,
@@ -313,6 +314,7 @@ pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Requireme
         | MasterRequest::References { .. }
         | MasterRequest::Released { .. }
         | MasterRequest::Running { .. }
+        | MasterRequest::Report(_)
         | MasterRequest::Placement { .. } => return Requirement::Node(None),
         // The inner request is authorized instead.
         MasterRequest::DryRun(_) => return Requirement::Internal,

@@ -39,7 +39,6 @@ pub(crate) use keyring::Keyring;
 pub(crate) use metrics::KeptMetrics;
 pub use nodes::check_key_pair;
 pub(crate) use policy::Policies;
-pub(crate) use upgrade::RunningReleases;
 
 use crate::query::{self, Names, Shown};
 use crate::server::MasterServer;
@@ -50,10 +49,12 @@ use audit::AuditOptions;
 use cairn_common::limits::CHANGED_NAMES_MAX;
 use cairn_common::net::Peer;
 use cairn_common::policy::{Decision, Principal};
+use cairn_common::wire::Extensible;
 use cairn_common::wire::command::AuthorizationSnapshot;
+use cairn_common::wire::level::LEVEL_OF_0_2_0;
 use cairn_common::wire::master::{
-    CallContext, Caller, ChangesPage, Master, MasterCall, MasterError, MasterReply, MasterRequest, RequestContext,
-    Subject, UndoHistoryPage,
+    CallContext, Caller, ChangesPage, Master, MasterCall, MasterError, MasterReply, MasterRequest, NodeReport,
+    RequestContext, Subject, UndoHistoryPage,
 };
 use nodes::NewKey;
 use payload::Payload;
@@ -267,7 +268,10 @@ impl MasterServer {
             }
             MasterRequest::Heartbeat(heartbeat) => self.heard(request, heartbeat),
             MasterRequest::LocateChunks { path, version, offset } => self.chunk_locations((&path, version), offset),
-            MasterRequest::Status => self.cluster_status().await,
+            MasterRequest::Status => self.cluster_status().await.map(MasterReply::Status),
+            MasterRequest::ClusterStatus => {
+                Ok(MasterReply::ClusterStatus(self.cluster_status().await?, Extensible(self.status_details()?)))
+            }
             MasterRequest::Certificate { names, public_key } => self.certificate(request, &names, &public_key).await,
             MasterRequest::CertificateNames => self.certificate_names(),
             MasterRequest::ApproveCertificateNames { node, names } => {
@@ -296,7 +300,10 @@ impl MasterServer {
                 Ok(MasterReply::ImportJobs(Vec::from_iter(self.read(|view| query::import_job(view, &bucket))?)))
             }
             MasterRequest::RunningImportJobs => Ok(MasterReply::ImportJobs(self.read(query::running_import_jobs)?)),
-            MasterRequest::Running { version } => self.note_running(request, version),
+            MasterRequest::Running { version } => {
+                self.note_report(request, NodeReport::new(&version, LEVEL_OF_0_2_0, 0))
+            }
+            MasterRequest::Report(report) => self.note_report(request, report.0),
             MasterRequest::Upgrade(order) => self.upgrade(request, order).await,
             MasterRequest::ReplaceNode { node } => self.replace_node(request, node).await,
             MasterRequest::KeptHistory { bucket } => {

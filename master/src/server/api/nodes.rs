@@ -8,7 +8,9 @@ use cairn_common::ids::{NodeId, Stamp, TenantId};
 use cairn_common::limits::{DOWN_AFTER_MS, JOIN_TOKEN_TTL_MS};
 use cairn_common::membership::{Membership, Node, NodeState, Roles};
 use cairn_common::wire::command::{Command, CommandOutput, Grant, KeyRecord, Refusal, SecretChange};
-use cairn_common::wire::master::{Caller, Credential, Heartbeat, JoinResponse, MasterError, MasterReply, Status};
+use cairn_common::wire::master::{
+    Caller, Credential, Heartbeat, JoinResponse, MasterError, MasterReply, NodeReport, Status, StatusDetails,
+};
 use std::collections::BTreeMap;
 use std::sync::PoisonError;
 use std::time::Duration;
@@ -56,12 +58,28 @@ impl MasterServer {
         if self.status().leading { Ok(()) } else { Err(self.not_leading()) }
     }
 
-    pub(super) async fn cluster_status(&self) -> Result<MasterReply, MasterError> {
+    pub(super) fn note_report(&self, request: &Request<'_>, report: NodeReport) -> Result<MasterReply, MasterError> {
+        let Caller::Node(node) = request.caller else { return Err(MasterError::Denied) };
+        self.check_leading()?;
+        let members = self.members()?;
+        let node = members.membership.nodes.get(node).ok_or(Refusal::NoSuchNode(*node))?;
+        self.reports.note(node, report, self.clock.monotonic());
+        Ok(MasterReply::Done(CommandOutput::Nothing))
+    }
+
+    pub(super) fn status_details(&self) -> Result<StatusDetails, MasterError> {
+        let heard = self.reports.current(&self.members()?.membership, self.clock.monotonic());
+        let mut details = StatusDetails::default();
+        details.reports = heard.into_iter().map(|(node, heard)| (node, heard.report)).collect();
+        Ok(details)
+    }
+
+    pub(super) async fn cluster_status(&self) -> Result<Box<Status>, MasterError> {
         self.check_leading()?;
         let alarms = self.alarms().await;
         let (members, counts, group) = (self.members()?, self.read(query::counts)?, self.status());
         let collection = self.read(query::collection)?;
-        Ok(MasterReply::Status(Box::new(Status {
+        Ok(Box::new(Status {
             membership: members.membership.clone(),
             heartbeats: self.last_heard(&members.membership),
             usage: counts.usage,
@@ -80,7 +98,7 @@ impl MasterServer {
             entries: group.entries,
             commands: group.commands,
             level: self.level()?,
-        })))
+        }))
     }
 
     /// Each node's last heartbeat, and its age in milliseconds. A node that has sent none to this leader is included with an empty one:

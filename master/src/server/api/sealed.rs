@@ -68,6 +68,7 @@ fn version_in(reply: &mut MasterReply) -> Option<(&mut FileInfo, Option<&mut Opt
         | MasterReply::Joined(_)
         | MasterReply::HeartbeatAck { .. }
         | MasterReply::Status(_)
+        | MasterReply::ClusterStatus(..)
         | MasterReply::Certificate { .. }
         | MasterReply::Masters(_)
         | MasterReply::Compared(_)

@@ -1,0 +1,42 @@
+//! The extensible successors of the heartbeat and the status. What a node or an administrator is to learn in future is a field here.
+
+use super::Status;
+use crate::ids::NodeId;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// What every node, whatever its roles, tells the leader every few seconds.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct NodeReport {
+    /// The version of its program.
+    pub version: String,
+    /// The highest feature level that it knows.
+    pub level: u16,
+    /// For how long it has run, in milliseconds.
+    pub up_ms: u64,
+}
+
+impl NodeReport {
+    /// That of a program of this version and feature level, which has run for `up_ms`.
+    pub fn new(version: &str, level: u16, up_ms: u64) -> NodeReport {
+        NodeReport { version: version.to_owned(), level, up_ms }
+    }
+}
+
+/// What the leader knows of the cluster beyond a [`Status`]. Masters of 0.2.0 and earlier leave it empty.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct StatusDetails {
+    /// The last report of each node's current run, if it is recent.
+    pub reports: BTreeMap<NodeId, NodeReport>,
+}
+
+/// The whole status of a cluster.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ClusterStatus {
+    /// What every release reports.
+    pub status: Status,
+    /// The rest.
+    pub details: StatusDetails,
+}

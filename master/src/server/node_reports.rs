@@ -1,0 +1,73 @@
+//! What the nodes last reported about themselves. Only the leader hears them, and only in memory.
+
+use cairn_common::ids::{BootCount, NodeId};
+use cairn_common::membership::{Membership, Node};
+use cairn_common::wire::master::NodeReport;
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+/// Nodes report so often that one without a report for this long has stopped.
+const HEARD: Duration = Duration::from_secs(60);
+/// Characters of a version.
+const VERSION_MAX: usize = 64;
+
+/// A node's last report.
+#[derive(Clone, Debug)]
+pub(crate) struct HeardReport {
+    pub(crate) report: NodeReport,
+    /// For how long the node has had this feature level, in milliseconds: restarts that this leader saw do not count.
+    pub(crate) at_level_ms: u64,
+    /// The run that sent it. The next one may be of another release.
+    boot: BootCount,
+    /// When, on the monotonic clock.
+    when: Duration,
+}
+
+/// One report for each node.
+#[derive(Debug, Default)]
+pub(crate) struct NodeReports(Mutex<BTreeMap<NodeId, HeardReport>>);
+
+impl NodeReports {
+    pub(crate) fn note(&self, node: &Node, mut report: NodeReport, now: Duration) {
+        report.version = report.version.chars().take(VERSION_MAX).collect();
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let before = all.get(&node.id).filter(|before| before.report.level == report.level);
+        let at_level_ms = before.map_or(report.up_ms, |before| {
+            let since_ms = u64::try_from(now.saturating_sub(before.when).as_millis()).unwrap_or(u64::MAX);
+            before.at_level_ms.saturating_add(since_ms)
+        });
+        all.insert(node.id, HeardReport { report, at_level_ms, boot: node.boot, when: now });
+    }
+
+    /// The reports that are recent, and of their node's current run.
+    pub(crate) fn current(&self, membership: &Membership, now: Duration) -> BTreeMap<NodeId, HeardReport> {
+        let is_current = |(node, heard): &(&NodeId, &HeardReport)| {
+            let boot = membership.nodes.get(node).map(|node| node.boot);
+            boot == Some(heard.boot) && now.saturating_sub(heard.when) < HEARD
+        };
+        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        all.iter().filter(is_current).map(|(node, heard)| (*node, heard.clone())).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::state::tests::World;
+
+    #[test]
+    fn a_report_counts_for_a_minute_of_its_run_and_a_restart_keeps_the_time_at_a_level() {
+        let (mut membership, id) = (World::new().members().membership.clone(), NodeId(1));
+        let (reports, at) = (NodeReports::default(), Duration::from_secs);
+        let seen = |membership: &Membership, now| reports.current(membership, now).get(&id).map(|it| it.at_level_ms);
+        reports.note(&membership.nodes[&id], NodeReport::new("0.3.0", 4, 7_000), at(100));
+        assert_eq!((seen(&membership, at(159)), seen(&membership, at(160))), (Some(7_000), None));
+        membership.nodes.get_mut(&id).unwrap().boot.0 += 1;
+        assert_eq!(seen(&membership, at(101)), None, "the new run may be of 0.1.0, which reports nothing");
+        reports.note(&membership.nodes[&id], NodeReport::new("0.3.1", 4, 0), at(110));
+        assert_eq!(seen(&membership, at(110)), Some(17_000));
+        reports.note(&membership.nodes[&id], NodeReport::new("0.4.0", 5, 1_000), at(120));
+        assert_eq!(seen(&membership, at(120)), Some(1_000));
+    }
+}

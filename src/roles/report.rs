@@ -1,0 +1,25 @@
+//! What every node tells the leading master about itself, whatever its roles. An upgrade waits until all have reported the new feature level.
+
+use cairn_common::ids::NodeId;
+use cairn_common::limits::REPORT_MS;
+use cairn_common::seam::Clock;
+use cairn_common::wire::master::{Caller, Master, MasterCall, MasterRequest, NodeReport};
+use cairn_common::wire::{Extensible, feature_level};
+use std::convert::Infallible;
+use std::time::Duration;
+
+const VERSION: &str = env!("CARGO_PKG_VERSION");
+
+/// Reports until it is dropped. Failures are ignored: the next report follows soon, and readiness notices masters that do not answer.
+pub(super) async fn run(clock: &dyn Clock, master: &dyn Master, node: NodeId) -> Infallible {
+    let (caller, started) = (Caller::Node(node), clock.monotonic());
+    let send = async |request| master.call(&caller, MasterCall { actor: None, request }).await;
+    loop {
+        let up_ms = u64::try_from(clock.monotonic().saturating_sub(started).as_millis()).unwrap_or(u64::MAX);
+        let report = NodeReport::new(VERSION, feature_level(), up_ms);
+        if send(MasterRequest::Report(Extensible(report))).await.is_err_and(|error| error.is_unknown_request()) {
+            let _ = send(MasterRequest::Running { version: VERSION.to_owned() }).await;
+        }
+        clock.sleep(Duration::from_millis(REPORT_MS)).await;
+    }
+}
