@@ -4,7 +4,7 @@ name: cairn
 
 services:
   cairn:
-    image: cairn:${CAIRN_VERSION:-0.2.0}
+    image: cairn:${CAIRN_VERSION:-0.3.0}
     environment:
       CAIRN_FIRST_ACCESS_KEY: ${CAIRN_ACCESS_KEY:?the access key that the cluster begins with}
       CAIRN_FIRST_SECRET_KEY: ${CAIRN_SECRET_KEY:?its secret, of 8 characters or more}

@@ -4,7 +4,7 @@
 name: cairn-three
 
 x-node: &node
-  image: cairn:${CAIRN_VERSION:-0.2.0}
+  image: cairn:${CAIRN_VERSION:-0.3.0}
   entrypoint: [cairn-member]
   command: []
   read_only: true
