@@ -39,8 +39,8 @@ need_packages() {
     fail "these packages are missing; type: sudo apt-get install ${missing[*]}"
   fi
   echo "installing ${missing[*]}" >&2
-  { apt-get install -y -q --no-install-recommends "${missing[@]}" ||
-    { apt-get update -q && apt-get install -y -q --no-install-recommends "${missing[@]}"; }; } >&2
+  local install=(env DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends "${missing[@]}")
+  { "${install[@]}" || { apt-get update -q && "${install[@]}"; }; } >&2
 }
 
 # mkfs and losetup are there, and a plain login does not look there.
@@ -52,17 +52,47 @@ need_rust() {
   command -v cargo > /dev/null || fail "there is no Rust toolchain; install rustup's stable one first"
 }
 
-# Cargo's options for whatever is built together with tests.
+# Makes sure that rustfmt or clippy is there: rustup's minimal profile has neither.
+need_component() { # NAME
+  cargo "${1#rust}" --version > /dev/null 2>&1 || rustup component add "$1"
+}
+
+# The lines of a list, without comments and empty ones.
+lines_of() { sed -E '/^(#|$)/d' "$1"; }
+
+# Prints the directory of the programs of a Python environment, which is made first if there is none with these packages.
+need_venv() { # NAME PIP-ARGUMENT...
+  local argument venv
+  venv=$cache/$1-$(for argument in "${@:2}"; do if [ -f "$argument" ]; then cat "$argument"; else echo "$argument"; fi; done | sha256sum | cut -c 1-16)
+  need_packages ca-certificates python3-venv
+  mkdir -p "$cache"
+  (
+    flock 9
+    [ -f "$venv/complete" ] ||
+      { python3 -m venv --clear "$venv" && "$venv/bin/pip" install -q --disable-pip-version-check "${@:2}" && touch "$venv/complete"; }
+  ) 9> "$venv.lock" >&2 || fail "pip did not install ${*:2}"
+  echo "$venv/bin"
+}
+
+need_linters() { need_venv linters -r "$top/tests/requirements-lint.txt"; }
+
+# What the short list of tests needs, in the versions that the full one has.
+need_boto3() { need_venv boto3 -c "$top/tests/requirements.txt" boto3 jsonschema_rs minio pytest requests; }
+
+# g++: RocksDB and everything that is linked. libclang-dev: the bindings to RocksDB are made from its headers. make: jemalloc.
+build_packages=(ca-certificates g++ libclang-dev make)
+
+# Cargo's options for the program of scripts/quickstart, and for whatever is built together with tests. Both share their libraries.
+for_trial=(--profile trial --no-default-features --locked)
 # shellcheck disable=SC2034
-with_tests=(--release --locked --workspace --config "$top/tests/profile.toml")
+with_tests=("${for_trial[@]}" --workspace --config "$top/tests/profile.toml")
 
 target_dir() { echo "${CARGO_TARGET_DIR:-$top/target}"; }
 
 # Everything that cargo needs, and RocksDB from scripts/rocksdb-library. Cargo compiles RocksDB anew whenever these variables change, so what is
 # built with them has a folder of its own. --trial: as scripts/rocksdb-library has it.
 need_build() { # [--trial]
-  # g++: RocksDB and everything that is linked. libclang-dev: the bindings to RocksDB are made from its headers.
-  need_packages g++ libclang-dev
+  need_packages "${build_packages[@]}"
   need_rust
   [[ $(target_dir) == */prebuilt ]] || CARGO_TARGET_DIR=$(target_dir)/prebuilt
   export CARGO_TARGET_DIR
@@ -71,10 +101,10 @@ need_build() { # [--trial]
   export ROCKSDB_LIB_DIR ROCKSDB_STATIC=1
 }
 
-# Sees to it that CAIRN_BIN is a program: the one that it names already, or this checkout's.
+# Sees to it that CAIRN_BIN is a program: the one that it names already, or a release build of this checkout.
 need_program() {
   [ -z "${CAIRN_BIN:-}" ] || return 0
-  step "Building"
+  step "Building the program"
   need_build
   (cd "$top" && cargo build --release --locked --package cairn >&2)
   CAIRN_BIN=$(target_dir)/release/cairn
@@ -82,42 +112,51 @@ need_program() {
   step_done
 }
 
-# The same with a program that is built in a third of the time, and slower: for whoever wants to see what Cairn is.
+# The same with the program of scripts/quickstart and of the short list of tests, which is built sooner and is slower.
 need_trial_program() {
   [ -z "${CAIRN_BIN:-}" ] || return 0
-  step "Building"
+  step "Building the program"
   need_build --trial
-  (cd "$top" && cargo build --profile trial --no-default-features --locked --package cairn >&2)
+  (cd "$top" && cargo build "${for_trial[@]}" --package cairn >&2)
   CAIRN_BIN=$(target_dir)/trial/cairn
   export CAIRN_BIN
   step_done
 }
 
-# The last release, in the form of git: its tag, or the commit of one that was made before there were tags.
-earlier_release() { git -C "$top" describe --tags --abbrev=0 --match 'v[0-9]*' HEAD 2> /dev/null || cat "$top/tests/compat/release-0.1.0"; }
+# Version and commit of each release that this checkout descends from, a line each, the newest last. The first two have no tags.
+releases() {
+  echo "0.1.0 3dc83728fe7ca835979e01546ef8509e27165097"
+  echo "0.2.0 71cbad2261e964c6bb23519f3faf8454b1f022ec"
+  git -C "$top" tag --list 'v[0-9]*' --merged HEAD --sort=version:refname --format='%(refname:short) %(*objectname)' | cut -c 2-
+}
 
-# Where the program of the last release is kept, if scripts/nightly has built it.
-earlier_program() { echo "$cache/earlier-$(git -C "$top" rev-parse --short=12 "$(earlier_release)^{commit}" 2> /dev/null || echo none)/cairn"; }
+# After need_build: names the program of each release, as in CAIRN_RELEASE_0_2_0, and the newest in CAIRN_RELEASE_LAST. Each is built once for a machine.
+need_releases() {
+  local all version commit program
+  all=$(releases)
+  while read -r version commit; do
+    program=$cache/release-$version-${commit:0:12}/cairn
+    [ -x "$program" ] || build_release "$version" "$commit" "$program" < /dev/null
+    export "CAIRN_RELEASE_${version//./_}=$program" CAIRN_RELEASE_LAST="$program"
+  done <<< "$all"
+}
 
-# Builds it, unless it is there.
-build_earlier() {
-  local program work
-  program=$(earlier_program)
-  [ ! -x "$program" ] || return 0
-  step "The program of the release before: $(earlier_release)"
-  work=$(mktemp -d)
-  git -C "$top" worktree add --quiet --detach "$work/source" "$(earlier_release)"
-  # With the RocksDB of its own Cargo.lock, which takes long if it is another one than today's.
+build_release() { # VERSION COMMIT PROGRAM
+  git -C "$top" cat-file -e "$2^{commit}" 2> /dev/null || fail "this clone lacks the commit of release $1; type: git fetch --unshallow"
+  step "The program of release $1, once for this machine"
   (
-    unset CARGO_TARGET_DIR
-    cd "$work/source"
+    # One target directory for all releases, which share most of their libraries.
+    CARGO_TARGET_DIR=$(target_dir)/releases
+    rm -rf "$CARGO_TARGET_DIR/source"
+    mkdir -p "$CARGO_TARGET_DIR/source" "$(dirname "$3")"
+    cd "$CARGO_TARGET_DIR/source" || exit
+    git -C "$top" archive "$2" | tar --extract --touch
+    # With the RocksDB of its own Cargo.lock, which takes long if it is another one than today's.
     cmp -s <(grep -A1 '^name = "librocksdb-sys"' Cargo.lock) <(grep -A1 '^name = "librocksdb-sys"' "$top/Cargo.lock") ||
       unset ROCKSDB_LIB_DIR ROCKSDB_STATIC
     cargo build --release --locked --package cairn >&2
-    mkdir -p "$(dirname "$program")"
-    cp target/release/cairn "$program.new" && mv "$program.new" "$program"
+    cp "$CARGO_TARGET_DIR/release/cairn" "$3.new"
+    mv "$3.new" "$3"
   )
-  git -C "$top" worktree remove --force "$work/source"
-  rm -rf "$work"
   step_done
 }

@@ -20,12 +20,14 @@ import urllib.request
 import pytest
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
-QUICK = bool(os.environ.get("CAIRN_QUICK"))
+# Whether this is the short list of tests, without those that tests/full-only.txt names.
+SHORT = bool(os.environ.get("CAIRN_SHORT"))
+FULL_ONLY = tuple(line for line in (TOP / "tests/full-only.txt").read_text().splitlines() if line.startswith("test_"))
 SEED = int(os.environ.get("CAIRN_SEED", "20261123"))
 
-FILES = 300 if QUICK else 3000
-FILES_BYTES = (50 if QUICK else 500) << 20
-LARGE_BYTES = (150 << 20) + 12345 if QUICK else int(2.1 * (1 << 30)) + 12345
+FILES = 3000
+FILES_BYTES = 500 << 20
+LARGE_BYTES = int(2.1 * (1 << 30)) + 12345
 
 KEY_NAMES = ["key1", "key2"]
 ODD_NAMES = [
@@ -166,7 +168,7 @@ class Cluster:
 @pytest.fixture(scope="session")
 def base():
     """A folder on a real file system, removed at the end."""
-    folder = pathlib.Path(tempfile.mkdtemp(prefix="cairn-clients-", dir=os.environ.get("CAIRN_TEST_DIR")))
+    folder = pathlib.Path(tempfile.mkdtemp(prefix="cairn-clients-"))
     yield folder
     shutil.rmtree(folder, ignore_errors=True)
 
@@ -175,20 +177,53 @@ def base():
 PLAIN_HTTP = {"test_boto3.py", "test_programs.py", "test_signing.py"}
 
 
+def pytest_ignore_collect(collection_path):
+    """The short list lacks the clients that these files import."""
+    return (SHORT and collection_path.name in FULL_ONLY) or None
+
+
+def pytest_sessionstart():
+    for line in FULL_ONLY:
+        file, _, test = line.partition("::")
+        path = pathlib.Path(__file__).with_name(file)
+        if not path.exists() or f"def {test}" not in path.read_text():
+            raise pytest.UsageError(f"tests/full-only.txt names {line}, and there is no such test")
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport():
+    return without_skip((yield))
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_make_collect_report():
+    return without_skip((yield))
+
+
+def without_skip(report):
+    """No test passes by doing nothing: one that lacks something fails, and says what."""
+    if report.skipped:
+        report.outcome, report.longrepr = "failed", f"tests may not be skipped or expected to fail: {report.longrepr}"
+        vars(report).pop("wasxfail", None)
+    return report
+
+
 def pytest_collection_modifyitems(config, items):
-    """Everything over https, and over http what differs there or has chosen that scheme."""
+    """The full list: everything over https, and over http what differs there or has chosen that scheme."""
 
     def is_wanted(item):
+        if SHORT:
+            return not f"{item.path.name}::{item.name}".startswith(FULL_ONLY)
         scheme = item.callspec.params.get("cluster") if hasattr(item, "callspec") else None
         is_http_only = any(mark.args[0] == "cluster" for mark in item.iter_markers("parametrize"))
-        return QUICK or scheme != "http" or is_http_only or item.path.name in PLAIN_HTTP
+        return scheme != "http" or is_http_only or item.path.name in PLAIN_HTTP
 
     left_out = [item for item in items if not is_wanted(item)]
     config.hook.pytest_deselected(items=left_out)
     items[:] = [item for item in items if is_wanted(item)]
 
 
-@pytest.fixture(scope="session", params=["http"] if QUICK else ["http", "https"])
+@pytest.fixture(scope="session", params=["http"] if SHORT else ["http", "https"])
 def cluster(base, request):
     """One cluster of each scheme for the flows that do not need an empty one."""
     tls = ["--tls"] if request.param == "https" else []

@@ -89,8 +89,8 @@ def test_aws_cli_2_copies_syncs_presigns_and_speaks_to_the_api(cluster, bucket, 
     assert aws("s3", "ls", "--recursive", f"s3://{bucket}/").count("\n") == 5
 
 
-@pytest.mark.skipif(not os.access("/dev/fuse", os.W_OK), reason="this machine lets nobody mount by FUSE")
 def test_s3fs_mounts_a_bucket(cluster, bucket, tmp_path):
+    assert os.access("/dev/fuse", os.W_OK), "this needs /dev/fuse, to mount a bucket"
     password = tmp_path / "password"
     password.write_text(f"{cluster.access}:{cluster.secret}\n")
     password.chmod(0o600)

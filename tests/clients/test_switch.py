@@ -10,7 +10,7 @@ import pytest
 from botocore.config import Config
 from botocore.exceptions import ClientError
 
-from conftest import QUICK, Cluster, import_bucket
+from conftest import SHORT, Cluster, import_bucket
 
 PART = 5 << 20
 
@@ -192,7 +192,7 @@ class Application:
 
 
 def test_an_application_works_through_the_switch_while_the_import_goes_on(stores):
-    steps = 150 if QUICK else 1000
+    steps = 150 if SHORT else 1000
     before = Application(stores[0], {}, 7)
     old = before.s3
     old.create_bucket(Bucket="moving")

@@ -117,10 +117,9 @@ fn script() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../scripts/cluster")
 }
 
-/// A new folder for the data of a test, below `CAIRN_TEST_DIR` or the system's temporary folder.
+/// A new folder for the data of a test, in the system's temporary folder.
 pub fn new_folder() -> Result<PathBuf> {
-    let base = std::env::var_os("CAIRN_TEST_DIR").map_or_else(std::env::temp_dir, PathBuf::from);
-    let folder = base.join(format!("cairn-test-{:08x}", OsRandom.number() as u32));
+    let folder = std::env::temp_dir().join(format!("cairn-test-{:08x}", OsRandom.number() as u32));
     std::fs::create_dir_all(&folder).with_context(|| format!("making {}", folder.display()))?;
     Ok(folder)
 }
@@ -187,6 +186,7 @@ impl Cluster {
             options.push("--tls".to_owned());
         }
         if cluster.plan.netns {
+            crate::settings::need_root("network namespaces")?;
             options.push("--netns".to_owned());
         }
         if !cluster.plan.config.is_empty() {
@@ -397,6 +397,18 @@ impl Cluster {
         Ok(complaints)
     }
 
+    /// Prints the end of every log: the folder of a test that failed does not outlast `scripts/test`.
+    fn print_logs(&self) {
+        const LINES: usize = 30;
+        for process in self.processes().unwrap_or_default() {
+            let path = self.folder.join(&process.name).join("log");
+            let log = std::fs::read(&path).unwrap_or_default();
+            let log = String::from_utf8_lossy(&log);
+            let lines: Vec<&str> = log.lines().collect();
+            println!("--- the end of {}\n{}", path.display(), lines[lines.len().saturating_sub(LINES)..].join("\n"));
+        }
+    }
+
     fn script(&self, verb: &str) -> Command {
         let mut command = Command::new(script());
         command.arg(verb).arg(&self.folder).env("CAIRN_BIN", &self.program).stdin(Stdio::null());
@@ -430,11 +442,11 @@ impl Drop for Cluster {
         if !self.folder.join("cluster.env").exists() {
             return;
         }
-        if std::thread::panicking() {
-            println!("data and logs are in {}", self.folder.display());
-        }
         // A seeded bug is there to be caught, and nobody looks for its cause.
         let wipe = self.plan.bug.map(|_| "--wipe".to_owned());
+        if wipe.is_none() {
+            self.print_logs();
+        }
         if let Err(error) = self.run("down", wipe.as_slice()) {
             println!("{error:#}");
         }

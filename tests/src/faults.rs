@@ -63,7 +63,7 @@ fn run(program: &str, arguments: &[&OsStr]) -> Result<()> {
 
 /// Whether this machine can have loop disks; an error that says what is missing if not.
 pub fn loop_disks_work() -> Result<()> {
-    ensure!(rustix::process::geteuid().is_root(), "power cuts need root, for loop devices");
+    crate::settings::need_root("loop devices")?;
     ensure!(Path::new("/dev/loop-control").exists(), "power cuts need /dev/loop-control");
     Ok(())
 }
@@ -299,8 +299,9 @@ impl Drop for SmallTmpfs {
 
 /// Writes back and drops the page cache, so that the next read comes from the disk. Needs root.
 pub fn drop_caches() -> Result<()> {
+    crate::settings::need_root("empty page caches")?;
     run("sync", &[])?;
-    std::fs::write("/proc/sys/vm/drop_caches", "3").context("dropping the page cache needs root")
+    std::fs::write("/proc/sys/vm/drop_caches", "3").context("dropping the page cache")
 }
 
 /// Where bytes were found on a disk.
@@ -351,6 +352,12 @@ fn files(folder: &Path) -> Result<Vec<PathBuf>> {
     Ok(found)
 }
 
+/// Writes a file back and drops its pages from the cache, so that the next read finds the damage on the disk.
+fn evict(file: &File) -> Result<()> {
+    file.sync_all()?;
+    Ok(rustix::fs::fadvise(file, 0, None, rustix::fs::Advice::DontNeed)?)
+}
+
 impl BytePosition {
     /// Turns one bit over.
     pub fn flip_bit(&self) -> Result<()> {
@@ -358,21 +365,21 @@ impl BytePosition {
         let mut byte = [0];
         file.read_exact_at(&mut byte, self.offset)?;
         file.write_all_at(&[byte[0] ^ 0x10], self.offset)?;
-        Ok(file.sync_all()?)
+        evict(&file)
     }
 
     /// Cuts the file off here.
     pub fn cut(&self) -> Result<()> {
         let file = OpenOptions::new().write(true).open(&self.file)?;
         file.set_len(self.offset)?;
-        Ok(file.sync_all()?)
+        evict(&file)
     }
 
     /// Puts `bytes` here: a write that went to the wrong place.
     pub fn overwrite(&self, bytes: &[u8]) -> Result<()> {
         let file = OpenOptions::new().write(true).open(&self.file)?;
         file.write_all_at(bytes, self.offset)?;
-        Ok(file.sync_all()?)
+        evict(&file)
     }
 }
 

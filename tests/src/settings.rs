@@ -1,15 +1,15 @@
 //! What the scripts tell the suites through the environment.
 
-use anyhow::{Context as _, Result};
-use std::io::Write as _;
-use std::path::PathBuf;
+use anyhow::{Context as _, Result, ensure};
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
 
 /// How much a suite does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effort {
-    /// `scripts/test --quick`.
-    Quick,
     /// `scripts/test`, and CI.
+    Short,
+    /// `scripts/test --full`.
     Full,
     /// A round of `scripts/nightly`.
     Campaign,
@@ -17,18 +17,18 @@ pub enum Effort {
 
 /// How much is asked for.
 pub fn effort() -> Effort {
-    let set = |name| std::env::var_os(name).is_some_and(|value| !value.is_empty());
-    match (set("CAIRN_CAMPAIGN"), set("CAIRN_QUICK")) {
+    let set = |name| variable(name).is_some();
+    match (set("CAIRN_CAMPAIGN"), set("CAIRN_SHORT")) {
         (true, _) => Effort::Campaign,
-        (_, true) => Effort::Quick,
+        (_, true) => Effort::Short,
         _ => Effort::Full,
     }
 }
 
 /// One of three numbers, by effort.
-pub fn by_effort<T>(quick: T, full: T, campaign: T) -> T {
+pub fn by_effort<T>(short: T, full: T, campaign: T) -> T {
     match effort() {
-        Effort::Quick => quick,
+        Effort::Short => short,
         Effort::Full => full,
         Effort::Campaign => campaign,
     }
@@ -43,39 +43,47 @@ pub fn seed() -> u64 {
     seed
 }
 
+/// An error in the short list of tests, which must pass without root, also where it happens to have it.
+pub fn need_root(purpose: &str) -> Result<()> {
+    ensure!(effort() != Effort::Short, "{purpose} need root: name this test in tests/full-only.txt");
+    ensure!(rustix::process::geteuid().is_root(), "{purpose} need root");
+    Ok(())
+}
+
 /// The program under test: `CAIRN_BIN`, or the one that cargo built beside this test.
 pub fn program() -> Result<PathBuf> {
-    find("CAIRN_BIN", "cairn", "cargo build --release --package cairn")
+    if let Some(path) = variable("CAIRN_BIN") {
+        return existing(Path::new(&path));
+    }
+    // target/PROFILE/deps/system-HASH
+    let own = std::env::current_exe().context("where this test is")?;
+    existing(&own.parent().and_then(Path::parent).context("the target folder")?.join("cairn"))
 }
 
-/// The program with seeded bugs: `CAIRN_SEEDED_BIN`, or the copy that `scripts/test` keeps.
+/// The program with seeded bugs: `CAIRN_SEEDED_BIN`.
 pub fn seeded_program() -> Result<PathBuf> {
-    find("CAIRN_SEEDED_BIN", "cairn-seeded", "scripts/test system")
+    of_the_full_list("CAIRN_SEEDED_BIN")
 }
 
-/// The program of the release before, if `CAIRN_EARLIER_BIN` names it: `scripts/nightly` builds it.
-pub fn earlier_program() -> Option<PathBuf> {
-    std::env::var_os("CAIRN_EARLIER_BIN").filter(|path| !path.is_empty()).map(PathBuf::from)
+/// The program of a release such as `0.2.0`: `CAIRN_RELEASE_0_2_0`.
+pub fn release_program(version: &str) -> Result<PathBuf> {
+    of_the_full_list(&format!("CAIRN_RELEASE_{}", version.replace('.', "_")))
 }
 
-fn find(variable: &str, name: &str, advice: &str) -> Result<PathBuf> {
-    let path = match std::env::var_os(variable).filter(|path| !path.is_empty()) {
-        Some(path) => PathBuf::from(path),
-        None => {
-            // target/release/deps/SUITE-HASH
-            let own = std::env::current_exe().context("where this test is")?;
-            let folder = own.parent().and_then(std::path::Path::parent).context("the target folder")?;
-            folder.join(name)
-        }
-    };
-    let path = path.canonicalize().with_context(|| format!("no program {}; make it: {advice}", path.display()))?;
-    Ok(path)
+/// The program of the newest release: `CAIRN_RELEASE_LAST`.
+pub fn last_release_program() -> Result<PathBuf> {
+    release_program("LAST")
 }
 
-/// Tells a campaign what was done: rounds, operations. For the ledger of `scripts/nightly`.
-pub fn report(rounds: u64, operations: u64) -> Result<()> {
-    let Some(path) = std::env::var_os("CAIRN_REPORT") else { return Ok(()) };
-    let mut file = std::fs::OpenOptions::new().create(true).append(true).open(path)?;
-    writeln!(file, "{rounds} {operations}")?;
-    Ok(())
+fn of_the_full_list(name: &str) -> Result<PathBuf> {
+    let advice = "`scripts/test --full` builds that program; a test that needs it is named in tests/full-only.txt";
+    existing(Path::new(&variable(name).with_context(|| format!("{name} is not set: {advice}"))?))
+}
+
+fn existing(path: &Path) -> Result<PathBuf> {
+    path.canonicalize().with_context(|| format!("there is no program {}; scripts/test builds it", path.display()))
+}
+
+fn variable(name: &str) -> Option<OsString> {
+    std::env::var_os(name).filter(|value| !value.is_empty())
 }

@@ -12,6 +12,8 @@ use cairn_common::wire::master::{ListAfter, ListRequest};
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
@@ -19,6 +21,10 @@ use tokio_util::sync::CancellationToken;
 pub const BUCKET: &str = "load";
 /// Reads at once when everything is read back.
 const READERS: usize = 8;
+/// Writes that every load makes at least, however slow the machine is.
+const WRITES_MIN: u64 = 60;
+/// After this time without one acknowledged write, a load that is waited for has failed.
+const STALLED: Duration = Duration::from_secs(120);
 
 /// What a load does.
 #[derive(Clone, Debug)]
@@ -37,6 +43,8 @@ pub struct LoadOptions {
 pub struct Load {
     stop: CancellationToken,
     workers: JoinSet<Result<u64>>,
+    /// Writes and removals that were acknowledged.
+    writes: watch::Sender<u64>,
 }
 
 impl Load {
@@ -44,6 +52,7 @@ impl Load {
     pub fn start(client: &Client, oracle: &Arc<Oracle>, options: &LoadOptions) -> Load {
         let stop = CancellationToken::new();
         let mut workers = JoinSet::new();
+        let writes = watch::Sender::new(0);
         for number in 0..options.workers {
             let name = format!("{}/w{number}", options.name);
             let worker = WorkloadWorker {
@@ -53,14 +62,40 @@ impl Load {
                 name,
                 made: 0,
                 strict: options.strict,
+                writes: writes.clone(),
             };
             workers.spawn(worker.run(stop.clone()));
         }
-        Load { stop, workers }
+        Load { stop, workers, writes }
     }
 
-    /// Lets every worker finish what it is doing; the number of operations, or the first broken promise.
+    /// Waits until so many more writes and removals are acknowledged; an error is the first broken promise.
+    pub async fn advance(&mut self, writes: u64) -> Result<()> {
+        let wanted = *self.writes.borrow() + writes;
+        self.reach(wanted).await
+    }
+
+    async fn reach(&mut self, writes: u64) -> Result<()> {
+        let mut counter = self.writes.subscribe();
+        while *counter.borrow_and_update() < writes {
+            tokio::select! {
+                biased;
+                Some(worker) = self.workers.join_next() => {
+                    worker.context("a worker panicked")??;
+                    bail!("a worker ended that nobody had stopped");
+                }
+                changed = tokio::time::timeout(STALLED, counter.changed()) => {
+                    changed.with_context(|| format!("no write was acknowledged for {STALLED:?}"))??;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Goes on until the load has made enough writes to mean something, and lets every worker finish what it is doing; the number of
+    /// operations, or the first broken promise.
     pub async fn finish(mut self) -> Result<u64> {
+        self.reach(WRITES_MIN).await?;
         self.stop.cancel();
         let mut operations = 0;
         while let Some(worker) = self.workers.join_next().await {
@@ -92,6 +127,7 @@ struct WorkloadWorker {
     name: String,
     made: u64,
     strict: bool,
+    writes: watch::Sender<u64>,
 }
 
 impl WorkloadWorker {
@@ -127,7 +163,7 @@ impl WorkloadWorker {
         match result {
             Ok(committed) => {
                 ensure!(committed.length == body.length, "{key}: acknowledged with {} bytes", committed.length);
-                self.oracle.acknowledge(key);
+                self.acknowledge(key);
             }
             Err(error) => {
                 self.settle(key, error.kind());
@@ -143,7 +179,7 @@ impl WorkloadWorker {
         match self.client.delete(&BucketName::new(BUCKET)?, files).await {
             Ok(results) => {
                 ensure!(matches!(results[..], [DeleteOutcome::Removed | DeleteOutcome::Absent]), "{key}: {results:?}");
-                self.oracle.acknowledge(key);
+                self.acknowledge(key);
             }
             Err(error) => {
                 self.settle(key, error.kind());
@@ -151,6 +187,11 @@ impl WorkloadWorker {
             }
         }
         Ok(())
+    }
+
+    fn acknowledge(&self, key: &str) {
+        self.oracle.acknowledge(key);
+        self.writes.send_modify(|writes| *writes += 1);
     }
 
     fn settle(&self, key: &str, kind: ErrorKind) {

@@ -435,7 +435,7 @@ fn profiles_are_written_down_used_and_removed_and_never_show_a_secret() {
 }
 
 #[test]
-fn bytes_flow_no_faster_than_they_may_and_calls_are_shown_without_secrets() {
+fn bytes_flow_no_faster_than_they_may() {
     let cluster = one_node();
     let folder = new_folder().unwrap();
     let file = write(&folder.join("f"), TestBody { seed: 1, length: 1 << 20 });
@@ -449,6 +449,17 @@ fn bytes_flow_no_faster_than_they_may_and_calls_are_shown_without_secrets() {
     assert!(seconds(&[&slowly[..], &["put", text(&file), "cairn://abc/f"]].concat()) > 1.9);
     assert!(seconds(&[&slowly[..], &["get", "cairn://abc/f", text(&folder.join("out"))]].concat()) > 1.9);
     assert_eq!(exit(&cluster, &["--limit-rate", "0", "ls"]).0, Some(2));
+    std::fs::remove_dir_all(folder).unwrap();
+    cluster.wipe().unwrap();
+}
+
+#[test]
+fn progress_and_calls_are_shown_without_secrets() {
+    let cluster = one_node();
+    let folder = new_folder().unwrap();
+    let file = write(&folder.join("f"), TestBody { seed: 1, length: 1 << 20 });
+    cluster.cli_json(&["mb", "abc"]).unwrap();
+    cluster.cli_json(&["put", text(&file), "cairn://abc/f"]).unwrap();
     let shown = exit(&cluster, &["--progress", "json", "get", "cairn://abc/f", text(&folder.join("shown"))]).1;
     let last: Value = serde_json::from_str(shown.lines().last().unwrap()).unwrap();
     assert_eq!((&last["type"], &last["bytes"], &last["files"]), (&"progress".into(), &(1 << 20).into(), &1.into()));

@@ -1,6 +1,6 @@
 //! The system suites, a module each, in one program: linking each by itself took longer than some of them run.
 //!
-//! `scripts/test system` runs them; one alone: `scripts/cargo test --release --workspace --test system -- power:: --test-threads=1`.
+//! `scripts/test system` runs all that tests/full-only.txt does not name, and `scripts/test --full system` all; one alone: `scripts/test kills`.
 
 // Helpers of tests are tests: what fails in them fails the test.
 #![allow(clippy::unwrap_used)]
@@ -12,6 +12,7 @@ mod bucket_logs;
 mod chaos;
 mod cli;
 mod cluster;
+mod contain;
 mod costs;
 mod direct;
 mod disks;

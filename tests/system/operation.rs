@@ -83,7 +83,7 @@ fn a_node_is_ready_while_a_majority_of_masters_answers_it() {
     cluster.kill("node-2", "KILL").unwrap();
     cluster.kill_all(&own).unwrap();
     assert!(!cluster.comes_up_within("node-1", 3).unwrap());
-    assert!(says(&doors[1..], "starting"));
+    soon("it does not say that it is starting", || says(&doors[1..], "starting"));
     cluster.start_process("node-3").unwrap();
     soon("it does not start", || is_ready(&doors));
     cluster.wipe().unwrap();
@@ -131,36 +131,43 @@ fn gateways_that_were_removed_are_not_ready_and_stopped_ones_are_not_called_live
     cluster.wipe().unwrap();
 }
 
+fn terminate(cluster: &Cluster) {
+    let process = cluster.processes().unwrap().remove(0);
+    kill_process(Pid::from_raw(process.pid.unwrap().cast_signed()).unwrap(), Signal::TERM).unwrap();
+}
+
+fn is_gone(cluster: &Cluster) -> bool {
+    cluster.processes().unwrap()[0].pid.is_none()
+}
+
+#[test]
+fn a_node_that_stops_says_so_and_serves_until_a_second_signal() {
+    // Far longer than the test waits for anything.
+    let cluster = Cluster::start(Plan { config: "shutdown-delay = 300\n", ..Plan::new(Shape::Nodes(1)) }).unwrap();
+    let doors = doors(&cluster, "node-1");
+    assert!(is_ready(&doors));
+    terminate(&cluster);
+    soon("it does not say that it is stopping", || says(&doors, "stopping"));
+    for _ in 0..20 {
+        assert_eq!(ask(&cluster.api, "/v1/buckets", Some(&cluster.key)).0, 200);
+    }
+    terminate(&cluster);
+    soon("the second signal does not end it", || is_gone(&cluster));
+    cluster.wipe().unwrap();
+}
+
 #[test]
 fn a_node_that_stops_serves_until_load_balancers_have_noticed() {
     let delay = Duration::from_secs(3);
     let cluster = Cluster::start(Plan { config: "shutdown-delay = 3\n", ..Plan::new(Shape::Nodes(1)) }).unwrap();
-    let doors = doors(&cluster, "node-1");
-    let terminate = || {
-        let process = cluster.processes().unwrap().remove(0);
-        kill_process(Pid::from_raw(process.pid.unwrap().cast_signed()).unwrap(), Signal::TERM).unwrap();
-    };
-    let is_gone = || cluster.processes().unwrap()[0].pid.is_none();
-
-    assert!(is_ready(&doors));
     let elapsed = stopwatch();
-    terminate();
-    soon("it does not say that it is stopping", || says(&doors, "stopping"));
+    terminate(&cluster);
     while elapsed() < delay - Duration::from_secs(1) {
         assert_eq!(ask(&cluster.api, "/v1/buckets", Some(&cluster.key)).0, 200);
         std::thread::sleep(Duration::from_millis(100));
     }
-    soon("it does not end", is_gone);
+    soon("it does not end", || is_gone(&cluster));
     assert!(elapsed() >= delay);
-
-    cluster.start_process("node-1").unwrap();
-    assert!(is_ready(&doors));
-    let elapsed = stopwatch();
-    terminate();
-    soon("it does not say that it is stopping", || says(&doors, "stopping"));
-    terminate();
-    soon("it does not end", is_gone);
-    assert!(elapsed() < delay, "the second signal did not end it at once");
     cluster.wipe().unwrap();
 }
 

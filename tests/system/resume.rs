@@ -3,7 +3,7 @@
 
 use cairn_tests::cluster::{Cluster, Plan, Shape, new_folder};
 use cairn_tests::content::TestBody;
-use cairn_tests::faults::{drop_caches, find_one};
+use cairn_tests::faults::find_one;
 use std::path::Path;
 use std::time::Duration;
 
@@ -91,7 +91,6 @@ fn an_upload_of_the_same_file_heals_what_a_reader_found_damaged() {
     cluster.cli_json(&["put", text(&file), "cairn://abc/f"]).unwrap();
     let disk = cluster.disks("node-1").remove(0);
     find_one(&disk, &bytes[9 << 20..(9 << 20) + 64]).unwrap().flip_bit().unwrap();
-    drop_caches().unwrap();
     let get = || cluster.cli(&["get", "cairn://abc/f", text(&got)]).unwrap().status;
     assert!(!get().success(), "damaged bytes were handed out");
     let before = cluster.counted("cairn_chunk_bytes_put_total").unwrap();

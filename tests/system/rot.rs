@@ -1,13 +1,11 @@
 //! Stored bytes that go bad.
 
-use cairn_tests::settings::report;
 use cairn_tests::suites::rot::{Damage, all_copies, restart_after_rot, some_copies, upload_heals};
 use cairn_tests::suites::thin_disk;
 
 #[test]
 fn a_flipped_bit_on_one_copy_is_read_around_and_counted() {
     some_copies(None, Damage::Flip, 1).unwrap();
-    report(1, 1).unwrap();
 }
 
 #[test]

@@ -15,7 +15,7 @@ fn a_server_leaves_no_core_dump_and_does_not_start_with_secrets_that_others_may_
     cluster.kill(&node.name, "TERM").unwrap();
     let secret = cluster.folder().join(&node.name).join("node.json");
     std::fs::set_permissions(&secret, Permissions::from_mode(0o644)).unwrap();
-    assert!(!cluster.comes_up_within(&node.name, 5).unwrap());
+    assert!(!cluster.comes_up_within(&node.name, 60).unwrap());
     let log = std::fs::read_to_string(cluster.folder().join(&node.name).join("log")).unwrap();
     assert!(log.contains(&format!("chmod 600 {}", secret.display())), "{log}");
     std::fs::set_permissions(&secret, Permissions::from_mode(0o600)).unwrap();

@@ -8,7 +8,12 @@ use std::process::Command;
 /// Every file of the project, as git knows them.
 fn files() -> Vec<PathBuf> {
     let top = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
-    let output = Command::new("git").arg("-C").arg(top).args(["ls-files", "-z"]).output().unwrap();
+    let output = Command::new("git")
+        .arg("-C")
+        .arg(top)
+        .args(["ls-files", "-z", "--cached", "--others", "--exclude-standard"])
+        .output()
+        .unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let names = String::from_utf8(output.stdout).unwrap();
     let files = names.split('\0').filter(|name| !name.is_empty()).map(|name| top.join(name));
@@ -45,6 +50,82 @@ fn nothing_is_left_for_later() {
     for (path, text) in sources() {
         for mark in marks {
             assert!(!text.contains(mark), "{} has {mark}", path.display());
+        }
+    }
+}
+
+/// A file that no module declares is never compiled, and its tests pass by not existing.
+#[test]
+fn every_rust_file_is_compiled() {
+    let sources = sources();
+    let read = |path: PathBuf| std::fs::read_to_string(path).unwrap_or_default();
+    let declares = |text: &str, name: &str| {
+        text.lines().any(|line| line.ends_with(&format!("mod {name};")) && !line.contains("//"))
+    };
+    let is_compiled = |path: &Path| {
+        let package = path.ancestors().find(|directory| directory.join("Cargo.toml").exists()).unwrap();
+        let inside = path.strip_prefix(package).unwrap();
+        let is_found_by_cargo = matches!(
+            inside.iter().map(|part| part.to_str().unwrap()).collect::<Vec<_>>()[..],
+            ["build.rs"]
+                | ["src", "lib.rs" | "main.rs"]
+                | ["benches" | "examples" | "tests", _]
+                | ["benches" | "examples" | "tests", _, "main.rs"]
+        );
+        let module = if path.ends_with("mod.rs") { path.parent().unwrap() } else { path };
+        let name = module.file_stem().unwrap().to_str().unwrap();
+        is_found_by_cargo
+            || read(package.join("Cargo.toml")).contains(&format!("path = {inside:?}"))
+            || ["mod.rs", "lib.rs", "main.rs"].iter().any(|parent| declares(&read(module.with_file_name(parent)), name))
+    };
+    let forgotten: Vec<_> = sources.iter().map(|(path, _)| path).filter(|path| !is_compiled(path)).collect();
+    assert!(forgotten.is_empty(), "declare these in their parent module, or as targets in Cargo.toml: {forgotten:#?}");
+}
+
+/// scripts/test runs what `cargo test` does, and this program by its name.
+#[test]
+fn cargo_runs_every_test_target_but_this_one() {
+    let manifests =
+        files().into_iter().filter(|path| path.ends_with("Cargo.toml") && !path.ends_with("fuzz/Cargo.toml"));
+    let mut left_out = Vec::new();
+    for manifest in manifests {
+        let text = std::fs::read_to_string(manifest).unwrap();
+        let tests = text.split("\n[").filter(|table| table.starts_with("[test]]") && table.contains("\ntest = false"));
+        left_out.extend(tests.map(|table| table.lines().find(|line| line.starts_with("name")).unwrap().to_owned()));
+    }
+    assert_eq!(left_out, ["name = \"system\""]);
+}
+
+#[test]
+fn pytest_finds_every_python_test() {
+    let is_found = |path: &Path| {
+        path.parent().unwrap().ends_with("tests/clients")
+            && path.file_name().unwrap().to_str().unwrap().starts_with("test_")
+    };
+    for path in files().into_iter().filter(|path| path.extension().is_some_and(|extension| extension == "py")) {
+        let has_tests = std::fs::read_to_string(&path).unwrap().lines().any(|line| line.starts_with("def test_"));
+        assert!(!has_tests || is_found(&path), "nothing runs {}: name it tests/clients/test_NAME.py", path.display());
+    }
+}
+
+#[test]
+fn every_promise_has_tests_in_the_short_list() {
+    let (sources, files) = (sources(), files());
+    let read = |name: &str| std::fs::read_to_string(files.iter().find(|path| path.ends_with(name)).unwrap()).unwrap();
+    let (promises, table, full_only) =
+        (read("docs/semantics.md"), read("docs/invariants.md"), read("tests/full-only.txt"));
+    let promises: Vec<_> = promises.lines().filter_map(|line| line.strip_prefix("**P")?.split(' ').next()).collect();
+    assert!(promises.len() >= 7, "{promises:?}");
+    for number in promises {
+        let row = table.lines().find(|line| line.starts_with(&format!("| P{number} ")));
+        let cell = row.and_then(|row| row.split('|').nth(2)).unwrap_or_default();
+        let tests: Vec<&str> = cell.split('`').skip(1).step_by(2).collect();
+        assert!(!tests.is_empty(), "docs/invariants.md names no test of P{number}");
+        for test in tests {
+            let function = format!("fn {}()", test.rsplit("::").next().unwrap());
+            assert!(sources.iter().any(|(_, text)| text.contains(&function)), "P{number}: there is no test {test}");
+            let is_left_out = full_only.lines().any(|line| !line.is_empty() && test.starts_with(line));
+            assert!(!is_left_out, "P{number}: tests/full-only.txt takes {test} out of the short list");
         }
     }
 }

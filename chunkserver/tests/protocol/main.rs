@@ -65,11 +65,17 @@ fn two_clients_and_two_changes_of_the_ring_lose_and_leak_nothing() {
 #[test]
 fn a_crash_loses_and_leaks_nothing() {
     all_is_well(Bounds { crashes: 1, ..changes(1) }, 100_000);
+    if is_campaign() {
+        all_is_well(Bounds { clients: 2, windows: 1, crashes: 1, ..changes(2) }, 5_000_000);
+    }
 }
 
 #[test]
 fn rot_before_an_upload_loses_and_leaks_nothing() {
     all_is_well(Bounds { rots: 1, ..changes(1) }, 100_000);
+    if is_campaign() {
+        all_is_well(Bounds { clients: 2, windows: 1, rots: 1, ..changes(2) }, 2_500_000);
+    }
 }
 
 #[test]
@@ -128,12 +134,4 @@ fn two_nodes_never_drop_on_each_others_word() {
     is_well_without(&[Rule::TouchAtConfirmation], bounds);
     is_noticed(&[Rule::TouchAtConfirmation, Rule::OwnersEpoch], NOTHING_LOST, bounds);
     is_noticed(&[Rule::TouchAtConfirmation, Rule::OwnEpoch], NOTHING_LOST, bounds);
-}
-
-#[test]
-fn a_campaign_searches_further() {
-    if is_campaign() {
-        all_is_well(Bounds { clients: 2, windows: 1, crashes: 1, ..changes(2) }, 5_000_000);
-        all_is_well(Bounds { clients: 2, windows: 1, rots: 1, ..changes(2) }, 2_500_000);
-    }
 }

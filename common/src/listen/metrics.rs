@@ -72,8 +72,20 @@ async fn keep_up(handle: PrometheusHandle, pause: Duration) {
 mod tests {
     use super::*;
 
+    /// Memory is that of the whole process, so the test runs again in one that it shares with no other.
     #[tokio::test]
     async fn samples_do_not_pile_up_while_nobody_reads_them() {
+        const ALONE: &str = "CAIRN_TEST_ALONE";
+        if std::env::var_os(ALONE).is_some() {
+            return record_without_reading().await;
+        }
+        let mut command = std::process::Command::new(std::env::current_exe().unwrap());
+        let output = command.arg("samples_do_not_pile_up").env(ALONE, "1").output().unwrap();
+        let told = String::from_utf8_lossy(&output.stdout);
+        assert!(output.status.success() && told.contains(" 1 passed"), "{told}");
+    }
+
+    async fn record_without_reading() {
         let recorder = PrometheusBuilder::new().build_recorder();
         let pause = Duration::from_millis(1);
         tokio::spawn(keep_up(recorder.handle(), pause));

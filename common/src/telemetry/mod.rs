@@ -169,6 +169,7 @@ pub const METRICS: &[Metric] = {
         row("cairn_master_log_entries_total", COUNTER, &[], "Log entries written"),
         row("cairn_master_log_syncs_total", COUNTER, &[], "fdatasyncs of the log"),
         row("cairn_master_elections_won_total", COUNTER, &[], "Elections that this master won"),
+        row("cairn_master_state_comparisons_total", COUNTER, &[], "Comparisons of this master's state with those of other masters"),
         row("cairn_master_webhook_events_total", COUNTER, &["webhook"], "Events delivered to a webhook"),
         row("cairn_master_webhook_failures_total", COUNTER, &["webhook"], "Calls of a webhook that failed and are repeated"),
         row("cairn_master_webhook_losses_total", COUNTER, &["webhook"], "How often events were forgotten before a webhook took them"),

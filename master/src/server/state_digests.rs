@@ -157,6 +157,7 @@ pub(crate) async fn run(server: Weak<MasterServer>) {
             Some(defeat) => give_way(&server, defeat.place, &checkpoints),
             None => act_on(&server, judge(&server.checkpoints(), &checkpoints, quorum), &mut defeat),
         }
+        metrics::counter!("cairn_master_state_comparisons_total").increment(u64::from(!checkpoints.is_empty()));
         pause = if server.time.is_agreed() && !server.checkpoints.is_outvoted() { PAUSE } else { PAUSE_FIRST };
     }
 }

@@ -8,6 +8,7 @@ use cairn_common::listen::{FrameService, ListenOptions, Listener, Shutdown, fram
 use cairn_common::membership::Roles;
 use cairn_common::name::FilePath;
 use cairn_common::seam::{Clock, OsRandom, SystemClock};
+use cairn_common::wire::command::Command;
 use cairn_common::wire::master::{Caller, MasterError, MasterReply, MasterRequest};
 use cairn_master::{MasterConfig, MasterFrames, MasterSeams, MasterServer, StartError};
 use futures::future::BoxFuture;
@@ -19,6 +20,7 @@ use std::time::Duration;
 pub(super) struct Member {
     pub(super) server: Arc<MasterServer>,
     pub(super) shutdown: Shutdown,
+    address: String,
 }
 
 pub(super) async fn bind() -> (Listener, String) {
@@ -34,9 +36,9 @@ pub(super) fn serve(server: &Arc<MasterServer>, listener: Listener) -> Member {
         clock: Arc::new(SystemClock::new()),
         random: Arc::new(OsRandom),
     };
-    let shutdown = Shutdown::new();
+    let (shutdown, address) = (Shutdown::new(), listener.base_url().unwrap());
     tokio::spawn(listener.serve(frames_route(service), shutdown.clone(), Duration::ZERO));
-    Member { server: Arc::clone(server), shutdown }
+    Member { server: Arc::clone(server), shutdown, address }
 }
 
 pub(super) async fn add_member(first: &MasterServer, folder: &Path, node: u32) -> Member {
@@ -74,6 +76,21 @@ pub(super) async fn until(what: &str, mut done: impl FnMut() -> bool) {
             return;
         }
         assert!(tries < 3000, "waited too long until {what}");
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+}
+
+/// The first answer of a group, whose members are asked in turn while they say that they cannot serve now, as a client does.
+async fn served<T>(group: &[&Member], call: impl AsyncFn(&MasterServer) -> Result<T, MasterError>) -> T {
+    let mut tries = 0;
+    loop {
+        match call(&group[tries % group.len()].server).await {
+            Ok(answer) => return answer,
+            Err(MasterError::NotLeader { .. } | MasterError::Unavailable(_) | MasterError::Unknown) if tries < 3000 => {
+            }
+            Err(error) => panic!("after {tries} tries: {error}"),
+        }
+        tries += 1;
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
@@ -181,29 +198,46 @@ async fn masters_join_get_votes_and_go_on_without_their_leader() {
         until("a member has a vote", || !member.server.status().alone && member.server.status().applied > 50).await;
     }
     until("the group has three voters", || !first.server.status().alone).await;
-    talk.say(commit(&path(50), b"with three")).await.unwrap();
+    // From here on a stalled fsync can cause an election at any time, so no step counts on who leads.
+    let (session, sequence) = (talk.session, talk.sequence);
+    let write = async |group: &[&Member], step: u64, command: Command| {
+        let say = async |server: &MasterServer| {
+            Talk { server, caller: admin(), session, sequence: sequence + step }.repeat(command.clone()).await
+        };
+        served(group, say).await
+    };
+    let read_at = async |member: &Member, n: u32| {
+        served(&[member], async |server: &MasterServer| read(server, &admin(), &path(n)).await).await
+    };
+    let all = [&first, &second, &third];
+    write(&all, 1, commit(&path(50), b"with three")).await;
     // Any of them reads what was just acknowledged.
-    for member in [&first, &second, &third] {
-        assert_eq!(read(&member.server, &admin(), &path(50)).await.unwrap(), b"with three");
-        assert_eq!(read(&member.server, &admin(), &path(0)).await.unwrap(), b"before");
+    for member in all {
+        assert_eq!(read_at(member, 50).await, b"with three");
+        assert_eq!(read_at(member, 0).await, b"before");
     }
-    let refused = ask(&second.server, &admin(), MasterRequest::CreateJoinToken).await;
-    assert_eq!(refused, Err(MasterError::NotLeader { leader: Some(address) }));
+    let names_the_leader = async |server: &MasterServer| {
+        let answer = ask(server, &admin(), MasterRequest::CreateJoinToken).await;
+        let leader = all.iter().find(|member| member.server.status().leading).map(|member| member.address.clone());
+        let is_named = leader.is_some() && answer == Err(MasterError::NotLeader { leader });
+        is_named.then_some(()).ok_or(MasterError::Unavailable(format!("the leader is not named: {answer:?}")))
+    };
+    served(&all, names_the_leader).await;
 
     // The session goes on with whoever leads next, and a retry is still answered once.
-    let last = talk.say(commit(&path(51), b"last")).await.unwrap();
-    first.shutdown.begin();
-    first.server.stop().await;
-    until("another member leads", || second.server.status().leading || third.server.status().leading).await;
-    let leader = if second.server.status().leading { &second } else { &third };
-    let mut talk = Talk { server: &leader.server, caller: admin(), session: talk.session, sequence: talk.sequence };
-    assert_eq!(talk.repeat(commit(&path(51), b"again")).await.unwrap(), last);
-    talk.say(commit(&path(52), b"after")).await.unwrap();
-    for member in [&second, &third] {
-        assert_eq!(read(&member.server, &admin(), &path(52)).await.unwrap(), b"after");
-        assert_eq!(read(&member.server, &admin(), &path(51)).await.unwrap(), b"last");
+    let last = write(&all, 2, commit(&path(51), b"last")).await;
+    let leader = || all.into_iter().find(|member| member.server.status().leading);
+    let leader = served(&all, async |_: &MasterServer| leader().ok_or(MasterError::NotLeader { leader: None })).await;
+    leader.shutdown.begin();
+    leader.server.stop().await;
+    let left: Vec<&Member> = all.into_iter().filter(|member| member.address != leader.address).collect();
+    assert_eq!(write(&left, 2, commit(&path(51), b"again")).await, last);
+    write(&left, 3, commit(&path(52), b"after")).await;
+    for member in &left {
+        assert_eq!(read_at(member, 52).await, b"after");
+        assert_eq!(read_at(member, 51).await, b"last");
     }
-    for member in [&second, &third] {
+    for member in left {
         member.shutdown.begin();
         member.server.stop().await;
     }

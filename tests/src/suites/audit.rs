@@ -4,7 +4,7 @@ use super::healing::audited;
 use super::{block_on, client_with_bucket, eventually, without_history};
 use crate::cluster::{Cluster, Plan, Shape};
 use crate::content::TestBody;
-use crate::faults::{drop_caches, find_one};
+use crate::faults::find_one;
 use crate::workload::{BUCKET, path};
 use anyhow::{Context as _, Result, ensure};
 use cairn_client::PutOptions;
@@ -43,7 +43,6 @@ pub fn tells_of_rot_and_leftovers() -> Result<()> {
         let (cluster, body) = started(None).await?;
         audited(&cluster).await?;
         find_one(&cluster.disks("chunkserver-2")[0], &body.bytes()[1_500_000..1_500_064])?.flip_bit()?;
-        drop_caches()?;
         let (code, lines) = audit(&cluster)?;
         let found = findings(&lines);
         ensure!(code == Some(9) && found.len() == 1, "exit code {code:?}: {lines:?}");

@@ -34,15 +34,15 @@ pub fn all_masters_wiped(seed: u64) -> Result<Restored> {
         let client = client_with_bucket(&cluster).await?;
         let oracle = Arc::new(Oracle::default());
         let load = |name: &str| LoadOptions { workers: 4, seed, name: name.to_owned(), strict: true };
-        let before = Load::start(&client, &oracle, &load("before"));
-        tokio::time::sleep(Duration::from_secs(3)).await;
+        let mut before = Load::start(&client, &oracle, &load("before"));
+        before.advance(100).await?;
         before.finish().await?;
         // Written while the backup is made and after it: may be lost, must not be in the way.
-        let during = Load::start(&client, &Arc::default(), &load("during"));
+        let mut during = Load::start(&client, &Arc::default(), &load("during"));
         let file = cluster.folder().join("backup");
         let told = cluster.cli_json(&["admin", "backup", &file.to_string_lossy()])?;
         let bytes = told.iter().find_map(|record| record["bytes"].as_u64()).context("admin backup tells no size")?;
-        tokio::time::sleep(Duration::from_secs(1)).await;
+        during.advance(20).await?;
         during.finish().await?;
         drop(client);
 
@@ -105,8 +105,8 @@ pub fn all_masters_wiped_and_no_backup_file(seed: u64) -> Result<u64> {
         let client = client_with_bucket(&cluster).await?;
         let oracle = Arc::new(Oracle::default());
         let options = LoadOptions { workers: 4, seed, name: "before".to_owned(), strict: true };
-        let load = Load::start(&client, &oracle, &options);
-        tokio::time::sleep(Duration::from_secs(2)).await;
+        let mut load = Load::start(&client, &oracle, &options);
+        load.advance(100).await?;
         load.finish().await?;
         // Two more, the second of which was begun after the last write.
         let enough = backups_kept(&cluster)? + 2;

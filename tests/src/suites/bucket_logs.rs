@@ -15,9 +15,9 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
 /// How long a line may take to be stored.
-const PATIENCE: Duration = Duration::from_secs(15);
-/// Longer than gateways take a bucket to be as it was.
-const IN_FORCE: Duration = Duration::from_millis(1_500);
+const PATIENCE: Duration = Duration::from_secs(60);
+/// The name of a file that is requested until the gateway logs requests.
+const PROBE: u32 = u32::MAX;
 
 /// Sends requests to both APIs, ends the server at once after the last ones, and starts it again. Returns how many requests were found.
 pub fn requests_are_found_once(requests: u32) -> Result<usize> {
@@ -36,7 +36,11 @@ pub fn requests_are_found_once(requests: u32) -> Result<usize> {
         client.set_bucket(&source, public).await?;
         let logging = BucketLogging { target, prefix: "a/".to_owned(), format: None };
         client.set_logging(&source, Some(logging)).await?;
-        tokio::time::sleep(IN_FORCE).await;
+        let is_in_force = async || {
+            let probes = ask_both(&cluster, PROBE).await?;
+            Ok(missing(&lines(&client).await?, &probes).is_empty())
+        };
+        ensure!(eventually(PATIENCE, is_in_force).await?, "nothing is logged");
 
         let mut sent = Vec::new();
         for number in 0..requests {
@@ -55,7 +59,8 @@ pub fn requests_are_found_once(requests: u32) -> Result<usize> {
         sent.extend(ask_both(&cluster, 2 * requests).await?);
         let are_there = async || Ok(missing(&lines(&client).await?, &sent).is_empty());
         let in_time = eventually(PATIENCE, are_there).await?;
-        let found = lines(&client).await?;
+        let mut found = lines(&client).await?;
+        found.retain(|line| !line.contains(&format!("/photos/{PROBE} ")));
         ensure!(in_time, "not logged: {:?}", missing(&found, &sent));
         ensure!(found.len() == sent.len(), "{} requests have {} lines: {found:#?}", sent.len(), found.len());
         client.close().await;

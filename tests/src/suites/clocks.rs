@@ -37,7 +37,7 @@ pub fn ten_years_off(seed: u64) -> Result<u64> {
         let change = BucketChange { lifecycle: Some(vec![tomorrow]), ..BucketChange::default() };
         client.set_bucket(&BucketName::new(BUCKET)?, change).await?;
         let options = LoadOptions { workers: 2, seed, name: "load".to_owned(), strict: true };
-        let load = Load::start(&client, &oracle, &options);
+        let mut load = Load::start(&client, &oracle, &options);
         let leader = leader_first(&cluster)?.swap_remove(0);
         for (name, clock) in [(&leader, "clock-ten-years-ahead"), (&leader, "clock-ten-years-behind")] {
             cluster.kill(name, "TERM")?;
@@ -48,6 +48,7 @@ pub fn ten_years_off(seed: u64) -> Result<u64> {
             };
             ensure!(eventually(PATIENCE, leads).await?, "{name} does not lead");
             tokio::time::sleep(LOOK).await;
+            load.advance(50).await?;
             let today = SystemClock::new().wall_ms();
             let told = cluster.cli_json(&["admin", "status"])?;
             let stamp =

@@ -25,7 +25,7 @@ pub fn two_processes_as_one_master(seed: u64) -> Result<u64> {
         let cluster = Cluster::start(Plan { replicas: Some(1), ..Plan::new(shape) })?;
         let (client, oracle) = (client_with_bucket(&cluster).await?, Arc::new(Oracle::default()));
         let options = LoadOptions { workers: 2, seed, name: "load".to_owned(), strict: true };
-        let load = Load::start(&client, &oracle, &options);
+        let mut load = Load::start(&client, &oracle, &options);
         let names = leader_first(&cluster)?;
         let (other, name) = (&names[1], &names[2]);
 
@@ -48,7 +48,7 @@ pub fn two_processes_as_one_master(seed: u64) -> Result<u64> {
         ensure!(is_told, "the one that has ended does not say why");
         // With one master less nothing is acknowledged but by the leader and the one that is left.
         cluster.kill(other, "KILL")?;
-        tokio::time::sleep(Duration::from_secs(2)).await;
+        load.advance(50).await?;
         let acknowledged = load.finish().await?;
         check_everything(&client, &oracle, "load").await?;
         second.end()?;

@@ -1,9 +1,8 @@
 //! Placement from outside: `where` agrees with the ring, and a ring that changes in mid-upload and mid-download fails nothing.
 
-use super::kills::wait;
 use super::{block_on, client_with_bucket};
 use crate::cluster::{Cluster, Plan, Shape};
-use crate::content::{BodySource, TestBody, TestRng};
+use crate::content::{BodySource, TestBody};
 use crate::oracle::{Oracle, ReadResult};
 use crate::workload::{Load, LoadOptions, check_everything, path, read_file};
 use anyhow::{Context as _, Result, ensure};
@@ -36,8 +35,8 @@ pub fn six_in_three_zones(bug: Option<&'static str>, replicas: u8, seed: u64) ->
 
         let oracle = Arc::new(Oracle::default());
         let options = LoadOptions { workers: 3, seed, name: format!("moving-{replicas}"), strict: true };
-        let load = Load::start(&client, &oracle, &options);
-        wait(&mut TestRng::new(seed, "epochs"), 500, 1000).await;
+        let mut load = Load::start(&client, &oracle, &options);
+        load.advance(30).await?;
         let before = client.status().await?.membership.epoch();
         join_in_mid_upload(&cluster, &client).await?;
         join_in_mid_download(&cluster, &client, body).await?;

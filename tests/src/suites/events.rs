@@ -68,15 +68,17 @@ pub fn leaders_are_killed(seed: u64, rounds: u64) -> Result<EventReport> {
         let watcher = watch(&cluster, &start)?;
 
         let options = LoadOptions { workers: 3, seed, name: "load".to_owned(), strict: true };
-        let load = Load::start(&client, &oracle, &options);
+        let mut load = Load::start(&client, &oracle, &options);
         let mut dice = TestRng::new(seed, "events");
         for round in 0..rounds {
-            wait(&mut dice, 1500, 3000).await;
+            load.advance(100).await?;
+            wait(&mut dice, 0, 1000).await;
             let leader = leader_first(&cluster)?.swap_remove(0);
             cluster.kill(&leader, "KILL").with_context(|| format!("round {round}"))?;
-            wait(&mut dice, 2000, 4000).await;
+            load.advance(100).await.with_context(|| format!("round {round}"))?;
             cluster.start_process(&leader)?;
         }
+        load.advance(150).await?;
         load.finish().await?;
 
         let changes = all_since(&client, &bucket, start).await?;

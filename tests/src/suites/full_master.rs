@@ -2,6 +2,7 @@
 //! again.
 
 use super::kills::Counted;
+use super::masters::leader_first;
 use super::{block_on, client_with_bucket, eventually};
 use crate::cluster::{Cluster, Plan, Shape, new_folder};
 use crate::content::TestBody;
@@ -22,6 +23,8 @@ use std::time::Duration;
 const DISK_BYTES: u64 = 512 << 20;
 /// What is left of it where it is nearly full.
 const LEFT_BYTES: u64 = 8 << 20;
+/// Longer than a leader with a full disk takes to hand over.
+const HANDOVER: Duration = Duration::from_secs(2);
 /// How long the group has to be whole again.
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -38,16 +41,18 @@ pub fn the_leaders_disk_runs_full(seed: u64) -> Result<Counted> {
         cluster.cli(&["admin", "master", "transfer", master])?;
         let (client, oracle) = (client_with_bucket(&cluster).await?, Arc::new(Oracle::default()));
         let options = LoadOptions { workers: 4, seed, name: "full".to_owned(), strict: true };
-        let load = Load::start(&client, &oracle, &options);
-        tokio::time::sleep(Duration::from_secs(1)).await;
+        let mut load = Load::start(&client, &oracle, &options);
+        load.advance(30).await?;
         let filler = folder.join(master).join("filler");
         fill(&filler)?;
-        tokio::time::sleep(Duration::from_secs(6)).await;
+        let steps_aside = async || Ok(leader_first(&cluster)?.first().is_some_and(|leader| leader != master));
+        ensure!(eventually(PATIENCE, steps_aside).await?, "a master with a full disk goes on leading");
+        load.advance(200).await?;
         std::fs::remove_file(&filler)?;
         if cluster.processes()?.iter().any(|process| process.name == master && process.pid.is_none()) {
             cluster.start_process(master).context("the master does not start with room on its disk")?;
         }
-        tokio::time::sleep(Duration::from_secs(1)).await;
+        load.advance(30).await?;
         load.finish().await?;
         let is_whole = async || -> Result<bool> {
             let mut members = cluster.cli_json(&["admin", "master", "ls"])?;
@@ -95,7 +100,7 @@ pub fn the_disks_of_all_run_full(masters: u32) -> Result<()> {
         let term = client.status().await?.term;
         ensure!(read_file(&client, "kept").await? == ReadResult::File(body.length, body.hash()), "the wrong bytes");
         client.delete(&BucketName::new(BUCKET)?, vec![(Key::new("removed")?, Default::default())]).await?;
-        tokio::time::sleep(Duration::from_secs(2)).await;
+        tokio::time::sleep(HANDOVER).await;
         ensure!(client.status().await?.term == term, "masters that are all full hand over to each other");
         let down = cluster.processes()?.into_iter().find(|process| process.pid.is_none());
         ensure!(down.is_none(), "a full disk has ended {down:?}");

@@ -5,7 +5,7 @@ use super::kills::{Counted, wait};
 use super::{block_on, client_with_bucket, eventually, without_history};
 use crate::cluster::{Cluster, Plan, Shape};
 use crate::content::{TestBody, TestRng};
-use crate::faults::{drop_caches, find_one};
+use crate::faults::find_one;
 use crate::oracle::{Oracle, ReadResult};
 use crate::workload::{Load, LoadOptions, check_everything, path, read_file};
 use anyhow::{Context as _, Result, ensure};
@@ -101,15 +101,16 @@ pub fn a_wiped_disk(bug: Option<&'static str>, seed: u64) -> Result<Counted> {
         let cluster = Cluster::start(plan(3, 3, bug))?;
         let (client, oracle) = (client_with_bucket(&cluster).await?, Arc::new(Oracle::default()));
         let options = LoadOptions { workers: 4, seed, name: "wiped".to_owned(), strict: true };
-        let load = Load::start(&client, &oracle, &options);
+        let mut load = Load::start(&client, &oracle, &options);
         let mut dice = TestRng::new(seed, "a wiped disk");
-        wait(&mut dice, 2000, 3000).await;
+        load.advance(60).await?;
+        wait(&mut dice, 0, 1000).await;
         cluster.kill("chunkserver-2", "KILL")?;
         empty(&cluster.disks("chunkserver-2")[0])?;
         declare_new(&cluster.disks("chunkserver-2")[0])?;
-        wait(&mut dice, 500, 1000).await;
+        load.advance(20).await?;
         cluster.start_process("chunkserver-2")?;
-        wait(&mut dice, 2000, 3000).await;
+        load.advance(60).await?;
         load.finish().await?;
         audited(&cluster).await?;
         let has_fetched = async || Ok(upkeep(&client.status().await?, "chunkserver-2")?.fetched.chunks > 0);
@@ -127,9 +128,10 @@ pub fn one_comes_and_one_goes(bug: Option<&'static str>, seed: u64) -> Result<Co
         let cluster = Cluster::start(plan(3, 2, bug))?;
         let (client, oracle) = (client_with_bucket(&cluster).await?, Arc::new(Oracle::default()));
         let options = LoadOptions { workers: 4, seed, name: "moving".to_owned(), strict: true };
-        let load = Load::start(&client, &oracle, &options);
+        let mut load = Load::start(&client, &oracle, &options);
         let mut dice = TestRng::new(seed, "one comes and one goes");
-        wait(&mut dice, 1500, 2500).await;
+        load.advance(60).await?;
+        wait(&mut dice, 0, 1000).await;
         let what_if = cluster.cli(&["admin", "node", "drain", "chunkserver-1", "--what-if"])?;
         ensure!(what_if.status.success(), "--what-if: {}", String::from_utf8_lossy(&what_if.stderr));
         cluster.add("chunkserver", &[])?;
@@ -137,7 +139,7 @@ pub fn one_comes_and_one_goes(bug: Option<&'static str>, seed: u64) -> Result<Co
         ensure!(!early.status.success(), "a node in the ring was forgotten");
         let drained = cluster.cli(&["admin", "node", "drain", "chunkserver-1"])?;
         ensure!(drained.status.success(), "draining: {}", String::from_utf8_lossy(&drained.stderr));
-        wait(&mut dice, 1000, 1500).await;
+        load.advance(40).await?;
         load.finish().await?;
         // A window that is open protects copies where they are, also on the node that is to go.
         client.close().await;
@@ -168,9 +170,10 @@ pub fn a_dead_node(bug: Option<&'static str>, seed: u64) -> Result<Counted> {
         let cluster = Cluster::start(plan(4, 2, bug))?;
         let (client, oracle) = (client_with_bucket(&cluster).await?, Arc::new(Oracle::default()));
         let options = LoadOptions { workers: 4, seed, name: "dead".to_owned(), strict: true };
-        let load = Load::start(&client, &oracle, &options);
+        let mut load = Load::start(&client, &oracle, &options);
         let mut dice = TestRng::new(seed, "a dead node");
-        wait(&mut dice, 1500, 2500).await;
+        load.advance(60).await?;
+        wait(&mut dice, 0, 1000).await;
         cluster.kill("chunkserver-3", "KILL")?;
         let out = async || Ok(node(&client.status().await?, "chunkserver-3")?.state == NodeState::Draining);
         ensure!(eventually(PATIENCE, out).await?, "a dead node stays in the ring: {:?}", client.status().await?.alarms);
@@ -215,7 +218,6 @@ pub fn a_rotten_copy(bug: Option<&'static str>) -> Result<()> {
         let bytes = body.bytes();
         let place = find_one(&cluster.disks("chunkserver-2")[0], &bytes[3_000_000..3_000_064])?;
         place.flip_bit()?;
-        drop_caches()?;
         let healed = async || {
             let upkeep = upkeep(&client.status().await?, "chunkserver-2")?;
             Ok(upkeep.scrub.bad == 1 && upkeep.fetched.chunks >= 1 && upkeep.scrub.ended_ms > 0)

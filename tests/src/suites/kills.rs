@@ -37,17 +37,19 @@ pub fn one_chunkserver(seed: u64, rounds: u64) -> Result<Counted> {
         let cluster = Cluster::start(plan)?;
         let (client, oracle) = (client_with_bucket(&cluster).await?, Arc::new(Oracle::default()));
         let options = LoadOptions { workers: 6, seed, name: "one".to_owned(), strict: true };
-        let load = Load::start(&client, &oracle, &options);
+        let mut load = Load::start(&client, &oracle, &options);
         let mut dice = TestRng::new(seed, "one chunkserver");
         for round in 0..rounds {
             for name in cluster.plan().chunk_nodes() {
-                wait(&mut dice, 500, 1500).await;
+                load.advance(20).await?;
+                wait(&mut dice, 0, 1000).await;
                 cluster.kill(&name, "KILL")?;
-                wait(&mut dice, 1000, 3000).await;
+                load.advance(20).await.with_context(|| format!("round {round}: without {name}"))?;
+                wait(&mut dice, 500, 2000).await;
                 cluster.start_process(&name).with_context(|| format!("round {round}: {name} does not start again"))?;
             }
         }
-        wait(&mut dice, 500, 1500).await;
+        load.advance(20).await?;
         load.finish().await?;
         audited(&cluster).await?;
         check_everything(&client, &oracle, "").await?;
@@ -66,8 +68,9 @@ pub fn everything(plan: Plan, seed: u64, rounds: u64) -> Result<Counted> {
         let mut dice = TestRng::new(seed, "everything");
         for round in 0..rounds {
             let options = LoadOptions { workers: 6, seed, name: format!("r{round}"), strict: false };
-            let load = Load::start(&client, &oracle, &options);
-            wait(&mut dice, 200, 1500).await;
+            let mut load = Load::start(&client, &oracle, &options);
+            load.advance(25).await?;
+            wait(&mut dice, 0, 1300).await;
             let processes = cluster.processes()?;
             cluster.kill_all(&processes)?;
             load.abort().await?;

@@ -3,10 +3,10 @@
 //! Every write is made on the condition that nothing is there yet, under a name that nobody else uses. Executed a second time
 //! it would be refused, and its client told that it failed, though it is there: so a retry must get the first answer.
 
-use super::healing::audited;
+use super::healing::{PATIENCE, audited};
 use super::kills::{Counted, wait};
 use super::masters::leader_first;
-use super::{block_on, client_with_bucket};
+use super::{block_on, client_with_bucket, eventually};
 use crate::cluster::{Cluster, Plan, Shape};
 use crate::content::{TestBody, TestRng};
 use crate::workload::{BUCKET, list, path};
@@ -18,6 +18,8 @@ use tokio_util::sync::CancellationToken;
 
 /// Clients at once, each with one write on its way at any time.
 const CLIENTS: u64 = 8;
+/// Files that are written before each loss.
+const FILES: usize = 25;
 /// Bodies of every other write: kept in a chunk, not in the masters.
 const CHUNK_BYTES: u64 = 40_000;
 
@@ -33,13 +35,13 @@ pub fn of_the_leader(bug: Option<&'static str>, seed: u64, rounds: u64) -> Resul
             writers.spawn(write_new(client.clone(), number, stop.clone()));
         }
         for _ in 0..rounds {
-            wait(&mut dice, 200, 600).await;
+            more_files(&client, &mut writers).await?;
             let leader = leader_first(&cluster)?.swap_remove(0);
             cluster.hide_from_clients(&leader)?;
             wait(&mut dice, 300, 1200).await;
             cluster.show_to_clients(&leader)?;
         }
-        wait(&mut dice, 300, 600).await;
+        more_files(&client, &mut writers).await?;
         stop.cancel();
         let mut acknowledged = 0;
         while let Some(writer) = writers.join_next().await {
@@ -53,6 +55,19 @@ pub fn of_the_leader(bug: Option<&'static str>, seed: u64, rounds: u64) -> Resul
         cluster.wipe()?;
         Ok(Counted { rounds, acknowledged, reads: listed })
     })
+}
+
+/// Waits until the writers have made the files of a round, or one of them has failed.
+async fn more_files(client: &Client, writers: &mut JoinSet<Result<u64>>) -> Result<()> {
+    let wanted = list(client, "").await?.len() + FILES;
+    let are_there = async || {
+        if let Some(writer) = writers.try_join_next() {
+            writer.context("a writer panicked")??;
+        }
+        Ok(list(client, "").await?.len() >= wanted)
+    };
+    ensure!(eventually(PATIENCE, are_there).await?, "no files are written");
+    Ok(())
 }
 
 /// Writes new files until it is told to stop; how many.

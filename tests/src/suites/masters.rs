@@ -2,7 +2,7 @@
 
 use super::kills::{Counted, wait};
 use super::{block_on, client_with_bucket, eventually};
-use crate::cluster::{Cluster, Plan, Shape};
+use crate::cluster::{Cluster, Plan, Process, Shape};
 use crate::content::{TestBody, TestRng};
 use crate::oracle::{Oracle, ReadResult};
 use crate::workload::{BUCKET, Load, LoadOptions, check_everything, path, read_file};
@@ -10,6 +10,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use cairn_client::{Client, PutOptions};
 use cairn_common::error::ErrorKind;
 use cairn_common::seam::{Clock as _, SystemClock};
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
@@ -60,17 +61,17 @@ pub fn leader_lost(loss: Loss, seed: u64, rounds: u64) -> Result<Failovers> {
         let cluster = Cluster::start(three_masters(None))?;
         let (client, oracle) = (client_with_bucket(&cluster).await?, Arc::new(Oracle::default()));
         let options = LoadOptions { workers: 4, seed, name: "load".to_owned(), strict: true };
-        let load = Load::start(&client, &oracle, &options);
+        let mut load = Load::start(&client, &oracle, &options);
         let mut dice = TestRng::new(seed, "masters");
         let mut gaps_ms = Vec::new();
         for round in 0..rounds {
-            wait(&mut dice, 300, 1000).await;
+            load.advance(20).await?;
             let leader = leader_first(&cluster)?.swap_remove(0);
             let stop = CancellationToken::new();
             let writer = tokio::spawn(longest_gap(client.clone(), format!("gap-{round}"), stop.clone()));
             wait(&mut dice, 200, 400).await;
             lose(&cluster, &leader, loss).with_context(|| format!("round {round}"))?;
-            tokio::time::sleep(Duration::from_secs(5)).await;
+            load.advance(100).await.with_context(|| format!("round {round}: {leader} is lost"))?;
             stop.cancel();
             gaps_ms.push(writer.await?.with_context(|| format!("round {round}: {leader} is lost"))?);
             bring_back(&cluster, &leader, loss).with_context(|| format!("round {round}: {leader} comes back"))?;
@@ -105,11 +106,13 @@ fn bring_back(cluster: &Cluster, leader: &str, loss: Loss) -> Result<()> {
     }
 }
 
-/// Writes small files one after the other, and measures the longest time between two acknowledgements.
+/// Writes small files one after the other, the last one after it was told to stop, and measures the longest time between two acknowledgements.
 async fn longest_gap(client: Client, key: String, stop: CancellationToken) -> Result<u64> {
     let clock = SystemClock::new();
     let (mut last, mut longest) = (clock.monotonic(), Duration::ZERO);
-    while !stop.is_cancelled() {
+    let mut is_last = false;
+    while !is_last {
+        is_last = stop.is_cancelled();
         let body = TestBody { seed: 1, length: 100 };
         client.put(&path(&key)?, body.source(), PutOptions::default()).await.context("a write failed")?;
         let now = clock.monotonic();
@@ -176,6 +179,9 @@ fn copy_to(from: &Path, to: &Path) -> Result<()> {
     Ok(())
 }
 
+/// Longer than a master takes to report its progress to the others, which show nobody what they were told.
+const REPORTED: Duration = Duration::from_secs(1);
+
 /// What a master says that finds itself in the past.
 const OLD_COPY: &str = "old copy was put in its place";
 
@@ -195,7 +201,7 @@ pub fn an_old_copy_is_refused() -> Result<()> {
             let body = TestBody { seed: number, length: 100 };
             client.put(&path(&format!("later/{number}"))?, body.source(), PutOptions::default()).await?;
         }
-        tokio::time::sleep(Duration::from_secs(1)).await;
+        tokio::time::sleep(REPORTED).await;
         cluster.kill(&name, "TERM")?;
         cluster.cli_json(&["admin", "master", "transfer", &next])?;
         let right = cluster.folder().join("right");
@@ -330,8 +336,7 @@ pub fn states_agree(bug: Option<&'static str>) -> Result<()> {
             let body = TestBody { seed: number, length: 100 };
             client.put(&path(&format!("same/{number}"))?, body.source(), PutOptions::default()).await?;
         }
-        // Long enough to compare twice.
-        tokio::time::sleep(Duration::from_secs(11)).await;
+        states_compared(&cluster).await?;
         let complaints = cluster.error_lines()?;
         ensure!(complaints.is_empty(), "{complaints:?}");
         let down = cluster.processes()?.into_iter().find(|process| process.pid.is_none());
@@ -339,6 +344,27 @@ pub fn states_agree(bug: Option<&'static str>) -> Result<()> {
         client.close().await;
         cluster.wipe()
     })
+}
+
+/// Waits until every master has ended, or has compared its state with the others' from beginning to end since this was called.
+pub(super) async fn states_compared(cluster: &Cluster) -> Result<()> {
+    let comparisons = || -> Result<BTreeMap<String, Option<u64>>> {
+        let running = |process: &Process| process.name.starts_with("master") && process.pid.is_some();
+        // One that is ending does not answer.
+        let count = |process: &Process| cluster.counted_by(process, "cairn_master_state_comparisons_total").ok();
+        Ok(cluster.processes()?.iter().filter(|it| running(it)).map(|it| (it.name.clone(), count(it))).collect())
+    };
+    let mut first = BTreeMap::new();
+    let have_compared = async || {
+        let mut all = true;
+        for (name, count) in comparisons()? {
+            // The next one to be counted may have begun before.
+            all &= count.is_some_and(|count| count >= *first.entry(name).or_insert(count) + 2);
+        }
+        Ok(all)
+    };
+    ensure!(eventually(PATIENCE, have_compared).await?, "masters do not compare their states: {:?}", comparisons()?);
+    Ok(())
 }
 
 /// Of five masters three vote and one follows. The fifth has no state; commands that know its address alone are served all the same.
@@ -360,7 +386,7 @@ pub fn growing_and_shrinking(seed: u64) -> Result<Counted> {
         let cluster = Cluster::start(plan)?;
         let (client, oracle) = (client_with_bucket(&cluster).await?, Arc::new(Oracle::default()));
         let options = LoadOptions { workers: 4, seed, name: "load".to_owned(), strict: true };
-        let load = Load::start(&client, &oracle, &options);
+        let mut load = Load::start(&client, &oracle, &options);
         let voters = |expected: usize| -> Result<()> {
             let members = cluster.cli_json(&["admin", "master", "ls"])?;
             let votes = members.iter().filter(|member| member["role"] == "leader" || member["role"] == "voter").count();
@@ -374,6 +400,7 @@ pub fn growing_and_shrinking(seed: u64) -> Result<Counted> {
         through_the_one_that_waits(&cluster)?;
         cluster.cli_json(&["admin", "master", "voters", "5"])?;
         voters(5)?;
+        load.advance(50).await?;
         cluster.cli_json(&["admin", "master", "voters", "3"])?;
         voters(3)?;
         let leader = leader_first(&cluster)?.swap_remove(0);
@@ -381,6 +408,7 @@ pub fn growing_and_shrinking(seed: u64) -> Result<Counted> {
         voters(3)?;
         cluster.cli_json(&["admin", "master", "voters", "1"])?;
         voters(1)?;
+        load.advance(60).await?;
         load.finish().await?;
         check_everything(&client, &oracle, "load").await?;
         client.close().await;

@@ -29,9 +29,7 @@ pub fn strangers_take_them_all(seed: u64, connections: usize) -> Result<Counted>
         let cluster = Cluster::start(Plan { config: "scrub-pause = 1\n", ..Plan::new(Shape::Nodes(1)) })?;
         let (client, oracle) = (client_with_bucket(&cluster).await?, Arc::new(Oracle::default()));
         let options = |name: &str, strict| LoadOptions { workers: 4, seed, name: name.to_owned(), strict };
-        let load = Load::start(&client, &oracle, &options("before", true));
-        tokio::time::sleep(Duration::from_secs(2)).await;
-        load.finish().await?;
+        Load::start(&client, &oracle, &options("before", true)).finish().await?;
         cluster.kill("node-1", "KILL")?;
         cluster.start_process("node-1")?;
         client.status().await?;
@@ -50,9 +48,7 @@ pub fn strangers_take_them_all(seed: u64, connections: usize) -> Result<Counted>
         load.finish().await?;
         reading?;
 
-        let load = Load::start(&client, &oracle, &options("after", true));
-        tokio::time::sleep(Duration::from_secs(2)).await;
-        load.finish().await?;
+        Load::start(&client, &oracle, &options("after", true)).finish().await?;
         check_everything(&client, &oracle, "").await?;
         let log = std::fs::read_to_string(cluster.folder().join("node-1").join("log"))?;
         ensure!(log.contains("ulimit -n"), "the log does not say what to do");

@@ -84,16 +84,18 @@ pub fn one_after_the_other(absence: Outage, seed: u64, rounds: usize) -> Result<
         let cluster = Cluster::start(plan(matches!(absence, Outage::CutOff | Outage::Unheard)))?;
         let (client, oracle) = (client_with_bucket(&cluster).await?, Arc::new(Oracle::default()));
         let options = LoadOptions { workers: 2, seed, name: "away".to_owned(), strict: true };
-        let load = Load::start(&client, &oracle, &options);
+        let mut load = Load::start(&client, &oracle, &options);
         let mut dice = TestRng::new(seed, "away");
         for name in cluster.plan().chunk_nodes().iter().cycle().take(rounds) {
-            wait(&mut dice, 500, 1500).await;
+            load.advance(20).await?;
+            wait(&mut dice, 0, 1000).await;
             leave(&cluster, name, absence)?;
             let (from_ms, to_ms) = if absence == Outage::Restarted { (100, 1000) } else { (12_000, 14_000) };
             wait(&mut dice, from_ms, to_ms).await;
+            load.advance(10).await.with_context(|| format!("without {name}"))?;
             come_back(&cluster, name, absence)?;
         }
-        wait(&mut dice, 500, 1500).await;
+        load.advance(20).await?;
         load.finish().await?;
         audited(&cluster).await?;
         check_everything(&client, &oracle, "").await?;

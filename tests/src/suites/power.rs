@@ -55,8 +55,9 @@ pub fn some_nodes(bug: Option<&'static str>, seed: u64, rounds: u64) -> Result<C
             let victims = VICTIMS[(round % VICTIMS.len() as u64) as usize];
             let named = || format!("cut {round}, of {victims:?}");
             let options = LoadOptions { workers: 6, seed, name: format!("r{round}"), strict: false };
-            let load = Load::start(&client, &oracle, &options);
-            wait(&mut dice, 200, 1000).await;
+            let mut load = Load::start(&client, &oracle, &options);
+            load.advance(25).await?;
+            wait(&mut dice, 0, 800).await;
             let names = victims.names(leader_first(&cluster)?);
             votes.remember(&cluster)?;
             cut(&cluster, &oracle, &mut disks, &names).await.with_context(named)?;
@@ -132,8 +133,9 @@ pub fn whole_cluster(plan: Plan, seed: u64, rounds: u64) -> Result<Counted> {
         let (mut dice, mut votes) = (TestRng::new(seed, "power"), Votes::default());
         for round in 0..rounds {
             let options = LoadOptions { workers: 6, seed, name: format!("r{round}"), strict: false };
-            let load = Load::start(&client, &oracle, &options);
-            wait(&mut dice, 200, 1500).await;
+            let mut load = Load::start(&client, &oracle, &options);
+            load.advance(25).await?;
+            wait(&mut dice, 0, 1300).await;
             let processes = cluster.processes()?;
             votes.remember(&cluster)?;
             oracle.power(false);

@@ -1,10 +1,9 @@
 //! The cluster changes shape under load: a node is given another weight, one another zone, one a disk more, which is taken out again.
 
 use super::healing::{PATIENCE, audited, node, plan};
-use super::kills::{Counted, wait};
+use super::kills::Counted;
 use super::{block_on, client_with_bucket, eventually};
 use crate::cluster::{Cluster, Plan};
-use crate::content::TestRng;
 use crate::oracle::Oracle;
 use crate::workload::{Load, LoadOptions, check_everything};
 use anyhow::{Context as _, Result, bail, ensure};
@@ -59,12 +58,11 @@ pub fn under_load(bug: Option<&'static str>, seed: u64) -> Result<Counted> {
         let cluster = Cluster::start(Plan { config: "repair-pause = 1\n", ..plan(4, 2, bug) })?;
         let (client, oracle) = (client_with_bucket(&cluster).await?, Arc::new(Oracle::default()));
         let options = LoadOptions { workers: 3, seed, name: "growing".to_owned(), strict: true };
-        let load = Load::start(&client, &oracle, &options);
-        let mut dice = TestRng::new(seed, "growth");
-        wait(&mut dice, 1000, 2000).await;
+        let mut load = Load::start(&client, &oracle, &options);
+        load.advance(60).await?;
         fine(&cluster, &["admin", "node", "set", NAME, "--weight", &WEIGHT.to_string()])?;
         fine(&cluster, &["admin", "node", "set", "chunkserver-4", "--zone", ZONE])?;
-        wait(&mut dice, 500, 1000).await;
+        load.advance(20).await?;
         start_with(&cluster, 2)?;
         let in_use = async || Ok(second_disk(&client).await?.1 > 5);
         if !eventually(PATIENCE, in_use).await? {
@@ -73,7 +71,7 @@ pub fn under_load(bug: Option<&'static str>, seed: u64) -> Result<Counted> {
             bail!("a new disk is not used: {:?}", second_disk(&client).await?);
         }
         fine(&cluster, &["admin", "disk", "drain", NAME, "disk-2"])?;
-        wait(&mut dice, 500, 1000).await;
+        load.advance(20).await?;
         load.finish().await?;
         // Its window counts on chunks where they are.
         client.close().await;

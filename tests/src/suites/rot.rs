@@ -5,7 +5,7 @@ use super::healing::{PATIENCE, audited};
 use super::{block_on, client_with_bucket, eventually};
 use crate::cluster::{Cluster, Plan, Shape};
 use crate::content::TestBody;
-use crate::faults::{BytePosition, drop_caches, find_one};
+use crate::faults::{BytePosition, find_one};
 use crate::oracle::{Oracle, ReadResult};
 use crate::workload::{BUCKET, Load, LoadOptions, check_everything, path, read_file};
 use anyhow::{Context as _, Result, bail, ensure};
@@ -101,7 +101,7 @@ impl RotScene {
                 }
             }
         }
-        drop_caches()
+        Ok(())
     }
 
     /// Damaged records that the chunkservers have counted, by the masters' status.
@@ -293,7 +293,6 @@ pub fn restart_after_rot(bug: Option<&'static str>) -> Result<()> {
         cluster.kill("node-1", "KILL")?;
         let rotten = bodies[2].bytes();
         find_one(&cluster.disks("node-1")[0], &rotten[100_000..100_064])?.flip_bit()?;
-        drop_caches()?;
         cluster.up()?;
         let client = cluster.client().await?;
         let status = client.status().await?;
@@ -325,7 +324,6 @@ pub fn upload_heals(bug: Option<&'static str>) -> Result<()> {
         let body = TestBody { seed: 5, length: 300 << 10 };
         client.put(&path("first")?, body.source(), PutOptions::default()).await?;
         find_one(&cluster.disks("node-1")[0], &body.bytes()[150_000..150_064])?.flip_bit()?;
-        drop_caches()?;
         client.put(&path("again")?, body.source(), PutOptions::default()).await?;
         for key in ["again", "first"] {
             let seen = read_file(&client, key)

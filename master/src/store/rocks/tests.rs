@@ -121,10 +121,8 @@ fn entry(n: u64) -> (WriteBatch, Position) {
     (batch, Position { stamp: Stamp(n), ..at(n) })
 }
 
-/// Not a test of its own: what the other process does, with the bug that it was told to have.
-#[test]
-fn crashes_when_told_to() {
-    let Ok(told) = std::env::var(CRASHER) else { return };
+/// What the other process does, with the bug that it was told to have.
+fn crash_as_told(told: &str) {
     let mut told = told.splitn(3, '|');
     let (entries, bug, folder) = (told.next().unwrap().parse().unwrap(), told.next().unwrap(), told.next().unwrap());
     match SEEDED_BUGS.iter().find(|name| **name == bug) {
@@ -162,7 +160,10 @@ fn write_and_abort(folder: &Path, entries: u64) {
 
 #[test]
 fn a_crash_leaves_one_earlier_position_and_no_mixture() {
-    crash_again_and_again("");
+    match std::env::var(CRASHER) {
+        Ok(told) => crash_as_told(&told),
+        Err(_) => crash_again_and_again(""),
+    }
 }
 
 #[test]
@@ -183,7 +184,7 @@ fn crash_again_and_again(bug: &str) {
         let before = RocksStore::open(folder.path(), &memory()).unwrap().applied().unwrap().index;
         let entries = 300 + round * 397;
         let output = Command::new(std::env::current_exe().unwrap())
-            .args(["store::rocks::tests::crashes_when_told_to", "--exact", "--nocapture"])
+            .args(["store::rocks::tests::a_crash_leaves_one_earlier_position_and_no_mixture", "--exact", "--nocapture"])
             .env(CRASHER, format!("{entries}|{bug}|{}", folder.path().display()))
             .output()
             .unwrap();

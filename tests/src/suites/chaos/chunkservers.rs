@@ -7,7 +7,7 @@ use super::super::outages::{Outage, come_back, leave};
 use super::super::{block_on, client_with_bucket};
 use crate::cluster::{Cluster, Plan, Shape};
 use crate::content::TestRng;
-use crate::faults::{BytePosition, drop_caches};
+use crate::faults::BytePosition;
 use crate::oracle::Oracle;
 use crate::workload::{Load, LoadOptions, check_everything, check_keys};
 use anyhow::{Context as _, Result, ensure};
@@ -31,8 +31,8 @@ pub fn of_chunkservers(seed: u64, rounds: u64) -> Result<Counted> {
         let (names, mut dice) = (cluster.plan().chunk_nodes(), TestRng::new(seed, "chaos of chunkservers"));
         for first in (0..rounds).step_by(ROUNDS_UNTIL_WHOLE as usize) {
             let options = LoadOptions { workers: 4, seed: seed ^ first, name: format!("r{first}"), strict: false };
-            let load = Load::start(&client, &oracle, &options);
-            wait(&mut dice, 1000, 2000).await;
+            let mut load = Load::start(&client, &oracle, &options);
+            load.advance(60).await?;
             let victim = dice.below(names.len() as u64) as usize;
             destroy(&cluster, &names[victim], &mut dice).with_context(|| format!("before round {first}"))?;
             for round in first..rounds.min(first + ROUNDS_UNTIL_WHOLE) {
@@ -85,5 +85,5 @@ fn destroy(cluster: &Cluster, name: &str, dice: &mut TestRng) -> Result<()> {
             BytePosition { file: file.clone(), offset: dice.below(written) }.flip_bit()?;
         }
     }
-    drop_caches()
+    Ok(())
 }

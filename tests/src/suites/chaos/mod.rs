@@ -31,6 +31,8 @@ use tokio_util::sync::CancellationToken;
 const CLIENTS: u64 = 6;
 /// Keys of a round.
 const KEYS: u64 = 6;
+/// Operations with a known outcome before each fault, and again after it.
+const OPERATIONS: usize = 30;
 /// How long the group has to come to rest at the end.
 const CONVERGE: Duration = Duration::from_secs(60);
 
@@ -104,7 +106,8 @@ impl World {
             };
             clients.spawn(one.run(stop.clone()));
         }
-        wait(dice, 300, 800).await;
+        self.operations(OPERATIONS).await?;
+        wait(dice, 0, 500).await;
         let begun = fault.begin(&self.cluster, dice).await?;
         let probe = tokio::spawn(write_again(client.clone(), format!("probe-{round}")));
         // Now shorter, now longer than it takes until a connection is given up.
@@ -112,12 +115,23 @@ impl World {
         wait(dice, 1500, longest).await;
         begun.end(&self.cluster)?;
         let again = probe.await.context("the probe")?.context("no write came through after the fault was over")?;
-        wait(dice, 300, 600).await;
+        self.operations(OPERATIONS).await?;
         stop.cancel();
         while let Some(one) = clients.join_next().await {
             one.context("a client")??;
         }
         Ok(again)
+    }
+
+    /// Waits until the outcomes of so many more operations are known.
+    async fn operations(&self, more: usize) -> Result<()> {
+        let known = || {
+            let history = self.history.lock().unwrap_or_else(PoisonError::into_inner);
+            history.values().flatten().filter(|operation| operation.answered.is_some()).count()
+        };
+        let wanted = known() + more;
+        ensure!(super::eventually(CONVERGE, async || Ok(known() >= wanted)).await?, "clients get no answers");
+        Ok(())
     }
 
     /// A value that nobody wrote before.
@@ -175,8 +189,7 @@ pub(super) async fn converge(cluster: &Cluster, masters: u32) -> Result<()> {
             && members.iter().all(|member| member["active"] == true && member["lag"] == 0))
     };
     ensure!(super::eventually(CONVERGE, is_whole).await?, "the masters do not come to rest");
-    // Long enough for them to compare their states.
-    tokio::time::sleep(Duration::from_secs(6)).await;
+    super::masters::states_compared(cluster).await?;
     let complaints = cluster.error_lines()?;
     ensure!(complaints.is_empty(), "{complaints:?}");
     Ok(())
