@@ -1,0 +1,127 @@
+#!/usr/bin/env python3
+"""tests/s3-tests/run.py CHECKOUT: runs ceph/s3-tests against a new cluster of one node, for `scripts/test --full s3-tests`.
+
+The known failures are those that docs/s3-compatibility.md names with their reasons. Any other failure, a known failure that
+passes, and other totals than that page has are errors.
+"""
+
+import base64
+import collections
+import configparser
+import json
+import os
+import re
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+from urllib.parse import urlsplit
+from xml.etree import ElementTree
+
+import boto3
+
+TOP = Path(__file__).resolve().parents[2]
+PAGE = "docs/s3-compatibility.md"
+FILES = ["s3tests/functional/test_s3.py", "s3tests/functional/test_headers.py"]
+PASS, SKIP, FAIL = "pass", "skip themselves", "do not pass"
+# The suite waits for days of 10 seconds.
+SETTINGS = 'new-bucket-ownership = "ObjectWriter"\nsignature-version-2 = "all"\ntest-lifecycle-day = 9\n'
+# Its accounts, each a tenant. It reads all these sections, also where no test uses them.
+ACCOUNTS = ["s3 main", "s3 alt", "s3 tenant", "iam", "iam root", "iam alt root"]
+
+
+def cluster(*arguments):
+    command = [TOP / "scripts/cluster", *arguments]
+    return subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True, check=True).stdout
+
+
+def start(directory):
+    """The fields of the last line of `scripts/cluster up`."""
+    directory.mkdir()
+    keys = directory / "kms-keys"
+    keys.touch(mode=0o600)
+    keys.write_text("".join(f"testkey-{n}:{base64.b64encode(os.urandom(32)).decode()}\n" for n in (1, 2)))
+    (directory / "config.toml").write_text(f'kms-keys = "{keys}"\n{SETTINGS}')
+    return dict(field.split("=", 1) for field in cluster("up", directory, "--nodes", "1", "--tls").splitlines()[-1].split())
+
+
+def account(directory, fields, tenant):
+    created = cluster("cli", directory, "--json", "admin", "key", "create", f"s3-tests-{tenant}", "--tenant", str(tenant))
+    key = json.loads(created.splitlines()[0])
+    credentials = {"aws_access_key_id": key["access_key"], "aws_secret_access_key": key["secret_key"]}
+    s3 = boto3.client("s3", endpoint_url=fields["endpoint"], region_name=fields["region"], verify=fields["ca"], **credentials)
+    owner = s3.list_buckets()["Owner"]
+    names = {"user_id": owner["ID"], "display_name": owner["DisplayName"], "email": f"{tenant}@example.com", "tenant": tenant}
+    return {"access_key": key["access_key"], "secret_key": key["secret_key"], **names}
+
+
+def configure(directory, fields):
+    """The suite's configuration file."""
+    endpoint = urlsplit(fields["endpoint"])
+    config = configparser.RawConfigParser({"host": endpoint.hostname, "port": endpoint.port, "is_secure": True, "ssl_verify": False})
+    config["fixtures"] = {"bucket prefix": "cairn-{random}-"}
+    for tenant, section in enumerate(ACCOUNTS, start=1):
+        config[section] = account(directory, fields, tenant)
+    config["s3 main"]["api_name"] = fields["region"]
+    path = directory / "s3tests.conf"
+    with path.open("w") as file:
+        config.write(file)
+    return path
+
+
+def outcomes(checkout, config, report):
+    """What became of each test, by its name without `test_`: (outcome, message)."""
+    command = [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "-q", "--tb=no", "-rN", "--disable-warnings", f"--junitxml={report}", *FILES]
+    code = subprocess.run(command, cwd=checkout, env={**os.environ, "S3TEST_CONF": str(config)}, check=False).returncode
+    # 1: some tests failed.
+    if code not in (0, 1):
+        sys.exit(f"s3-tests: pytest ended with exit code {code}")
+    found = {}
+    for case in ElementTree.parse(report).iter("testcase"):
+        name = case.get("name").removeprefix("test_")
+        if problems := case.findall("failure") + case.findall("error"):
+            found[name] = (FAIL, problems[0].get("message", ""))
+        else:
+            found.setdefault(name, (PASS if case.find("skipped") is None else SKIP, ""))
+    return found
+
+
+def differences(page, found):
+    """A line for everything that is not as the page says."""
+    names = re.sub(r"\*\*.*?\*\*", "", page.partition("### Tests that do not pass")[2], flags=re.DOTALL).partition("\n- ")[2]
+    known = set(re.findall(r"\w+", names))
+    for name, (outcome, message) in sorted(found.items()):
+        if outcome == FAIL and name not in known:
+            yield f"{name} fails: {message[:300]}"
+        elif outcome != FAIL and name in known:
+            yield f"{name} does not fail any more: remove it from {PAGE}"
+    for name in sorted(known - found.keys()):
+        yield f"{name} is not in this checkout: take the commit that {PAGE} names"
+    totals = collections.Counter(outcome for outcome, _ in found.values())
+    for outcome in (PASS, SKIP, FAIL):
+        written = int(re.search(rf"^\| {outcome} \| (\d+)", page, flags=re.MULTILINE)[1])
+        if totals[outcome] != written:
+            yield f"{totals[outcome]} tests {outcome}, and {PAGE} says {written}"
+
+
+def main(checkout):
+    if not Path(checkout, FILES[0]).is_file():
+        sys.exit(f"s3-tests: {checkout} is no checkout of ceph/s3-tests: it lacks {FILES[0]}")
+    for name in [name for name in os.environ if name.startswith("AWS_")]:
+        del os.environ[name]
+    os.environ.update(AWS_CONFIG_FILE=os.devnull, AWS_SHARED_CREDENTIALS_FILE=os.devnull, AWS_EC2_METADATA_DISABLED="true")
+    directory = Path(tempfile.mkdtemp(prefix="s3-tests-"), "cluster")
+    fields = start(directory)
+    try:
+        found = outcomes(checkout, configure(directory, fields), directory / "report.xml")
+    finally:
+        cluster("down", directory)
+    if wrong := list(differences((TOP / PAGE).read_text(), found)):
+        sys.exit("\n".join(wrong))
+    print(f"s3-tests: the failures are the known ones of {PAGE}")
+
+
+if __name__ == "__main__":
+    if len(sys.argv) != 2:
+        sys.exit(__doc__)
+    main(sys.argv[1])
