@@ -29,6 +29,7 @@ mod mounts;
 mod operation;
 mod placement;
 mod power;
+mod releases;
 mod resume;
 mod rot;
 mod rotation;

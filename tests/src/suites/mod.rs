@@ -19,6 +19,7 @@ pub mod open_files;
 pub mod outages;
 pub mod power;
 pub mod quorum;
+pub mod releases;
 pub mod replace;
 pub mod resize;
 pub mod room;
