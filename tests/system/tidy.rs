@@ -2,6 +2,7 @@
 
 use cairn_common::seam::SEEDED_BUGS;
 use cairn_common::telemetry::Metric;
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -169,4 +170,107 @@ fn every_seeded_bug_is_in_the_program_and_caught_by_a_test() {
         assert!(sources.iter().any(|(path, text)| !is_test(path) && text.contains(&call)), "{bug} is nowhere");
         assert!(sources.iter().any(|(path, text)| is_test(path) && text.contains(&name)), "no test catches {bug}");
     }
+}
+
+/// The top-level modules of the gateway, lowest first. Each may import only from earlier rows, so there is no cycle.
+const GATEWAY_LAYERS: &[&[&str]] = &[
+    // What all share.
+    &["api", "checksum", "conditions", "kept", "limits", "named_keys", "request_facts", "shares", "signing", "testing"],
+    &["bucket_cache", "credentials", "options", "request_metrics", "s3_client"],
+    &["context"],
+    // Features, each with its own state.
+    &["cors", "import", "ownership", "sse", "upload", "website"],
+    &["bucket_log", "copy", "old_store", "reading"],
+    &["access_log"],
+    &["features"],
+    // Protocols, and what puts all together.
+    &["native", "s3"],
+    &["fuzzing", "gateway"],
+];
+
+/// The items of the crate's root that a source names outside its comments. `depth`: how far its module is below the root.
+fn named_in_root(text: &str, depth: usize) -> Vec<String> {
+    let (mut code, mut is_in_inline_module) = (String::new(), false);
+    for line in text.lines().filter(|line| !line.trim_start().starts_with("//")) {
+        is_in_inline_module = line != "}" && (is_in_inline_module || line.starts_with("mod ") && line.ends_with('{'));
+        code += &line.replace(&"super::".repeat(depth + usize::from(is_in_inline_module)), "crate::");
+    }
+    let first_name = |path: &str| path.trim_start().chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect();
+    let mut names = Vec::new();
+    for path in code.split("crate::").skip(1) {
+        if !path.starts_with('{') {
+            names.push(first_name(path));
+            continue;
+        }
+        let mut open = 0;
+        for (at, letter) in path.char_indices() {
+            open += i32::from(letter == '{') - i32::from(letter == '}');
+            match (open, letter) {
+                (0, _) => break,
+                (1, '{' | ',') if !path[at + 1..].trim_start().starts_with('}') => {
+                    names.push(first_name(&path[at + 1..]))
+                }
+                _ => {}
+            }
+        }
+    }
+    names
+}
+
+#[test]
+fn imports_are_found_however_they_are_written() {
+    let text = "//! [`crate::doc`]\nuse crate::{\n    a::{self, X},\n    b,\n};\nuse super::super::c;\nuse super::sibling;\n\
+                fn f() { crate::d::g() }\nmod tests {\n    use super::super::sibling;\n    use super::super::super::e;\n}\n";
+    assert_eq!(named_in_root(text, 2), ["a", "b", "c", "d", "e"]);
+}
+
+#[test]
+fn the_modules_of_the_gateway_import_only_from_lower_layers() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).with_file_name("client/gateway/src");
+    let layer = |module: &str| GATEWAY_LAYERS.iter().position(|row| row.contains(&module));
+    let (mut modules, mut upwards) = (BTreeSet::new(), Vec::new());
+    for (path, text) in sources() {
+        let Some(inside) = path.strip_prefix(&root).ok().filter(|inside| *inside != Path::new("lib.rs")) else {
+            continue;
+        };
+        let module = inside.iter().next().unwrap().to_str().unwrap().trim_end_matches(".rs").to_owned();
+        let own = layer(&module).unwrap_or_else(|| panic!("give {module} a place in GATEWAY_LAYERS"));
+        let depth = inside.iter().count() - usize::from(inside.ends_with("mod.rs"));
+        for name in named_in_root(&text, depth) {
+            // What is no module is an item of lib.rs, which is above all.
+            if name != module && layer(&name).is_none_or(|other| other >= own) {
+                upwards.push(format!("{} imports crate::{name}", inside.display()));
+            }
+        }
+        modules.insert(module);
+    }
+    assert!(upwards.is_empty(), "move what these need to a lower layer, or hand it down in gateway.rs: {upwards:#?}");
+    assert_eq!(modules.len(), GATEWAY_LAYERS.concat().len(), "GATEWAY_LAYERS names more than {modules:?}");
+}
+
+#[test]
+fn nothing_below_client_depends_on_the_servers() {
+    let top = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
+    // Cargo.lock has the real names, and the dependencies of tests and build scripts too.
+    let lock = std::fs::read_to_string(top.join("Cargo.lock")).unwrap();
+    let name_in = |text: &str| text.lines().find_map(|line| line.strip_prefix("name = ")).unwrap().to_owned();
+    let dependencies = |name: &str| {
+        let package = lock.split("[[package]]").skip(1).find(|package| name_in(package) == name).unwrap();
+        package.lines().filter(|line| line.starts_with(" \"cairn")).map(|line| line.trim_matches([' ', ',']).to_owned())
+    };
+    let manifests =
+        files().into_iter().filter(|path| path.starts_with(top.join("client")) && path.ends_with("Cargo.toml"));
+    let mut reached: Vec<_> = manifests.map(|path| name_in(&std::fs::read_to_string(path).unwrap())).collect();
+    let mut next = 0;
+    while let Some(name) = reached.get(next).cloned() {
+        for dependency in dependencies(&name) {
+            let is_server = ["\"cairn-master\"", "\"cairn-chunkserver\""].contains(&dependency.as_str());
+            assert!(!is_server, "{name} depends on {dependency}; only the binary and tests/ know the servers");
+            if !reached.contains(&dependency) {
+                reached.push(dependency);
+            }
+        }
+        next += 1;
+    }
+    assert!(reached.iter().any(|name| name == "\"cairn-common\""), "dependencies were not followed: {reached:?}");
 }

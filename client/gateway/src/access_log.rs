@@ -1,50 +1,56 @@
 //! Around every request: its id, its permit to run, one line in the access log, and metrics.
 //!
 //! The line is written when the connection has taken the last byte of the response, or when the response was aborted, if
-//! [`ACCESS_LOG`](crate::ACCESS_LOG) is wanted. It never
+//! [`ACCESS_LOG`] is wanted. It never
 //! has a secret, a signature, a token, or a query string in it: presigned URLs carry their signature there.
 //!
 //! That log is the operator's. Owners of buckets have others ([`crate::bucket_log`]), which are written from here as well.
 
-use crate::bucket_log::{self, FinishedRequest, RequestNotes};
+use crate::api::Api;
+use crate::bucket_log::{BucketLogs, FinishedRequest, RequestNotes};
 use crate::context::GatewayContext;
-use crate::shares::{SharePermit, Sharer};
+use crate::request_metrics::RequestMetrics;
+use crate::shares::{SharePermit, Sharer, Shares};
 use crate::upload::Arrived;
 use axum::body::Body;
 use axum::extract::Request;
 use axum::response::Response;
 use bytes::Bytes;
 use cairn_common::listen::Peer;
-use http::{HeaderName, HeaderValue, Method};
+use http::{HeaderValue, Method};
 use http_body::{Frame, SizeHint};
 use std::pin::Pin;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::task::{Context, Poll};
 use std::time::Duration;
 use tracing::Instrument as _;
 
-/// Which API a request came to.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Api {
-    S3,
-    Native,
-    Website,
+/// Target of the lines of the access log, one for each request. The log configuration decides whether they are written.
+pub const ACCESS_LOG: &str = "cairn_gateway::access";
+
+/// What counts, limits and logs the requests of all APIs.
+pub(crate) struct AccessLog {
+    context: Arc<GatewayContext>,
+    bucket_logs: Arc<BucketLogs>,
+    metrics: RequestMetrics,
+    /// One permit per running request, shared among client addresses.
+    running: Arc<Shares>,
+    /// The same, shared among access keys.
+    signed: Arc<Shares>,
 }
 
-impl Api {
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            Api::S3 => "s3",
-            Api::Native => "native",
-            Api::Website => "website",
-        }
+impl AccessLog {
+    pub(crate) fn new(context: Arc<GatewayContext>, bucket_logs: Arc<BucketLogs>) -> AccessLog {
+        let (running, signed) = (Shares::new(context.options.requests_max), Shares::new(context.options.requests_max));
+        AccessLog { context, bucket_logs, metrics: RequestMetrics::new(), running, signed }
     }
 
-    fn id_header(self) -> HeaderName {
-        match self {
-            Api::S3 => HeaderName::from_static("x-amz-request-id"),
-            Api::Native | Api::Website => HeaderName::from_static("x-request-id"),
+    /// Counts a request against its access key, once. `false`: the key has reached its limit of running requests.
+    pub(crate) fn admit(&self, log: &RequestLog, access: &str) -> bool {
+        log.is_admitted() || {
+            let place = self.signed.try_acquire(Sharer::Key(access.to_owned()));
+            place.map(|place| log.keep(place)).is_some()
         }
     }
 }
@@ -77,12 +83,12 @@ impl RequestLog {
     }
 
     /// Whether it has a place among the requests of its access key.
-    pub(crate) fn is_admitted(&self) -> bool {
+    fn is_admitted(&self) -> bool {
         self.place.get().is_some()
     }
 
     /// Keeps that permit until the response has ended.
-    pub(crate) fn keep(&self, place: SharePermit) {
+    fn keep(&self, place: SharePermit) {
         let _ = self.place.set(place);
     }
 
@@ -94,6 +100,11 @@ impl RequestLog {
     /// What is noted for the access log of its bucket, if there may be one.
     pub(crate) fn notes(&self) -> Option<&RequestNotes> {
         self.notes.as_deref()
+    }
+
+    /// Where it is noted that it was allowed only because of an access control list, if its bucket may have an access log.
+    pub(crate) fn by_acl(&self) -> Option<Arc<AtomicBool>> {
+        self.notes().map(RequestNotes::by_acl)
     }
 
     /// What is asked for, out of a bounded set: it is a label of metrics.
@@ -120,7 +131,7 @@ impl RequestLog {
 
 /// Serves a request with `serve`, or answers with `busy` if too many are running.
 pub(crate) async fn observe<F>(
-    context: &Arc<GatewayContext>,
+    access_log: &Arc<AccessLog>,
     api: Api,
     request: Request,
     serve: impl FnOnce(Request, Arc<RequestLog>) -> F,
@@ -129,8 +140,9 @@ pub(crate) async fn observe<F>(
 where
     F: Future<Output = Response>,
 {
+    let AccessLog { context, bucket_logs, running, .. } = &**access_log;
     let begun = context.clock.monotonic();
-    let notes = context.logs.are_wanted(begun).then(|| Box::new(RequestNotes::new(&request, context.clock.wall_ms())));
+    let notes = bucket_logs.are_wanted(begun).then(|| Box::new(RequestNotes::new(&request, context.clock.wall_ms())));
     let log = Arc::new(RequestLog::new(format!("{:016X}", context.random.number()), notes));
     let span = tracing::info_span!("request", id = %log.id);
     let (method, path) = (request.method().clone(), request.uri().path());
@@ -138,7 +150,7 @@ where
     let is_plain = !path.contains(char::is_control);
     let path = if is_plain { path.to_owned() } else { path.escape_debug().to_string() };
     let peer = request.extensions().get::<Peer>().copied();
-    let place = context.running.try_acquire(Sharer::at(peer));
+    let place = running.try_acquire(Sharer::at(peer));
     let mut response = match place {
         Some(_) => serve(request, Arc::clone(&log)).instrument(span).await,
         None => busy(&log),
@@ -149,8 +161,8 @@ where
     if let Some(notes) = log.notes() {
         notes.set_answer(&response, context.clock.monotonic());
     }
-    let (status, context) = (response.status().as_u16(), Arc::clone(context));
-    let line = AccessLogLine { api, peer, method, path, status, begun, context, log, bytes_out: 0, whole: false };
+    let (status, access_log) = (response.status().as_u16(), Arc::clone(access_log));
+    let line = AccessLogLine { api, peer, method, path, status, begun, access_log, log, bytes_out: 0, whole: false };
     response.map(|body| Body::new(ObservedBody { inner: body, line, _place: place }))
 }
 
@@ -162,7 +174,7 @@ struct AccessLogLine {
     path: String,
     status: u16,
     begun: Duration,
-    context: Arc<GatewayContext>,
+    access_log: Arc<AccessLog>,
     log: Arc<RequestLog>,
     bytes_out: u64,
     /// Whether the whole answer was taken.
@@ -171,7 +183,7 @@ struct AccessLogLine {
 
 impl Drop for AccessLogLine {
     fn drop(&mut self) {
-        let now = self.context.clock.monotonic();
+        let now = self.access_log.context.clock.monotonic();
         let took = now.saturating_sub(self.begun);
         let bytes_in = self.log.arrived.bytes.load(Ordering::Relaxed);
         let RequestFields { operation, access, auth, payload } = self.log.facts().clone();
@@ -181,7 +193,7 @@ impl Drop for AccessLogLine {
             tracing::warn!(%id, api, operation, method = %self.method, %path, status = self.status, "a request failed here");
         }
         tracing::info!(
-            target: crate::ACCESS_LOG,
+            target: ACCESS_LOG,
             id = %self.log.id,
             api = self.api.name(),
             peer = self.peer.map(|peer| tracing::field::display(peer.address)),
@@ -211,10 +223,10 @@ impl Drop for AccessLogLine {
                 bytes_sent: self.bytes_out,
                 times: (self.begun, arrived.max(self.begun), now),
             };
-            bucket_log::note(&self.context, notes, &over);
+            self.access_log.bucket_logs.note(notes, &over);
         }
         let key = access.as_deref().filter(|_| self.log.is_admitted());
-        self.context.metrics.count((self.api, operation, self.status), key, took, (bytes_in, self.bytes_out));
+        self.access_log.metrics.count((self.api, operation, self.status), key, took, (bytes_in, self.bytes_out));
     }
 }
 

@@ -2,9 +2,10 @@
 //! checksum that was not computed yet, under another key, or for another tenant.
 
 use crate::checksum::Algorithm;
-use crate::context::GatewayContext;
 use crate::kept;
-use crate::sse::{self, CustomerKey, EncryptionRequest, KeyError, NewObjectKey, OpenError, OpenOutcome, must_encrypt};
+use crate::sse::{
+    self, CustomerKey, EncryptionRequest, KeyError, Keyring, NewObjectKey, OpenError, OpenOutcome, must_encrypt,
+};
 use crate::upload::{BodyInspector, ExpectedChecksum, ExpectedDigests};
 use cairn_client::{Client, Error, GetError, GetOptions, PutError, PutOptions, StreamSource};
 use cairn_common::bucket::Tags;
@@ -119,24 +120,24 @@ impl ObjectCopy {
 
     /// Looks at the source, and copies exactly what it saw: attributes and checksums of one version never go with the bytes of
     /// another.
-    pub(crate) async fn run(&self, context: &GatewayContext, client: &Client) -> Result<CopyOutcome, CopyError> {
+    pub(crate) async fn run(&self, keyring: &Keyring, client: &Client) -> Result<CopyOutcome, CopyError> {
         let mut tries = 1;
         loop {
             let source = match client.stat_version(&self.from, self.version, self.from_condition.clone()).await? {
                 ReadOutcome::Here(info) => info,
                 ReadOutcome::NotModified(_) => return Err(CopyError::Condition),
             };
-            sse::check(context, &source, self.source_key.as_ref()).await?;
+            sse::check(keyring, &source, self.source_key.as_ref()).await?;
             if self.tags.is_none() && !source.attributes.tags.is_empty() {
                 let is_current = self.version == VersionSelector::Current;
                 let action = if is_current { Action::GetObjectTagging } else { Action::GetObjectVersionTagging };
                 client.check_access(&self.from.bucket, Some(self.from.key.as_str()), action.right(), action).await?;
             }
-            let problem = match self.make(context, client, &source).await {
+            let problem = match self.make(keyring, client, &source).await {
                 Ok(copied) => return Ok(copied),
                 Err(problem) => problem,
             };
-            let plain = matches!(&problem, CopyError::Put(problem) if must_encrypt(context, &self.to, problem));
+            let plain = matches!(&problem, CopyError::Put(problem) if must_encrypt(keyring, &self.to, problem));
             if tries == TRIES || !(plain || problem.is_conflict()) {
                 return Err(problem);
             }
@@ -147,57 +148,52 @@ impl ObjectCopy {
         }
     }
 
-    async fn make(
-        &self,
-        context: &GatewayContext,
-        client: &Client,
-        source: &FileInfo,
-    ) -> Result<CopyOutcome, CopyError> {
-        match self.bytes(context, source).await? {
+    async fn make(&self, keyring: &Keyring, client: &Client, source: &FileInfo) -> Result<CopyOutcome, CopyError> {
+        match self.bytes(keyring, source).await? {
             CopyMode::ByReference => match self.refer(client, source).await {
                 // Two tenants never share stored bytes, even if one lets the other read.
                 Err(PutError::Master(MasterError::Refused(Refusal::WrongDomain))) => {
-                    let sealing = self.seal(context, source).await?;
-                    self.store(context, client, source, sealing).await
+                    let sealing = self.seal(keyring, source).await?;
+                    self.store(keyring, client, source, sealing).await
                 }
                 outcome => Ok(outcome?),
             },
-            CopyMode::Rewrite(sealing) => self.store(context, client, source, sealing).await,
+            CopyMode::Rewrite(sealing) => self.store(keyring, client, source, sealing).await,
         }
     }
 
     /// The key of the gateways that the copy is to be encrypted under, if any: the one that is asked for, that of its bucket, or the cluster's
     /// if its source is encrypted.
-    async fn gateway_key(&self, context: &GatewayContext, source: &FileInfo) -> Result<Option<GatewayKey>, KeyError> {
+    async fn gateway_key(&self, keyring: &Keyring, source: &FileInfo) -> Result<Option<GatewayKey>, KeyError> {
         let is_sealed = source.attributes.encryption.is_some();
         Ok(match &self.wish {
             EncryptionRequest::Customer(_) => None,
             EncryptionRequest::Gateways(key) => Some(key.clone()),
             EncryptionRequest::BucketDefault => {
-                let of_bucket = context.encrypts_under(&self.to.bucket).await?;
+                let of_bucket = keyring.encrypts_under(&self.to.bucket).await?;
                 of_bucket.or_else(|| is_sealed.then_some(GatewayKey::Cluster))
             }
         })
     }
 
     /// A new key for the copy, if it is to be encrypted.
-    async fn seal(&self, context: &GatewayContext, source: &FileInfo) -> Result<Option<NewObjectKey>, KeyError> {
-        match self.gateway_key(context, source).await? {
-            Some(key) => NewObjectKey::of(context, &self.to.bucket, &EncryptionRequest::Gateways(key)).await,
-            None => NewObjectKey::of(context, &self.to.bucket, &self.wish).await,
+    async fn seal(&self, keyring: &Keyring, source: &FileInfo) -> Result<Option<NewObjectKey>, KeyError> {
+        match self.gateway_key(keyring, source).await? {
+            Some(key) => NewObjectKey::of(keyring, &self.to.bucket, &EncryptionRequest::Gateways(key)).await,
+            None => NewObjectKey::of(keyring, &self.to.bucket, &self.wish).await,
         }
     }
 
     /// The copy shares the bytes of its source if both are plain, or both are encrypted under the same key of the gateways, and no new
     /// checksum of them is wanted. A customer's key seals one file alone.
-    async fn bytes(&self, context: &GatewayContext, source: &FileInfo) -> Result<CopyMode, KeyError> {
+    async fn bytes(&self, keyring: &Keyring, source: &FileInfo) -> Result<CopyMode, KeyError> {
         let is_summed = self.algorithm.is_none_or(|algorithm| has_full(source, algorithm));
         let sealed = source.attributes.encryption.as_ref().map(|encryption| &encryption.holder);
-        let wanted = self.gateway_key(context, source).await?.map(KeyHolder::Gateways);
+        let wanted = self.gateway_key(keyring, source).await?.map(KeyHolder::Gateways);
         if is_summed && wanted.is_some() && wanted.as_ref() == sealed {
             return Ok(CopyMode::ByReference);
         }
-        Ok(match self.seal(context, source).await? {
+        Ok(match self.seal(keyring, source).await? {
             None if is_summed => CopyMode::ByReference,
             sealing => CopyMode::Rewrite(sealing),
         })
@@ -244,14 +240,14 @@ impl ObjectCopy {
     /// Reads the source, and stores what it reads.
     async fn store(
         &self,
-        context: &GatewayContext,
+        keyring: &Keyring,
         client: &Client,
         source: &FileInfo,
         sealing: Option<NewObjectKey>,
     ) -> Result<CopyOutcome, CopyError> {
         let (range, version) = (GetRange::All, self.version);
         let options = GetOptions { range, version, condition: pinned(source), sealed: true };
-        let reader = match sse::open(context, client, &self.from, options, self.source_key.as_ref()).await? {
+        let reader = match sse::open(keyring, client, &self.from, options, self.source_key.as_ref()).await? {
             OpenOutcome::File(reader) => reader,
             OpenOutcome::NotModified(_) => return Err(CopyError::Condition),
         };

@@ -5,7 +5,7 @@
 //! themselves; checking here first keeps a gateway from receiving a body that will be refused.
 
 use crate::limits::{CREDENTIAL_AGE_MS, CREDENTIALS_MAX};
-use crate::upload::signing_key;
+use crate::signing::signing_key;
 use cairn_client::Client;
 use cairn_common::ids::Stamp;
 use cairn_common::policy::Principal;

@@ -1,19 +1,28 @@
 //! The gateway: what it is made of, and the routers it serves.
 
+use crate::access_log::AccessLog;
+use crate::bucket_log::{self, BucketLogs};
 use crate::context::GatewayContext;
+use crate::features::Features;
+use crate::import::{self, OwnS3};
+use crate::old_store::OldStores;
 use crate::options::GatewayOptions;
-use crate::{bucket_log, import, native, s3, website};
+use crate::ownership::Ownerships;
+use crate::sse::Keyring;
+use crate::upload::Uploads;
+use crate::website::Websites;
+use crate::{native, s3};
 use axum::Router;
 use cairn_client::Client;
 use cairn_common::seam::{Clock, OsRandom, Random, SystemClock};
 use cairn_common::wire::master::Right;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 /// Both ways in over HTTP. Any number of gateways may serve one cluster, and a restart loses nothing, if it waits for [`Gateway::finish`]. Cheap to
 /// clone.
 #[derive(Clone)]
 pub struct Gateway {
-    context: Arc<GatewayContext>,
+    features: Arc<Features>,
 }
 
 impl Gateway {
@@ -29,12 +38,13 @@ impl Gateway {
         clock: Arc<dyn Clock>,
         random: Arc<dyn Random>,
     ) -> Gateway {
-        Gateway { context: Arc::new(GatewayContext::new(client, options, clock, random)) }
+        let context = Arc::new(GatewayContext::new(client, options, clock, random));
+        Gateway { features: Arc::new_cyclic(|whole| assemble(context, whole)) }
     }
 
     /// S3, for a port of its own: buckets are at the root of its paths. `/-/livez` and `/-/readyz` say how the process is.
     pub fn s3_router(&self) -> Router {
-        s3::router(Arc::clone(&self.context))
+        s3::router(Arc::clone(&self.features))
     }
 
     /// The operations of S3 by name, as the access log has them, each with the right on the object, the prefix or the bucket that it needs.
@@ -45,28 +55,51 @@ impl Gateway {
 
     /// The buckets that are websites, for a port of its own: each is at the root of its host.
     pub fn website_router(&self) -> Router {
-        website::router(Arc::clone(&self.context))
+        native::website_router(Arc::clone(&self.features))
     }
 
     /// Stores the lines of buckets' access logs that wait in memory: up to ten seconds of them. To be called when all requests are served; returns
     /// after at most five seconds.
     pub async fn finish(&self) {
-        bucket_log::finish(&self.context).await;
+        bucket_log::finish(&self.features.bucket_logs).await;
     }
 
     /// Takes part in the cluster's imports until it is dropped. Dropping it is always safe: another gateway continues.
     pub async fn run_imports(self) -> std::convert::Infallible {
-        import::worker::run(self.context).await
+        let context = &self.features.context;
+        import::worker::run(context, &own_s3(context, Arc::downgrade(&self.features))).await
     }
 
     /// The native HTTP API under `/v1`, with `/livez`, `/readyz` and `/metrics`.
     pub fn native_router(&self) -> Router {
-        native::router(Arc::clone(&self.context))
+        native::router(Arc::clone(&self.features))
     }
+}
+
+/// Makes the features, lowest first, and hands down what they need of S3. `whole`: what they will be part of.
+fn assemble(context: Arc<GatewayContext>, whole: &Weak<Features>) -> Features {
+    let shared = || Arc::clone(&context);
+    let keyring = Arc::new(Keyring::new(shared()));
+    let bucket_logs = Arc::new(BucketLogs::new(shared(), Arc::clone(&keyring), s3::logged_name));
+    Features {
+        access_log: Arc::new(AccessLog::new(shared(), Arc::clone(&bucket_logs))),
+        old_stores: Arc::new(OldStores::new(shared(), own_s3(&context, Weak::clone(whole)), s3::stored_attributes)),
+        ownerships: Ownerships::new(shared()),
+        uploads: Uploads::new(Arc::clone(&context.clock)),
+        websites: Websites::new(shared()),
+        bucket_logs,
+        keyring,
+        context,
+    }
+}
+
+/// Imported objects are stored by S3 requests of the gateway to itself. The reference is weak, or the features would own themselves.
+fn own_s3(context: &Arc<GatewayContext>, features: Weak<Features>) -> OwnS3 {
+    OwnS3::new(Arc::clone(context), move || features.upgrade().map(s3::router))
 }
 
 impl std::fmt::Debug for Gateway {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Gateway").field("options", &self.context.options).finish_non_exhaustive()
+        f.debug_struct("Gateway").field("options", &self.features.context.options).finish_non_exhaustive()
     }
 }

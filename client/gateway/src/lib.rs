@@ -23,44 +23,50 @@
 //! check every right again. Nothing of an upload is visible before its last byte, signature and checksum were verified; no
 //! response carries bytes that were not checked against their hash, and one that cannot be finished is aborted.
 //!
-//! Read in this order: [`gateway`](Gateway), `context`, `access_log`, `bucket_log`, `shares`, `credentials`, `upload`, `checksum`, then [`s3`](Gateway::s3_router)
-//! and [`native`](Gateway::native_router), which [websites](Gateway::website_router) are read with; every bound is in `limits`. docs/s3.md and docs/http-api.md say what clients see.
+//! The modules are layers (ARCHITECTURE.md). Read from the bottom: `context` and `credentials`; features such as `upload`, `sse` and `bucket_log`;
+//! `access_log`; the protocols [`s3`](Gateway::s3_router) and [`native`](Gateway::native_router), which also serves [websites](Gateway::website_router);
+//! and [`gateway`](Gateway). Every bound is in `limits`. docs/s3.md and docs/http-api.md say what clients see.
 
 mod access_log;
+mod api;
 mod bucket_cache;
 mod bucket_log;
 mod checksum;
 mod conditions;
 mod context;
 mod copy;
+mod cors;
 mod credentials;
+mod features;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
 mod gateway;
 pub mod import;
 mod kept;
 pub mod limits;
+mod named_keys;
 mod native;
 mod old_store;
 mod options;
+mod ownership;
 mod reading;
+mod request_facts;
 mod request_metrics;
 mod s3;
 pub mod s3_client;
 mod shares;
+mod signing;
 mod sse;
 #[cfg(test)]
 mod testing;
 mod upload;
 mod website;
 
+pub use access_log::ACCESS_LOG;
 pub use gateway::Gateway;
+pub use named_keys::{NamedKeys, NamedKeysError};
 pub use native::access_and_secret;
 pub use options::{GatewayOptions, MetricsRefusal, MetricsSource, SignatureVersion2};
-pub use sse::{NamedKeys, NamedKeysError};
-
-/// Target of the lines of the access log, one for each request. The log configuration decides whether they are written.
-pub const ACCESS_LOG: &str = "cairn_gateway::access";
 
 /// What a log filter must contain: `s3s` writes heads of requests, with their signatures, and signatures that would have been
 /// right, into its debug lines, and an error line for everything that a client does wrong. The access log says what happened.

@@ -1,7 +1,7 @@
 //! Gateway options.
 
 use crate::limits::REQUESTS_MAX;
-use crate::sse::NamedKeys;
+use crate::named_keys::NamedKeys;
 use async_trait::async_trait;
 use cairn_common::listen::Health;
 use cairn_common::policy::ObjectOwnership;

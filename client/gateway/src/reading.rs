@@ -1,9 +1,9 @@
 //! Reading a file over HTTP, for both APIs: the requested bytes, and the headers that were stored with them.
 
 use crate::conditions::if_range_holds;
-use crate::context::GatewayContext;
-use crate::sse::{self, CustomerKey, OpenError, OpenOutcome};
+use crate::sse::{self, CustomerKey, Keyring, OpenError, OpenOutcome};
 use cairn_client::{Client, Error, GetError, GetOptions};
+use cairn_common::error::ErrorKind;
 use cairn_common::file::{Condition, FileInfo};
 use cairn_common::name::FilePath;
 use cairn_common::version::VersionSelector;
@@ -13,7 +13,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 /// Opens the range that is asked for, or the whole if the version is another than `If-Range` names; and says which of them it is.
 pub(crate) async fn open(
-    context: &GatewayContext,
+    keyring: &Keyring,
     client: &Client,
     path: &FilePath,
     options: GetOptions,
@@ -23,7 +23,7 @@ pub(crate) async fn open(
     let GetOptions { range, version, condition, sealed } = options;
     let open = |range, condition| {
         let options = GetOptions { range, version, condition, sealed };
-        sse::open(context, client, path, options, customer)
+        sse::open(keyring, client, path, options, customer)
     };
     if matches!(range, GetRange::All | GetRange::Part(_)) || !headers.contains_key(header::IF_RANGE) {
         return Ok((open(range, condition).await?, range));
@@ -71,6 +71,15 @@ pub(crate) fn stored_headers(info: &FileInfo, kind: &'static str) -> HeaderMap {
     }
     headers.extend(HeaderValue::from_str(&http_date(info.stamp.ms())).map(|date| (header::LAST_MODIFIED, date)));
     headers
+}
+
+/// Logs why a response that had begun is aborted.
+pub(crate) fn report(error: &GetError) {
+    if error.kind() == ErrorKind::Corrupt {
+        tracing::error!(%error, "a file is damaged");
+    } else {
+        tracing::warn!(%error, "a file could not be read to its end");
+    }
 }
 
 /// The end of the year 9999, after which there are no dates.

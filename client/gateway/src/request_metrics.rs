@@ -1,6 +1,6 @@
 //! Request metrics. Each kind of request looks up its metric handles once: a lookup by name costs more than counting.
 
-use crate::access_log::Api;
+use crate::api::Api;
 use cairn_common::telemetry::REQUEST_DURATION;
 use metrics::{Counter, Histogram};
 use std::collections::BTreeMap;
@@ -66,7 +66,7 @@ impl KeyMetrics {
 }
 
 /// What an operation of either API is to its caller. Of reads and writes the time depends on the length of the file, of the others it does not.
-fn class(operation: &str) -> &'static str {
+pub(crate) fn class(operation: &str) -> &'static str {
     match operation {
         "GetObject" | "HeadObject" | "GetFile" | "HeadFile" | "Visit" => "read",
         "PutObject"
@@ -148,21 +148,5 @@ mod tests {
         let keys = metrics.keys.lock().unwrap();
         assert_eq!(keys.len(), KEYS_MAX + 1);
         assert!(keys.contains_key("CK1") && keys.contains_key(OTHER_KEYS) && !keys.contains_key(NO_KEY));
-    }
-
-    #[test]
-    fn operations_are_told_apart_by_what_their_time_depends_on() {
-        for (name, wanted) in [
-            ("GetObject", "read"),
-            ("PutObject", "write"),
-            ("UploadPart", "write"),
-            ("DeleteObjects", "delete"),
-            ("ListObjectsV2", "list"),
-            ("GetBucketPolicy", "other"),
-        ] {
-            assert!(crate::s3::operations().any(|(known, _)| known == name), "{name} is none");
-            assert_eq!(class(name), wanted, "{name}");
-        }
-        assert_eq!((class("ListEvents"), class("-")), ("other", "other"));
     }
 }

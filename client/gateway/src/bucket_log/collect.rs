@@ -1,6 +1,7 @@
 //! Lines that wait to be stored: bounded, per bucket, in arrival order.
 
 use crate::limits::{LOG_BYTES_MAX, LOG_OBJECT_BYTES, LOG_SOURCE_BYTES_MAX};
+use crate::ownership::owner_id;
 use cairn_common::ids::TenantId;
 use cairn_common::name::BucketName;
 use std::collections::BTreeMap;
@@ -25,7 +26,7 @@ impl Batch {
     pub(super) fn log(&self, owner: TenantId) -> Vec<u8> {
         let mut log = Vec::with_capacity(self.text.len() + 65 * self.lines as usize);
         for line in self.text.lines() {
-            log.extend_from_slice(crate::s3::owner_id(owner).as_bytes());
+            log.extend_from_slice(owner_id(owner).as_bytes());
             log.push(b' ');
             log.extend_from_slice(line.as_bytes());
             log.push(b'\n');

@@ -4,8 +4,6 @@
 //! Most of a line is untrusted text. It is percent-encoded wherever it could end its field or the line, and signatures and tokens
 //! are left out: a reader of the log must not gain the access that they give.
 
-use crate::access_log::Api;
-use crate::s3::{in_capitals, rest_name};
 use cairn_common::ids::TenantId;
 use cairn_common::listen::TlsSession;
 use cairn_common::logging::account;
@@ -128,26 +126,6 @@ fn time(ms: u64) -> String {
     let time = time.unwrap_or(OffsetDateTime::UNIX_EPOCH);
     let (year, month, day) = (time.year(), MONTHS[usize::from(u8::from(time.month())) - 1], time.day());
     format!("[{day:02}/{month}/{year:04}:{:02}:{:02}:{:02} +0000]", time.hour(), time.minute(), time.second())
-}
-
-/// What the process's own access log calls `name`. Requests of the HTTP API are called like those of S3 that do the same.
-pub(super) fn operation(api: Api, name: &str, method: &Method) -> String {
-    let same = match name {
-        "GetFile" => "GetObject",
-        "HeadFile" => "HeadObject",
-        "PutFile" => "PutObject",
-        "DeleteFile" => "DeleteObject",
-        "CopyFile" => "CopyObject",
-        "MoveFile" => "RenameObject",
-        "ListFiles" => "ListObjectsV2",
-        "PutBucket" => "CreateBucket",
-        name => name,
-    };
-    match (api, name) {
-        (Api::Website, _) => format!("WEBSITE.{method}.OBJECT"),
-        (_, "-") => "-".to_owned(),
-        _ => rest_name(same).unwrap_or_else(|| format!("REST.{method}.{}", in_capitals(name))),
-    }
 }
 
 /// Version of the signature, and where it was.
@@ -273,15 +251,5 @@ mod tests {
             text.contains("/b/k?X-Amz-Signature=-&X%2DAmz-Security-Token=-&x-signature=-&Signature=-&x-foo=bar "),
             "{text}"
         );
-    }
-
-    #[test]
-    fn both_apis_call_the_same_alike() {
-        let name = |api, name| operation(api, name, &Method::PUT);
-        assert_eq!(name(Api::Native, "PutFile"), name(Api::S3, "PutObject"));
-        assert_eq!(name(Api::Native, "MakeSnapshot"), "REST.PUT.MAKE_SNAPSHOT");
-        assert_eq!(name(Api::S3, "-"), "-");
-        assert_eq!(operation(Api::Website, "Visit", &Method::GET), "WEBSITE.GET.OBJECT");
-        assert_eq!(operation(Api::S3, "Preflight", &Method::OPTIONS), "REST.OPTIONS.PREFLIGHT");
     }
 }

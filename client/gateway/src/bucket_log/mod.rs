@@ -17,19 +17,33 @@ use key::key;
 pub(crate) use request::{FinishedRequest, OtherObject, RequestNotes};
 pub(crate) use store::finish;
 
+use crate::api::Api;
+use crate::bucket_cache::BucketCache;
 use crate::context::GatewayContext;
+use crate::limits::{LOGGED_REMEMBERED_MAX, REMEMBERED_MS};
+use crate::sse::Keyring;
+use cairn_client::Client;
 use cairn_common::error::ErrorKind;
-use cairn_common::logging::LoggedBucket;
+use cairn_common::ids::TenantId;
+use cairn_common::logging::{self, LoggedBucket};
 use cairn_common::name::BucketName;
 use cairn_common::policy::Action;
+use cairn_common::wire::master::{RequestContext, Subject};
 use collect::{Noted, Waiting};
+use http::Method;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
+/// What a log calls an operation. The names come from the table of S3 operations, which is a layer above.
+pub(crate) type OperationNamer = fn(Api, &str, &Method) -> String;
+
 /// The access logs of a gateway.
-#[derive(Default)]
 pub(crate) struct BucketLogs {
+    context: Arc<GatewayContext>,
+    keyring: Arc<Keyring>,
+    name_of: OperationNamer,
+    logged: BucketCache<Option<Arc<LoggedBucket>>>,
     waiting: Waiting,
     /// Until then no bucket of the cluster has a log, in milliseconds of the monotonic clock.
     none_until_ms: AtomicU64,
@@ -38,40 +52,84 @@ pub(crate) struct BucketLogs {
 }
 
 impl BucketLogs {
+    pub(crate) fn new(context: Arc<GatewayContext>, keyring: Arc<Keyring>, name_of: OperationNamer) -> BucketLogs {
+        BucketLogs {
+            context,
+            keyring,
+            name_of,
+            logged: BucketCache::with_capacity(LOGGED_REMEMBERED_MAX),
+            waiting: Waiting::default(),
+            none_until_ms: AtomicU64::new(0),
+            is_ending: AtomicBool::new(false),
+        }
+    }
+
     /// Whether there may be a log at all.
     pub(crate) fn are_wanted(&self, now: Duration) -> bool {
         now.as_millis() as u64 >= self.none_until_ms.load(Ordering::Relaxed)
     }
 
     /// No bucket has a log before this time.
-    pub(crate) fn rest_until(&self, time: Duration) {
+    fn rest_until(&self, time: Duration) {
         self.none_until_ms.store(time.as_millis() as u64, Ordering::Relaxed);
     }
-}
 
-/// Whether the bucket that a log is to be in takes it: it belongs to the same tenant, and its policy lets the service of logs store there.
-pub(crate) async fn is_taken(
-    context: &GatewayContext,
-    source: &BucketName,
-    logged: &LoggedBucket,
-) -> Result<bool, cairn_client::Error> {
-    let now_ms = context.clock.wall_ms();
-    let key = key(logged, (source, context.options.region()), (now_ms, now_ms), "0000000000000000");
-    let (client, action) = (context.log_client(source, logged.owner), Action::PutObject);
-    match client.check_access(&logged.logging.target, Some(&key), action.right(), action).await {
-        Ok(owner) => Ok(owner.is_some()),
-        Err(problem) if problem.kind() == ErrorKind::Denied => Ok(false),
-        Err(problem) => Err(problem),
+    /// The target of a bucket's access log, less than [`REMEMBERED_MS`] old.
+    pub(crate) async fn logged(&self, bucket: &BucketName) -> Result<Option<Arc<LoggedBucket>>, cairn_client::Error> {
+        let asked = self.context.clock.monotonic();
+        let ask = async {
+            let (logged, any) = self.context.own_client().logging(bucket).await?;
+            if !any {
+                self.rest_until(asked + Duration::from_millis(REMEMBERED_MS));
+            }
+            Ok(logged.map(Arc::new))
+        };
+        self.context.recall(&self.logged, bucket, ask).await
     }
-}
 
-/// Records a finished request, if a bucket that it concerns may have a log.
-pub(crate) fn note(context: &Arc<GatewayContext>, notes: &RequestNotes, over: &FinishedRequest<'_>) {
-    for (bucket, line) in notes.lines(over, |bucket| context.may_have_log(bucket)) {
-        match context.logs.waiting.add(&bucket, notes.day(), &line) {
-            Noted::First(hurry) => store::begin(context, &bucket, hurry),
-            Noted::Waits => {}
-            Noted::Lost(before) => lose(&bucket, 1, before),
+    /// Whether a bucket may have an access log, as far as is known without querying the masters.
+    fn may_have_log(&self, bucket: &BucketName) -> bool {
+        let now = self.context.clock.monotonic();
+        self.are_wanted(now) && !matches!(self.logged.fresh(bucket, now), Some(None))
+    }
+
+    /// The client, acting as the service that delivers a bucket's access log. It writes only to buckets of the owner.
+    fn log_client(&self, source: &BucketName, owner: TenantId) -> Client {
+        let facts = logging::facts(source, owner);
+        let context = RequestContext { access: None, action: Some(Action::PutObject), owner: Some(owner), facts };
+        self.context.acting_for(Subject::LogDelivery(Arc::new(context.into())))
+    }
+
+    /// Drops the cached logging setting of a bucket.
+    pub(crate) fn forget(&self, bucket: &BucketName) {
+        self.logged.forget(bucket);
+        self.rest_until(Duration::ZERO);
+    }
+
+    /// Whether the bucket that a log is to be in takes it: it belongs to the same tenant, and its policy lets the service of logs store there.
+    pub(crate) async fn is_taken(
+        &self,
+        source: &BucketName,
+        logged: &LoggedBucket,
+    ) -> Result<bool, cairn_client::Error> {
+        let now_ms = self.context.clock.wall_ms();
+        let key = key(logged, (source, self.context.options.region()), (now_ms, now_ms), "0000000000000000");
+        let (client, action) = (self.log_client(source, logged.owner), Action::PutObject);
+        match client.check_access(&logged.logging.target, Some(&key), action.right(), action).await {
+            Ok(owner) => Ok(owner.is_some()),
+            Err(problem) if problem.kind() == ErrorKind::Denied => Ok(false),
+            Err(problem) => Err(problem),
+        }
+    }
+
+    /// Records a finished request, if a bucket that it concerns may have a log.
+    pub(crate) fn note(self: &Arc<Self>, notes: &RequestNotes, over: &FinishedRequest<'_>) {
+        for (bucket, line) in notes.lines(over, self.name_of, |bucket| self.may_have_log(bucket)) {
+            match self.waiting.add(&bucket, notes.day(), &line) {
+                Noted::First(hurry) => store::begin(self, &bucket, hurry),
+                Noted::Waits => {}
+                Noted::Lost(before) => lose(&bucket, 1, before),
+            }
         }
     }
 }

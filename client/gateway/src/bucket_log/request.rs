@@ -1,7 +1,8 @@
 //! What is noted of a request while it is served, for its line.
 
-use super::line::{Line, operation};
-use crate::access_log::Api;
+use super::OperationNamer;
+use super::line::Line;
+use crate::api::Api;
 use cairn_common::ids::TenantId;
 use cairn_common::listen::TlsSession;
 use cairn_common::name::{BucketName, FilePath};
@@ -136,6 +137,7 @@ impl RequestNotes {
     pub(super) fn lines(
         &self,
         over: &FinishedRequest<'_>,
+        name_of: OperationNamer,
         is_wanted: impl Fn(&BucketName) -> bool,
     ) -> Vec<(BucketName, String)> {
         let others = std::mem::take(&mut *self.others.lock().unwrap_or_else(PoisonError::into_inner));
@@ -143,7 +145,7 @@ impl RequestNotes {
         if !is_wanted(bucket) && !others.iter().any(|other| is_wanted(&other.path.bucket)) {
             return Vec::new();
         }
-        let name = operation(over.api, over.operation, over.method);
+        let name = name_of(over.api, over.operation, over.method);
         let line = self.line(over, (bucket, &name));
         let read = format!("{name}_GET");
         let own = is_wanted(bucket).then(|| (bucket.clone(), line.text()));

@@ -2,7 +2,7 @@
 //!
 //! A log that its bucket rejects is retried with backoff until it is accepted. Meanwhile lines wait, and no request does.
 
-use super::{key, lose};
+use super::{BucketLogs, key, lose};
 use crate::bucket_log::collect::Batch;
 use crate::context::GatewayContext;
 use crate::limits::{LOG_DELAY_MS, LOG_FINISH_MS, LOG_RETRY_MAX_MS, LOG_RETRY_MS};
@@ -35,15 +35,14 @@ enum StoreError {
 }
 
 /// Has the lines of a bucket stored from now on, until none waits.
-pub(super) fn begin(context: &Arc<GatewayContext>, source: &BucketName, hurry: Arc<Notify>) {
+pub(super) fn begin(logs: &Arc<BucketLogs>, source: &BucketName, hurry: Arc<Notify>) {
     // Answers may be dropped when the process has ended all else.
-    let Ok(runtime) = tokio::runtime::Handle::try_current() else { return context.logs.waiting.forget(source) };
-    runtime.spawn(run(Arc::clone(context), source.clone(), hurry));
+    let Ok(runtime) = tokio::runtime::Handle::try_current() else { return logs.waiting.forget(source) };
+    runtime.spawn(run(Arc::clone(logs), source.clone(), hurry));
 }
 
-async fn run(context: Arc<GatewayContext>, source: BucketName, hurry: Arc<Notify>) {
-    let logs = &context.logs;
-    let mut task = LogTask::new(&context, &source, &hurry);
+async fn run(logs: Arc<BucketLogs>, source: BucketName, hurry: Arc<Notify>) {
+    let mut task = LogTask::new(&logs, &source, &hurry);
     while task.look().await.is_err() && task.goes_on().await {}
     if task.logged.is_none() {
         // It has no log, or that cannot be determined.
@@ -51,7 +50,7 @@ async fn run(context: Arc<GatewayContext>, source: BucketName, hurry: Arc<Notify
     }
     loop {
         if !logs.is_ending.load(Ordering::Relaxed) {
-            wait(&context, LOG_DELAY_MS, &hurry).await;
+            wait(&logs.context, LOG_DELAY_MS, &hurry).await;
         }
         let batches = logs.waiting.take(&source);
         if batches.is_empty() {
@@ -70,19 +69,20 @@ async fn run(context: Arc<GatewayContext>, source: BucketName, hurry: Arc<Notify
 }
 
 /// Stores what waits, and ends. What cannot be stored within [`LOG_FINISH_MS`] is lost.
-pub(crate) async fn finish(context: &GatewayContext) {
-    context.logs.is_ending.store(true, Ordering::Relaxed);
-    context.logs.waiting.hurry();
-    let until = context.clock.monotonic() + Duration::from_millis(LOG_FINISH_MS);
-    while context.logs.waiting.count() > 0 {
-        if context.clock.monotonic() >= until {
+pub(crate) async fn finish(logs: &BucketLogs) {
+    let clock = &logs.context.clock;
+    logs.is_ending.store(true, Ordering::Relaxed);
+    logs.waiting.hurry();
+    let until = clock.monotonic() + Duration::from_millis(LOG_FINISH_MS);
+    while logs.waiting.count() > 0 {
+        if clock.monotonic() >= until {
             tracing::warn!(
-                buckets = context.logs.waiting.count(),
+                buckets = logs.waiting.count(),
                 "access logs of buckets are lost: there was no time to store them"
             );
             return;
         }
-        context.clock.sleep(Duration::from_millis(10)).await;
+        clock.sleep(Duration::from_millis(10)).await;
     }
 }
 
@@ -95,7 +95,7 @@ async fn wait(context: &GatewayContext, ms: u64, hurry: &Notify) {
 }
 
 struct LogTask<'a> {
-    context: &'a GatewayContext,
+    logs: &'a BucketLogs,
     source: &'a BucketName,
     hurry: &'a Notify,
     /// Where the log was to be when that was last said. Lines of before it was switched off still go there.
@@ -109,13 +109,13 @@ struct LogTask<'a> {
 }
 
 impl<'a> LogTask<'a> {
-    fn new(context: &'a GatewayContext, source: &'a BucketName, hurry: &'a Notify) -> LogTask<'a> {
-        LogTask { context, source, hurry, logged: None, is_wanted: true, pause_ms: LOG_RETRY_MS, failed: false }
+    fn new(logs: &'a BucketLogs, source: &'a BucketName, hurry: &'a Notify) -> LogTask<'a> {
+        LogTask { logs, source, hurry, logged: None, is_wanted: true, pause_ms: LOG_RETRY_MS, failed: false }
     }
 
     /// Asks where the log is to be.
     async fn look(&mut self) -> Result<(), StoreError> {
-        let logged = self.context.logged(self.source).await?;
+        let logged = self.logs.logged(self.source).await?;
         self.is_wanted = logged.is_some();
         self.logged = logged.or(self.logged.take());
         Ok(())
@@ -123,10 +123,10 @@ impl<'a> LogTask<'a> {
 
     /// Waits before the next try. `false`: there is none.
     async fn goes_on(&mut self) -> bool {
-        if !self.is_wanted || self.context.logs.is_ending.load(Ordering::Relaxed) {
+        if !self.is_wanted || self.logs.is_ending.load(Ordering::Relaxed) {
             return false;
         }
-        wait(self.context, self.pause_ms, self.hurry).await;
+        wait(&self.logs.context, self.pause_ms, self.hurry).await;
         self.pause_ms = (self.pause_ms * 2).min(LOG_RETRY_MAX_MS);
         true
     }
@@ -134,7 +134,8 @@ impl<'a> LogTask<'a> {
     /// Stores a log, with as many retries as that takes. `false`: it is dropped.
     async fn store(&mut self, batch: &Batch) -> bool {
         // The same on every retry, so that the log is stored once.
-        let (unique, now_ms) = (format!("{:016X}", self.context.random.number()), self.context.clock.wall_ms());
+        let (unique, now_ms) =
+            (format!("{:016X}", self.logs.context.random.number()), self.logs.context.clock.wall_ms());
         loop {
             let tried = match self.look().await {
                 Ok(()) => self.put(batch, (&unique, now_ms)).await,
@@ -157,10 +158,10 @@ impl<'a> LogTask<'a> {
 
     async fn put(&self, batch: &Batch, (unique, now_ms): (&str, u64)) -> Result<(), StoreError> {
         let Some(logged) = &self.logged else { return Ok(()) };
-        let context = self.context;
+        let BucketLogs { context, keyring, .. } = self.logs;
         let key = key(logged, (self.source, context.options.region()), (batch.day * DAY_MS, now_ms), unique);
         let path = FilePath::new(logged.logging.target.as_str(), key)?;
-        let sealing = NewObjectKey::of(context, &path.bucket, &EncryptionRequest::BucketDefault).await?;
+        let sealing = NewObjectKey::of(keyring, &path.bucket, &EncryptionRequest::BucketDefault).await?;
         let log = batch.log(logged.owner);
         let options = PutOptions {
             attributes: Attributes {
@@ -175,12 +176,12 @@ impl<'a> LogTask<'a> {
             sealer: sealing.map(|sealing| sealing.sealer()),
             ..PutOptions::default()
         };
-        match context.log_client(self.source, logged.owner).put(&path, log.as_slice(), options).await {
+        match self.logs.log_client(self.source, logged.owner).put(&path, log.as_slice(), options).await {
             Ok(_) => Ok(()),
             // An earlier try was stored, and its answer was lost.
             Err(PutError::Master(MasterError::Refused(Refusal::ConditionFailed { .. }))) => Ok(()),
             Err(problem) => {
-                must_encrypt(context, &path, &problem);
+                must_encrypt(keyring, &path, &problem);
                 Err(problem.into())
             }
         }

@@ -17,6 +17,7 @@ mod object;
 pub(crate) mod origin;
 mod report;
 mod settings;
+mod stores;
 pub(crate) mod worker;
 
 pub use bucket::{S3Bucket, patiently};
@@ -24,6 +25,7 @@ pub use compare::Comparison;
 pub use difference::{Difference, KeyState};
 pub use listing::StoredVersion;
 pub use settings::{Setting, SettingState};
+pub(crate) use stores::{Fetched, NotStored, OwnS3, source_bucket};
 
 use crate::s3_client::S3Failure;
 use cairn_common::import::ImportOptions;

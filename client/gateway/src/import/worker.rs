@@ -4,9 +4,8 @@
 //! outages of either side, and the loss of any gateway.
 
 use super::listing::Listing;
-use super::{Applied, Comparison, Difference, Flow, Importer, Setting};
+use super::{Applied, Comparison, Difference, Flow, Importer, OwnS3, Setting, source_bucket};
 use crate::context::GatewayContext;
-use crate::old_store;
 use crate::s3_client::S3Failure;
 use cairn_client::{Client, RateLimiter};
 use cairn_common::import::{Amount, ImportJob, ImportOptions, ImportPass, ImportReport, ImportTask, NextTask};
@@ -31,12 +30,12 @@ const HOPELESS: u32 = 16;
 type Problem = Box<dyn std::error::Error + Send + Sync>;
 
 /// Works until it is dropped, which is safe at any time.
-pub(crate) async fn run(context: Arc<GatewayContext>) -> Infallible {
+pub(crate) async fn run(context: &GatewayContext, own_s3: &OwnS3) -> Infallible {
     let holder = context.random.number();
     loop {
         let mut is_idle = true;
         for job in context.own_client().running_import_jobs().await.unwrap_or_default() {
-            let worker = Worker { context: &context, holder, job, news: Arc::default(), sharers: Arc::default() };
+            let worker = Worker { context, own_s3, holder, job, news: Arc::default(), sharers: Arc::default() };
             match worker.step().await {
                 Ok(has_worked) => is_idle &= !has_worked,
                 Err(problem) => worker.complain(&problem.to_string()).await,
@@ -62,7 +61,8 @@ fn lock(news: &Mutex<News>) -> MutexGuard<'_, News> {
 }
 
 struct Worker<'a> {
-    context: &'a Arc<GatewayContext>,
+    context: &'a GatewayContext,
+    own_s3: &'a OwnS3,
     holder: u64,
     job: ImportJob,
     news: Arc<Mutex<News>>,
@@ -81,8 +81,8 @@ impl Worker<'_> {
             NextTask::Take(ImportTask::Sweep) => store.options,
             _ => ImportOptions { deletes: false, details: false, ..store.options },
         };
-        let source = old_store::source_bucket(&store, None)?;
-        let target = old_store::own_bucket(self.context, &self.job.bucket, &store).await?;
+        let source = source_bucket(&store, None)?;
+        let target = self.own_s3.bucket(&self.job.bucket, &store).await?;
         let importer = Importer::new(source, target, &store.prefix, options).with_flow(self.flow(&pass));
         let Some(task) = self.take(next, &importer, &pass).await? else { return Ok(true) };
         self.count_sharers().await;

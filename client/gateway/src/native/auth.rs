@@ -10,7 +10,7 @@ use super::routes::{Needs, Operation};
 use crate::access_log::RequestLog;
 use crate::context::{GatewayContext, RequestIdentity};
 use crate::credentials::AccessKey;
-use crate::s3::of_request;
+use crate::request_facts::of_request;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use cairn_common::name::FilePath;

@@ -1,16 +1,15 @@
-//! Buckets as documents.
+//! Buckets as documents. Their schemas in OpenAPI come from the types here, with the doc comments as descriptions.
 
 use super::Call;
 use super::json;
 use super::problem::{Outcome, Problem, bad_request, precondition_failed};
-use crate::bucket_log;
 use crate::conditions::{ConditionHeaders, quoted};
 use crate::upload::IncomingBody;
 use axum::response::{IntoResponse as _, Response};
 use cairn_client::Client;
 use cairn_common::bucket::{BucketChange, BucketSettings, ExpectedSettings, Tags};
 use cairn_common::file::{Condition, ETagCondition};
-use cairn_common::limits::{HISTORY_MS, LOG_PREFIX_MAX_BYTES};
+use cairn_common::limits::{HISTORY_MAX_MS, HISTORY_MS, LOG_PREFIX_MAX_BYTES};
 use cairn_common::logging::{self, BucketLogging, LoggedBucket};
 use cairn_common::name::{BucketName, SnapshotName};
 use cairn_common::policy::ObjectOwnership;
@@ -18,24 +17,32 @@ use cairn_common::wire::command::{AclChange, Refusal};
 use cairn_common::wire::master::{BucketInfo, MasterError};
 use http::{StatusCode, header};
 use ring::digest;
+use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 
-#[derive(Serialize)]
-struct BucketDocument {
+/// A bucket, with its counts and settings.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "Bucket")]
+pub(super) struct BucketDocument {
+    /// Its name.
     name: String,
+    /// When it was created.
     created: String,
     /// Replicas of each chunk.
     replicas: u8,
     /// Whether that is the cluster's number and follows it.
     replicas_follow_cluster: bool,
-    /// What is in it; `null`, like all counts, if the caller may not see the whole bucket.
+    /// Number of files. Like all counts, it is null for an access key that may not list the whole bucket.
     files: Option<u64>,
+    /// Their bytes.
     bytes: Option<u64>,
+    /// Number of unfinished uploads.
     open_uploads: Option<u64>,
-    /// Of uploads that are no files yet.
+    /// Their bytes.
     pending_bytes: Option<u64>,
     /// Noncurrent versions and delete markers.
     versions: Option<u64>,
+    /// Bytes of noncurrent versions. They count toward the quota, as do those of files and uploads.
     version_bytes: Option<u64>,
     /// Bytes that files, versions and open uploads may have together; `null`: any number.
     quota_bytes: Option<u64>,
@@ -43,10 +50,11 @@ struct BucketDocument {
     quota_files: Option<u64>,
     /// Prefixes that are publicly readable; `""`: all.
     public: Vec<String>,
+    /// Its tags.
     tags: Tags,
     /// For how long it can be read as it was.
     history_seconds: u64,
-    /// What history and snapshots keep beside the files.
+    /// Bytes that history and snapshots keep in addition to the files.
     history_bytes: Option<u64>,
     /// Not in lists of buckets.
     #[serde(flatten)]
@@ -54,16 +62,18 @@ struct BucketDocument {
 }
 
 /// Settings that the masters have in places of their own.
-#[derive(Serialize)]
+#[derive(Serialize, JsonSchema)]
 struct MoreSettings {
-    /// Whether objects and the bucket can have access control lists.
+    /// Whether objects and the bucket can have access control lists. Not in lists of buckets.
     acls: bool,
-    /// Where requests are logged, if they are.
+    /// Bucket and prefix that requests are logged to. Not in lists of buckets.
+    // Its own schema, that of a request, would forbid members that later releases add.
+    #[schemars(with = "Option<serde_json::Map<String, serde_json::Value>>")]
     access_log: Option<AccessLogDocument>,
 }
 
 /// Where requests for a bucket are logged.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct AccessLogDocument {
     bucket: String,
@@ -115,7 +125,7 @@ struct NewBucketDocument {
 
 /// The settings to change: an absent member stays as it is, a present one is replaced whole, and `null` takes it back to what
 /// a new bucket has.
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct BucketPatch {
     #[serde(default, deserialize_with = "stated")]
@@ -124,13 +134,17 @@ pub(super) struct BucketPatch {
     quota_files: Option<Option<u64>>,
     #[serde(default, deserialize_with = "stated")]
     public: Option<Option<Vec<String>>>,
-    /// All tags that it is to have.
+    /// All tags of the bucket: they replace the existing ones. null removes all tags.
     #[serde(default, deserialize_with = "stated")]
     tags: Option<Option<Tags>>,
+    /// null: seven days.
     #[serde(default, deserialize_with = "stated")]
+    #[schemars(range(max = HISTORY_MAX_MS / 1000))]
     history_seconds: Option<Option<u64>>,
+    /// Whether objects and the bucket can have access control lists.
     #[serde(default, deserialize_with = "stated")]
     acls: Option<Option<bool>>,
+    /// Where requests are logged. null turns logging off. The policy of the target bucket must allow it.
     #[serde(default, deserialize_with = "stated")]
     access_log: Option<Option<AccessLogDocument>>,
 }
@@ -273,7 +287,7 @@ pub(crate) async fn patch(call: Call, body: IncomingBody, name: BucketName) -> O
         }
     };
     let changed = changed.await;
-    call.context.forget(&name);
+    call.features.forget(&name);
     changed?;
     answer(&call.client, StatusCode::OK, &name).await
 }
@@ -286,7 +300,7 @@ async fn checked(call: &Call, name: &BucketName, log: AccessLogDocument) -> Outc
     }
     let owner = call.client.bucket(name).await?.tenant;
     let logged = LoggedBucket { owner, logging };
-    if bucket_log::is_taken(&call.context, name, &logged).await? {
+    if call.features.bucket_logs.is_taken(name, &logged).await? {
         return Ok(logged.logging);
     }
     Err(bad_request(format!(

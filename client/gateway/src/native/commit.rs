@@ -7,7 +7,6 @@ use super::representation::COMMIT;
 use crate::bucket_log::OtherObject;
 use crate::context::content_length;
 use crate::limits::{CHANGES_JSON_MAX_BYTES, JSON_MAX_BYTES};
-use crate::old_store;
 use crate::shares::Sharer;
 use crate::upload::IncomingBody;
 use axum::response::Response;
@@ -119,7 +118,7 @@ pub(crate) async fn commit(call: Call, body: IncomingBody, bucket: BucketName) -
     // Long documents are read a few at a time.
     let is_short = content_length(&call.headers).is_some_and(|length| length <= JSON_MAX_BYTES as u64);
     let sharer = Sharer::Key(call.identity.access().unwrap_or_default().to_owned());
-    let _place = if is_short { None } else { Some(call.context.long_documents.acquire(sharer).await) };
+    let _place = if is_short { None } else { Some(call.features.uploads.long_documents.acquire(sharer).await) };
     let missing =
         || bad_request("The body must be JSON: {\"changes\": [{\"rename\": {\"from\": \"KEY\", \"to\": \"KEY\"}}]}.");
     let order: CommitDocument = json::read_up_to(CHANGES_JSON_MAX_BYTES, body).await?.ok_or_else(missing)?;
@@ -127,7 +126,7 @@ pub(crate) async fn commit(call: Call, body: IncomingBody, bucket: BucketName) -
     let noted =
         call.notes().map(|notes| (notes, changes.iter().flat_map(|change| noted(&bucket, change)).collect::<Vec<_>>()));
     for path in changes.iter().flat_map(|change| looked_at(&bucket, change)) {
-        old_store::settle(&call.context, &path).await?;
+        call.features.old_stores.settle(&path).await?;
     }
     let (stamp, _) = call.client.apply_batch(&bucket, changes).await?;
     if let Some((notes, changed)) = noted {

@@ -9,7 +9,6 @@ use super::snapshots::moment;
 use crate::bucket_log::OtherObject;
 use crate::conditions::ConditionHeaders;
 use crate::copy::{CopyOutcome, ObjectCopy};
-use crate::old_store;
 use crate::upload::IncomingBody;
 use axum::response::Response;
 use cairn_common::file::{Condition, ETagCondition};
@@ -43,8 +42,8 @@ async fn understand(call: &Call, body: IncomingBody) -> Outcome<CopyRequest> {
     if let Some(notes) = call.notes() {
         notes.add([OtherObject::source(&from, None)]);
     }
-    may(&call.context, &call.identity, &from, Action::GetObject).await?;
-    old_store::settle(&call.context, &from).await?;
+    may(&call.features.context, &call.identity, &from, Action::GetObject).await?;
+    call.features.old_stores.settle(&from).await?;
     let if_match = order.if_match.map(|tag| ETagCondition::OneOf(vec![tag]));
     Ok(CopyRequest { from, from_condition: Condition { if_match, ..Condition::default() }, condition })
 }
@@ -54,14 +53,14 @@ pub(crate) async fn copy(call: Call, body: IncomingBody, to: FilePath) -> Outcom
     let CopyRequest { from, from_condition, condition } = understand(&call, body).await?;
     let version = moment(&call, &from.bucket).await?.map_or(VersionSelector::Current, VersionSelector::AsOf);
     let copy = ObjectCopy { version, from_condition, condition, ..ObjectCopy::new(from, to) };
-    let CopyOutcome { committed, .. } = copy.run(&call.context, &call.client).await?;
+    let CopyOutcome { committed, .. } = copy.run(&call.features.keyring, &call.client).await?;
     Ok(made(&copy.to, &committed, None))
 }
 
 /// Moves a file within its bucket, in one step.
 pub(crate) async fn rename(call: Call, body: IncomingBody, to: FilePath) -> Outcome<Response> {
     let CopyRequest { from, from_condition, condition } = understand(&call, body).await?;
-    may(&call.context, &call.identity, &from, Action::DeleteObject).await?;
+    may(&call.features.context, &call.identity, &from, Action::DeleteObject).await?;
     if from.bucket != to.bucket {
         let detail = "A move is one step within a bucket. Between buckets, copy the file and then delete it.";
         return Err(bad_request(detail));

@@ -7,11 +7,10 @@ use super::representation;
 use super::resource::location;
 use crate::checksum::Algorithm;
 use crate::conditions::{self, ConditionHeaders};
-use crate::context::{content_length, damage, expects_continue};
+use crate::context::{content_length, damage};
 use crate::reading;
-use crate::s3::report;
 use crate::sse::{EncryptionRequest, NewObjectKey, OpenOutcome, must_encrypt};
-use crate::upload::{BodyInspector, ExpectedChecksum, IncomingBody, UploadBody};
+use crate::upload::{BodyInspector, ExpectedChecksum, IncomingBody, UploadBody, expects_continue};
 use axum::body::Body;
 use axum::response::{IntoResponse as _, Response};
 use cairn_client::{GetOptions, PutOptions};
@@ -58,7 +57,7 @@ pub(crate) async fn put(call: Call, body: IncomingBody, path: FilePath) -> Outco
     let md5 = expected.md5.is_some();
     let inspector = (md5 || !expected.checksums.is_empty()).then(|| BodyInspector::new(expected, Arc::default()));
     let computed = inspector.as_ref().map(BodyInspector::computed);
-    let sealing = NewObjectKey::of(&call.context, &path.bucket, &EncryptionRequest::BucketDefault).await?;
+    let sealing = NewObjectKey::of(&call.features.keyring, &path.bucket, &EncryptionRequest::BucketDefault).await?;
     attributes.encryption = sealing.as_ref().map(|sealing| sealing.encryption.clone());
     let options = PutOptions {
         attributes,
@@ -72,7 +71,7 @@ pub(crate) async fn put(call: Call, body: IncomingBody, path: FilePath) -> Outco
     };
     let committed = call.client.put(&path, UploadBody::plain(body), options).await;
     let committed = committed.inspect_err(|problem| {
-        must_encrypt(&call.context, &path, problem);
+        must_encrypt(&call.features.keyring, &path, problem);
     })?;
     let digests = computed.as_ref().and_then(|computed| computed.get());
     Ok(made(&path, &committed, digests))
@@ -129,7 +128,8 @@ pub(crate) async fn get(call: Call, path: FilePath) -> Outcome<Response> {
     let condition = ConditionHeaders::HTTP.of_read(&call.headers)?;
     let (range, version) = (conditions::range(&call.headers), version(&call)?.into());
     let options = GetOptions { range, version, condition, sealed: true };
-    let (opened, range) = reading::open(&call.context, &call.client, &path, options, None, &call.headers).await?;
+    let (opened, range) =
+        reading::open(&call.features.keyring, &call.client, &path, options, None, &call.headers).await?;
     let mut reader = match opened {
         OpenOutcome::File(reader) => reader,
         OpenOutcome::NotModified(info) => return Ok(not_modified(&info)),
@@ -140,7 +140,7 @@ pub(crate) async fn get(call: Call, path: FilePath) -> Outcome<Response> {
     let first = reader.try_next().await?;
     let whole = digest::Whole { all: end - start == reader.info().length, bytes: end - start, first: first.as_ref() };
     digest::show(&call.headers, response.headers_mut(), &whole);
-    let pieces = futures::stream::iter(first.map(Ok)).chain(reader).inspect_err(report);
+    let pieces = futures::stream::iter(first.map(Ok)).chain(reader).inspect_err(reading::report);
     *response.body_mut() = Body::from_stream(pieces);
     Ok(response)
 }

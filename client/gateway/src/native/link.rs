@@ -165,7 +165,7 @@ pub(crate) async fn presign(call: Call, body: IncomingBody) -> Outcome<Response>
     if order.max_bytes.is_some() && order.method == LinkMethod::Get {
         return Err(bad_request("max_bytes is for what is stored; leave it away with GET."));
     }
-    let expires = call.context.clock.wall_ms() / 1000 + order.expires_s;
+    let expires = call.features.context.clock.wall_ms() / 1000 + order.expires_s;
     let AccessKey { principal, secret, .. } = &*call.identity.key;
     let access = principal.access().unwrap_or_default().to_owned();
     let (allows, most) = (order.method, order.max_bytes);

@@ -96,7 +96,7 @@ pub(crate) async fn list(call: Call, bucket: BucketName) -> Outcome<Response> {
 
 /// A page of what is in the bucket, and in its old store until that is taken over.
 async fn page(call: &Call, request: ListRequest) -> Result<FilesPage, OldStoreError> {
-    old_store::list(&call.context, (&call.client, &call.identity), false, request, &mut Vec::new()).await
+    old_store::list(&call.features.old_stores, (&call.client, &call.identity), false, request, &mut Vec::new()).await
 }
 
 /// `Link: <…>; rel="next"` (RFC 8288).

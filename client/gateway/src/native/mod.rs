@@ -3,7 +3,7 @@
 //! A request is read raw ([`resource`]), found in the table of operations ([`routes`]), its sender is asked for key and secret
 //! ([`auth`]) or the request is such as a link allows ([`link`]), and a function of [`files`], [`copy_move`], [`commit`], [`uploads`],
 //! [`list`], [`buckets`], [`events`], [`snapshots`], [`status`] or [`admin`] answers it. [`metrics`] are the process's own. Errors are documents ([`problem`]). All of it happens before a byte of the body
-//! is asked for. [`openapi`] describes it to programs.
+//! is asked for. [`openapi`] describes it to programs. [`website`] reads files as this API does, on another port.
 
 mod admin;
 mod auth;
@@ -27,18 +27,20 @@ mod routes;
 mod snapshots;
 mod status;
 mod uploads;
+mod website;
 
 pub use self::auth::parse as access_and_secret;
-pub(crate) use self::problem::{Outcome, Problem};
-pub(crate) use self::resource::decode;
+pub(crate) use self::website::router as website_router;
 
+use self::problem::{Outcome, Problem};
 use self::resource::{Query, Resource};
 use self::routes::Operation;
-use crate::access_log::{Api, RequestLog, observe};
+use crate::access_log::{RequestLog, observe};
+use crate::api::Api;
 use crate::bucket_log::RequestNotes;
-use crate::context::{GatewayContext, RequestIdentity};
+use crate::context::RequestIdentity;
+use crate::features::Features;
 use crate::limits::URI_MAX_BYTES;
-use crate::old_store;
 use crate::upload::IncomingBody;
 use axum::Router;
 use axum::extract::{Request, State};
@@ -50,7 +52,7 @@ use std::sync::Arc;
 
 /// A request that may be answered.
 struct Call {
-    context: Arc<GatewayContext>,
+    features: Arc<Features>,
     identity: RequestIdentity,
     /// Asks the cluster in the caller's name.
     client: Client,
@@ -70,29 +72,29 @@ impl Call {
 }
 
 /// The API on a port of its own, with the routes that ask whether the process is well.
-pub(crate) fn router(context: Arc<GatewayContext>) -> Router {
-    let health = cairn_common::listen::health_routes(context.options.health.clone());
-    Router::new().fallback(serve).with_state(context).merge(health)
+pub(crate) fn router(features: Arc<Features>) -> Router {
+    let health = cairn_common::listen::health_routes(features.context.options.health.clone());
+    Router::new().fallback(serve).with_state(features).merge(health)
 }
 
-async fn serve(State(context): State<Arc<GatewayContext>>, request: Request) -> Response {
+async fn serve(State(features): State<Arc<Features>>, request: Request) -> Response {
     let busy = |log: &RequestLog| problem::busy().into_response(log);
     let serve = |request: Request, log: Arc<RequestLog>| {
-        let context = Arc::clone(&context);
+        let features = Arc::clone(&features);
         let resumable = request.uri().path().starts_with(resource::UPLOADS);
         async move {
             let mut response =
-                answer(context, request, &log).await.unwrap_or_else(|problem| problem.into_response(&log));
+                answer(features, request, &log).await.unwrap_or_else(|problem| problem.into_response(&log));
             if resumable {
                 uploads::mark(response.headers_mut());
             }
             response
         }
     };
-    observe(&context, Api::Native, request, serve, busy).await
+    observe(&features.access_log, Api::Native, request, serve, busy).await
 }
 
-async fn answer(context: Arc<GatewayContext>, request: Request, log: &Arc<RequestLog>) -> Outcome<Response> {
+async fn answer(features: Arc<Features>, request: Request, log: &Arc<RequestLog>) -> Outcome<Response> {
     let (parts, body) = request.into_parts();
     // Also for requests that are refused before their resource is looked at.
     if let Some(notes) = log.notes()
@@ -101,27 +103,27 @@ async fn answer(context: Arc<GatewayContext>, request: Request, log: &Arc<Reques
     {
         notes.set_subject(bucket, key);
     }
-    let body = context.body(&parts.headers, body, log);
+    let body = features.uploads.body(&parts.headers, body, log.arrived());
     if parts.uri.path_and_query().is_some_and(|uri| uri.as_str().len() > URI_MAX_BYTES) {
         let detail = format!("Path and query together have at most {URI_MAX_BYTES} bytes.");
         return Err(Problem::new(StatusCode::URI_TOO_LONG, "uri-too-long", "The path and query are too long", detail));
     }
-    if let Some(source) = context.options.metrics.as_deref().filter(|_| parts.uri.path() == "/metrics") {
+    if let Some(source) = features.context.options.metrics.as_deref().filter(|_| parts.uri.path() == "/metrics") {
         return match metrics::answer(source, &parts, log).await {
             // It may be that there is no such key.
             Err(refusal) if refusal.status() == StatusCode::FORBIDDEN => {
-                auth::authenticate(&context, &parts, log).await.and(Err(refusal))
+                auth::authenticate(&features.context, &parts, log).await.and(Err(refusal))
             }
             answer => answer,
         };
     }
     // Authentication comes first: unauthenticated clients learn nothing about what exists, or even could exist.
-    let (identity, link) = auth::authenticate(&context, &parts, log).await?;
-    let identity = identity.noted_by(log.notes());
+    let (identity, link) = auth::authenticate(&features.context, &parts, log).await?;
+    let identity = identity.noting_acls(log.by_acl());
     if let Some(notes) = log.notes() {
         notes.set_requester(identity.key.principal.tenant);
     }
-    if identity.access().is_some_and(|access| !context.admit(log, access)) {
+    if identity.access().is_some_and(|access| !features.access_log.admit(log, access)) {
         return Err(problem::busy());
     }
     let (target, mut query) = resource::read(&parts.uri)?;
@@ -132,16 +134,16 @@ async fn answer(context: Arc<GatewayContext>, request: Request, log: &Arc<Reques
     let body_max = link.map_or(Ok(None), |link| link.apply(&mut query, &parts.headers))?;
     let operation = routes::resolve(&method, &target, &query)?;
     log.set_operation(operation.name());
-    auth::authorize(&context, &identity, operation, (&target, &query)).await?;
+    auth::authorize(&features.context, &identity, operation, (&target, &query)).await?;
     if let Resource::File(path) = &target
         && operation.looks_at_file(&parts.headers, &query)
     {
-        old_store::settle(&context, path).await?;
+        features.old_stores.settle(path).await?;
     }
-    let client = context.client_of(&identity);
+    let client = features.context.client_of(&identity);
     let nobody = identity.is_nobody();
     let log = Some(Arc::clone(log));
-    let call = Call { context, identity, client, headers: parts.headers, query, body_max, log };
+    let call = Call { features, identity, client, headers: parts.headers, query, body_max, log };
     match dispatch(call, body, operation, target).await {
         // Who said nothing about themselves may still do so.
         Err(problem) if nobody && problem.is_denial() => Err(auth::nobody()),
@@ -193,17 +195,17 @@ async fn dispatch(call: Call, body: IncomingBody, operation: Operation, target: 
     }
 }
 
-/// Serves GET or HEAD of a file as this API does, for callers outside it.
-pub(crate) async fn read(
-    context: Arc<GatewayContext>,
+/// Serves GET or HEAD of a file as this API does, for websites.
+async fn read(
+    features: Arc<Features>,
     identity: RequestIdentity,
     method: &Method,
     headers: HeaderMap,
     path: FilePath,
 ) -> Outcome<Response> {
-    old_store::settle(&context, &path).await?;
-    let client = context.client_of(&identity);
-    let call = Call { context, identity, client, headers, query: Query::default(), body_max: None, log: None };
+    features.old_stores.settle(&path).await?;
+    let client = features.context.client_of(&identity);
+    let call = Call { features, identity, client, headers, query: Query::default(), body_max: None, log: None };
     if *method == Method::HEAD { files::head(call, path).await } else { files::get(call, path).await }
 }
 

@@ -3,7 +3,7 @@
 //! A page lists both sides after the same name. They are merged as far as both are known; the next page begins after that, so only a name is carried from
 //! page to page.
 
-use super::{OldBucket, OldStoreError, is_newer};
+use super::{OldBucket, OldStoreError, OldStores, is_newer};
 use crate::context::{GatewayContext, RequestIdentity};
 use crate::import::StoredVersion;
 use crate::kept;
@@ -108,7 +108,7 @@ enum Chosen {
     Removed,
 }
 
-/// Chooses as [`super::find`] does. `changed`: by an application, here. `deletes`: what was imported and is missing there is removed here.
+/// Chooses as [`OldStores::find`] does. `changed`: by an application, here. `deletes`: what was imported and is missing there is removed here.
 fn choose(pair: Pair, changed: bool, deletes: bool, now_ms: u64) -> Chosen {
     let facts = |file: &ListedFile| StoredVersion::current(file.length, &file.tags, file.stamp);
     match pair {
@@ -129,14 +129,15 @@ fn choose(pair: Pair, changed: bool, deletes: bool, now_ms: u64) -> Chosen {
 /// A page of what a bucket and its old store have, if it has one, for the caller. `pending`: only what has to be taken over. `classes` gets
 /// the storage classes of the old store's objects.
 pub(crate) async fn list(
-    context: &GatewayContext,
+    old_stores: &OldStores,
     (client, identity): (&Client, &RequestIdentity),
     pending: bool,
     mut request: ListRequest,
     classes: &mut Vec<EntryDetails>,
 ) -> Result<FilesPage, OldStoreError> {
+    let context = &old_stores.context;
     let is_now = request.at.is_none() && client.as_of_stamp().is_none();
-    let old = if is_now { context.old_store(&request.bucket).await? } else { None };
+    let old = if is_now { old_stores.of(&request.bucket).await? } else { None };
     let mut page = FilesPage { files: Vec::new(), prefixes: Vec::new(), next: None };
     let Some(old) = old else {
         return if pending { Ok(page) } else { Ok(client.list(request).await?) };
@@ -152,7 +153,7 @@ pub(crate) async fn list(
         let (pairs, end) = merge(here.into(), there);
         let names = pairs.iter().filter_map(|(here, there)| there.as_ref().or(here.as_ref()));
         let names = names.map(|entry| (entry.name().to_owned(), matches!(entry, Entry::Prefix(_)))).collect();
-        let changed = context.changed_names(&request.bucket, names).await?;
+        let changed = context.own_client().changed_names(&request.bucket, names).await?;
         // Without an answer the import was finished a moment ago, and all is here.
         let mut changed = changed.unwrap_or_else(|| vec![true; pairs.len()]).into_iter();
         let mut left = pairs.into_iter();
@@ -277,7 +278,7 @@ impl OldBucket {
         for _ in 0..OLD_STORE_PAGES_MAX {
             let Side { entries, end, .. } = self.list(&all).await?;
             let names = entries.iter().map(|entry| (entry.name().to_owned(), false)).collect();
-            let changed = context.changed_names(&all.bucket, names).await?;
+            let changed = context.own_client().changed_names(&all.bucket, names).await?;
             if changed.is_some_and(|changed| changed.contains(&false)) {
                 return Ok(true);
             }

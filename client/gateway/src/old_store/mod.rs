@@ -1,6 +1,6 @@
 //! Buckets that fall back to an old store: until their import is finished, what no application has changed here is as the old store has it.
 //!
-//! The masters know which names were changed ([`GatewayContext::changed_names`]). For others, both stores are queried ([`find`]). What is only there, or
+//! The masters know which names were changed ([`cairn_client::Client::changed_names`]). For others, both stores are queried ([`OldStores::find`]). What is only there, or
 //! newer there, is fetched and stored ([`fetch`]) on behalf of the key that switched the bucket, and then served like any other object; a large
 //! object is served from there meanwhile. Listings merge both sides ([`list`]). The old store is only ever read.
 
@@ -8,21 +8,21 @@ mod fetch;
 mod list;
 mod remote;
 
-pub(crate) use fetch::{Fetched, begin, fetch, own_bucket};
 pub(crate) use list::{UNKNOWN_ROOT, list};
-pub(crate) use remote::{OldBucket, OldObject, source_bucket};
+pub(crate) use remote::{OldBucket, OldObject};
 
 use crate::bucket_cache::BucketCache;
 use crate::context::GatewayContext;
-use crate::import::StoredVersion;
+use crate::import::{NotStored, OwnS3, StoredVersion};
 use crate::limits::{LOGGED_REMEMBERED_MAX, OLD_STORE_FETCHES_MAX, REMEMBERED_MS};
-use cairn_client::{Client, Error};
+use cairn_client::Error;
 use cairn_common::error::ErrorKind;
-use cairn_common::file::{Condition, FileInfo};
+use cairn_common::file::{Attributes, Condition, FileInfo};
 use cairn_common::name::{BucketName, FilePath};
 use cairn_common::wire::command::Origin;
 use cairn_common::wire::master::{MasterError, Subject};
 use fetch::Running;
+use http::HeaderMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::Semaphore;
@@ -37,33 +37,28 @@ pub(crate) enum OldStoreError {
     #[error("{0} is being fetched from the old store; try again")]
     Fetching(FilePath),
     /// What was fetched cannot be stored.
-    #[error("what was fetched from the old store cannot be stored: {0}")]
-    Storing(String),
+    #[error(transparent)]
+    Storing(#[from] NotStored),
     /// The masters refuse something, or do not answer.
     #[error(transparent)]
     Client(#[from] Error),
 }
 
+/// The attributes that a PUT with these headers would store. The S3 API, a layer above, knows them.
+pub(crate) type AttributeReader = fn(&HeaderMap) -> Attributes;
+
 /// What is known of old stores.
 pub(crate) struct OldStores {
+    context: Arc<GatewayContext>,
+    own_s3: OwnS3,
+    attributes_of: AttributeReader,
     /// Until when no bucket of the cluster has one, as far as is known.
     none_until: Mutex<Duration>,
     known: BucketCache<Option<Arc<OldBucket>>>,
     /// Objects that are being fetched.
     running: Running,
     /// One place for each that is being stored.
-    places: Arc<Semaphore>,
-}
-
-impl Default for OldStores {
-    fn default() -> OldStores {
-        OldStores {
-            none_until: Mutex::default(),
-            known: BucketCache::with_capacity(LOGGED_REMEMBERED_MAX),
-            running: Running::default(),
-            places: Arc::new(Semaphore::new(OLD_STORE_FETCHES_MAX)),
-        }
-    }
+    places: Semaphore,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -71,20 +66,28 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl OldStores {
+    pub(crate) fn new(context: Arc<GatewayContext>, own_s3: OwnS3, attributes_of: AttributeReader) -> OldStores {
+        OldStores {
+            context,
+            own_s3,
+            attributes_of,
+            none_until: Mutex::default(),
+            known: BucketCache::with_capacity(LOGGED_REMEMBERED_MAX),
+            running: Running::default(),
+            places: Semaphore::new(OLD_STORE_FETCHES_MAX),
+        }
+    }
+
     /// The old store of a bucket, as it was less than [`REMEMBERED_MS`] ago. A cluster without any is asked once in that time.
-    pub(crate) async fn of(
-        &self,
-        client: &Client,
-        bucket: &BucketName,
-        now: Duration,
-    ) -> Result<Option<Arc<OldBucket>>, OldStoreError> {
+    pub(crate) async fn of(&self, bucket: &BucketName) -> Result<Option<Arc<OldBucket>>, OldStoreError> {
+        let now = self.context.clock.monotonic();
         if now < *lock(&self.none_until) {
             return Ok(None);
         }
         if let Some(known) = self.known.fresh(bucket, now) {
             return Ok(known);
         }
-        let (store, any) = Box::pin(client.old_store(bucket)).await?;
+        let (store, any) = Box::pin(self.context.own_client().old_store(bucket)).await?;
         if !any {
             *lock(&self.none_until) = now + Duration::from_millis(REMEMBERED_MS);
             return Ok(None);
@@ -98,59 +101,60 @@ impl OldStores {
         self.known.remember(bucket, found.clone(), now);
         Ok(found)
     }
-}
 
-/// What the old store has under a name, if that counts: no application has changed the name here, and what is here is missing or older.
-pub(crate) async fn find(context: &GatewayContext, path: &FilePath) -> Result<Option<OldObject>, OldStoreError> {
-    let Some(old) = context.old_store(&path.bucket).await? else { return Ok(None) };
-    if !path.key.as_str().starts_with(&old.store.prefix) {
-        return Ok(None);
+    /// What the old store has under a name, if that counts: no application has changed the name here, and what is here is missing or older.
+    pub(crate) async fn find(&self, path: &FilePath) -> Result<Option<OldObject>, OldStoreError> {
+        let Some(old) = self.of(&path.bucket).await? else { return Ok(None) };
+        if !path.key.as_str().starts_with(&old.store.prefix) {
+            return Ok(None);
+        }
+        // In a box, so that requests to all other buckets do not carry its kilobytes around.
+        Box::pin(self.find_in(old, path)).await
     }
-    // In a box, so that requests to all other buckets do not carry its kilobytes around.
-    Box::pin(find_in(context, old, path)).await
-}
 
-async fn find_in(
-    context: &GatewayContext,
-    old: Arc<OldBucket>,
-    path: &FilePath,
-) -> Result<Option<OldObject>, OldStoreError> {
-    let name = (path.key.as_str().to_owned(), false);
-    let changed = context.changed_names(&path.bucket, vec![name]).await?;
-    if changed.is_none_or(|changed| changed.contains(&true)) {
-        return Ok(None);
-    }
-    let writer = context.acting_for(Subject::Key(old.store.writer.clone()));
-    let (here, there) = tokio::join!(writer.stat(path, Condition::default()), old.head(path, context.clock.wall_ms()));
-    let here = match here {
-        Ok(found) => Some(found.into_info()),
-        Err(problem) if problem.kind() == ErrorKind::NotFound => None,
-        Err(problem) => return Err(of_writer(&old, problem)),
-    };
-    match (here, there?) {
-        (Some(here), None) if old.store.options.deletes && here.stamp.is_imported() => {
-            // With this time it is refused if anything has taken its place.
-            let writer = writer.importing(Origin { modified_ms: here.stamp.ms() + 1, etag: None, is_fetched: true });
-            let removed = writer.delete(&path.bucket, vec![(path.key.clone(), Condition::default())]).await;
-            match removed {
-                // An application was faster.
-                Ok(_) | Err(Error::Master(MasterError::Refused(_))) => Ok(None),
-                Err(problem) => Err(of_writer(&old, problem)),
+    async fn find_in(&self, old: Arc<OldBucket>, path: &FilePath) -> Result<Option<OldObject>, OldStoreError> {
+        let context = &self.context;
+        let name = (path.key.as_str().to_owned(), false);
+        let changed = context.own_client().changed_names(&path.bucket, vec![name]).await?;
+        if changed.is_none_or(|changed| changed.contains(&true)) {
+            return Ok(None);
+        }
+        let writer = context.acting_for(Subject::Key(old.store.writer.clone()));
+        let (here, there) = tokio::join!(
+            writer.stat(path, Condition::default()),
+            old.head(path, self.attributes_of, context.clock.wall_ms())
+        );
+        let here = match here {
+            Ok(found) => Some(found.into_info()),
+            Err(problem) if problem.kind() == ErrorKind::NotFound => None,
+            Err(problem) => return Err(of_writer(&old, problem)),
+        };
+        match (here, there?) {
+            (Some(here), None) if old.store.options.deletes && here.stamp.is_imported() => {
+                // With this time it is refused if anything has taken its place.
+                let writer =
+                    writer.importing(Origin { modified_ms: here.stamp.ms() + 1, etag: None, is_fetched: true });
+                let removed = writer.delete(&path.bucket, vec![(path.key.clone(), Condition::default())]).await;
+                match removed {
+                    // An application was faster.
+                    Ok(_) | Err(Error::Master(MasterError::Refused(_))) => Ok(None),
+                    Err(problem) => Err(of_writer(&old, problem)),
+                }
             }
+            (_, None) => Ok(None),
+            (Some(here), Some(there)) if !is_newer(version(&there.info), &version(&here), context.clock.wall_ms()) => {
+                Ok(None)
+            }
+            (_, there) => Ok(there),
         }
-        (_, None) => Ok(None),
-        (Some(here), Some(there)) if !is_newer(version(&there.info), &version(&here), context.clock.wall_ms()) => {
-            Ok(None)
-        }
-        (_, there) => Ok(there),
     }
-}
 
-/// Makes a name here what the old store has, if that counts. Waits for it for as long as a request can; then what is fetched is fetched all the same.
-pub(crate) async fn settle(context: &Arc<GatewayContext>, path: &FilePath) -> Result<(), OldStoreError> {
-    match find(context, path).await? {
-        Some(object) => fetch(context, object).await,
-        None => Ok(()),
+    /// Makes a name here what the old store has, if that counts. Waits for it for as long as a request can; then what is fetched is fetched all the same.
+    pub(crate) async fn settle(self: &Arc<Self>, path: &FilePath) -> Result<(), OldStoreError> {
+        match self.find(path).await? {
+            Some(object) => self.fetch(object).await,
+            None => Ok(()),
+        }
     }
 }
 
@@ -160,7 +164,7 @@ fn of_writer(old: &OldBucket, problem: Error) -> OldStoreError {
         Error::Master(MasterError::Denied) => {
             let writer = &old.store.writer;
             let reason = format!("the access key {writer}, which switched the bucket, may no longer do that");
-            OldStoreError::Storing(format!("{reason}: switch it again with another one"))
+            NotStored(format!("{reason}: switch it again with another one")).into()
         }
         problem => problem.into(),
     }

@@ -1,19 +1,17 @@
 //! The bucket of an old store, as gateways read it: over S3, a bounded number of requests at a time, each bounded in time.
 
-use super::{OldStoreError, UNKNOWN_ROOT};
-use crate::import::{Learnt, S3Bucket};
+use super::{AttributeReader, OldStoreError, UNKNOWN_ROOT};
+use crate::import::{Learnt, S3Bucket, source_bucket};
 use crate::limits::{OLD_STORE_PATIENCE_MS, OLD_STORE_REQUESTS_MAX};
-use crate::s3::stored_attributes;
 use crate::s3_client::{
-    Element, Endpoint, Headers, InvalidStore, S3Body, S3Call, S3Client, S3Failure, Signer, etag_of, is_tagged, kept,
-    length_of, parse_etag,
+    Element, Headers, InvalidStore, S3Body, S3Call, S3Failure, etag_of, is_tagged, kept, length_of, parse_etag,
 };
 use cairn_common::bucket::Tags;
 use cairn_common::file::{ETags, FileInfo};
 use cairn_common::ids::Stamp;
 use cairn_common::name::FilePath;
 use cairn_common::old_store::OldStore;
-use cairn_common::seam::{BodyStream, TlsTrust};
+use cairn_common::seam::BodyStream;
 use futures::StreamExt as _;
 use http::{HeaderMap, HeaderName, HeaderValue, header};
 use std::sync::Arc;
@@ -47,23 +45,6 @@ impl From<InvalidStore> for OldStoreError {
         tracing::warn!(%problem, "an old store cannot be read");
         OldStoreError::Away
     }
-}
-
-/// The bucket of an old store. `patience`: its response timeout, if not the default.
-pub(crate) fn source_bucket(store: &OldStore, patience: Option<Duration>) -> Result<Arc<S3Bucket>, InvalidStore> {
-    let trust = match store.certificates.as_str() {
-        "" => TlsTrust::System,
-        pem => TlsTrust::Pem(pem.as_bytes().to_vec()),
-    };
-    let signer = (!store.access.is_empty()).then(|| Signer {
-        access: store.access.clone(),
-        secret: String::from_utf8_lossy(&store.secret).into_owned(),
-        region: store.region.clone(),
-        token: None,
-    });
-    let client = S3Client::new(&trust, Endpoint::parse(&store.endpoint)?, signer, "the old store")?;
-    let client = Arc::new(patience.into_iter().fold(client, S3Client::with_patience));
-    Ok(Arc::new(S3Bucket { client, name: store.bucket.clone(), address: store.to_string() }))
 }
 
 impl OldBucket {
@@ -124,6 +105,7 @@ impl OldBucket {
     pub(super) async fn head(
         self: &Arc<OldBucket>,
         path: &FilePath,
+        attributes_of: AttributeReader,
         now_ms: u64,
     ) -> Result<Option<OldObject>, OldStoreError> {
         let key = path.key.as_str();
@@ -141,7 +123,7 @@ impl OldBucket {
         let length = length_of(answer).map_err(|failure| self.away(&failure))?;
         let headers = kept(answer, now_ms);
         let tags = if is_tagged(answer) { self.xml(key, &[("tagging", "")]).await?.tags() } else { Tags::default() };
-        let mut attributes = stored_attributes(&as_map(&headers));
+        let mut attributes = attributes_of(&as_map(&headers));
         attributes.tags = tags;
         let info = FileInfo {
             stamp: Stamp::from_ms(modified_ms),

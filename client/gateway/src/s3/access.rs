@@ -10,7 +10,8 @@ use super::request_context::{self, EXPECTED_OWNER};
 use super::signed::SignedRequest;
 use crate::access_log::RequestLog;
 use crate::context::{GatewayContext, RequestIdentity};
-use crate::old_store::{self, Fetched};
+use crate::features::Features;
+use crate::import::Fetched;
 use async_trait::async_trait;
 use cairn_common::ids::TenantId;
 use cairn_common::name::BucketName;
@@ -37,7 +38,7 @@ impl S3Auth for NoSecrets {
 }
 
 /// Decides whether a correctly signed request may proceed.
-pub(crate) struct Access(pub(crate) Arc<GatewayContext>);
+pub(crate) struct Access(pub(crate) Arc<Features>);
 
 #[async_trait]
 impl S3Access for Access {
@@ -48,7 +49,7 @@ impl S3Access for Access {
         }
         let credential = match SignedRequest::of(context)?.access.as_ref() {
             // Just looked up for the signature; at worst this repeats the lookup.
-            Some(access) => Some(self.0.credentials.find(access).await.map_err(error::credential)?),
+            Some(access) => Some(self.0.context.credentials.find(access).await.map_err(error::credential)?),
             None => None,
         };
         let access = credential.as_ref().and_then(|key| key.principal.access());
@@ -58,7 +59,7 @@ impl S3Access for Access {
             if let Some(notes) = log.notes() {
                 notes.set_requester(key.principal.tenant);
             }
-            if !self.0.admit(log, access) {
+            if !self.0.access_log.admit(log, access) {
                 return Err(error::busy());
             }
         }
@@ -68,9 +69,9 @@ impl S3Access for Access {
         // Only a change causes events.
         if operation.changes() {
             served.id = log.map(|log| log.id.clone());
-            served.region = Some(self.0.options.region().to_owned());
+            served.region = Some(self.0.context.options.region().to_owned());
         }
-        let identity = RequestIdentity::new(credential, served).noted_by(log.and_then(|log| log.notes()));
+        let identity = RequestIdentity::new(credential, served).noting_acls(log.and_then(|log| log.by_acl()));
         let owner = dto::stated_owner(context.headers(), EXPECTED_OWNER);
         let path = context.s3_path();
         match (action, path.get_bucket_name().map(BucketName::new)) {
@@ -78,7 +79,7 @@ impl S3Access for Access {
             (Some(action), Some(Ok(bucket))) => {
                 let prefix = operation.lists().then(|| prefix(context.uri().query().unwrap_or_default()));
                 let name = prefix.as_deref().or(path.get_object_key());
-                must(&self.0, &identity, action, (&bucket, name), owner).await?;
+                must(&self.0.context, &identity, action, (&bucket, name), owner).await?;
             }
             _ if identity.is_nobody() => return Err(denied()),
             _ => {}
@@ -87,7 +88,7 @@ impl S3Access for Access {
         if !is_import && operation.looks_at_object(&SignedRequest::of(context)?.headers) {
             let path = context.s3_path().as_object().map(|(bucket, key)| dto::path(bucket, key)).transpose()?;
             if let Some(path) = path {
-                Box::pin(old_store::settle(&self.0, &path)).await.map_err(error::old_store)?;
+                Box::pin(self.0.old_stores.settle(&path)).await.map_err(error::old_store)?;
             }
         }
         context.extensions_mut().insert(identity);
@@ -120,4 +121,26 @@ fn prefix(query: &str) -> String {
 /// a key does to several objects.
 fn is_judged_later(operation: &Operation, identity: &RequestIdentity) -> bool {
     matches!(operation.name, "GetObject" | "HeadObject") || (operation.is_batch() && !identity.is_nobody())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::request_metrics::class;
+
+    #[test]
+    fn operations_are_told_apart_by_what_their_time_depends_on() {
+        for (name, wanted) in [
+            ("GetObject", "read"),
+            ("PutObject", "write"),
+            ("UploadPart", "write"),
+            ("DeleteObjects", "delete"),
+            ("ListObjectsV2", "list"),
+            ("GetBucketPolicy", "other"),
+        ] {
+            assert!(operations().any(|(known, _)| known == name), "{name} is none");
+            assert_eq!(class(name), wanted, "{name}");
+        }
+        assert_eq!((class("ListEvents"), class("-")), ("other", "other"));
+    }
 }

@@ -8,7 +8,7 @@ use super::buckets::look;
 use super::dto;
 use super::error::{self, denied, error};
 use super::service::{Answer, Caller};
-use crate::context::GatewayContext;
+use crate::ownership::{Ownerships, owner_id};
 use cairn_common::file::Condition;
 use cairn_common::ids::TenantId;
 use cairn_common::name::BucketName;
@@ -152,14 +152,14 @@ impl RequestedAcl {
 /// The access control list that an object gets which is about to be stored, refused where its bucket has none. `writer`: whose key the request was
 /// signed with; `None`: anonymous.
 pub(crate) async fn of_new(
-    context: &GatewayContext,
+    ownerships: &Ownerships,
     headers: &HeaderMap,
     writer: Option<TenantId>,
     bucket: &BucketName,
 ) -> S3Result<Acl> {
     let requested = RequestedAcl::of(headers)?;
     // The masters report a missing bucket.
-    let Some(access) = context.bucket_access(bucket).await.map_err(error::operation)? else {
+    let Some(access) = ownerships.bucket_access(bucket).await.map_err(error::operation)? else {
         return Ok(Acl::private());
     };
     if !access.has_acls() {
@@ -207,7 +207,7 @@ pub(crate) async fn put_bucket(caller: &Caller, input: PutBucketAclInput) -> Ans
     if let Some(grants) = wanted {
         let acl = allowed(Acl { owner: None, grants }, &access)?;
         let changed = caller.client.set_acl(&bucket, AclChange::Bucket(acl)).await;
-        caller.context.forget(&bucket);
+        caller.features.forget(&bucket);
         changed.map_err(error::operation)?;
     }
     Ok(S3Response::new(PutBucketAclOutput::default()))
@@ -270,7 +270,7 @@ fn wanted(
 /// The grants of a document that names the owner as it is.
 fn of_document(document: &AccessControlPolicy, owner: TenantId) -> S3Result<Vec<AclGrant>> {
     let stated = document.owner.as_ref().and_then(|owner| owner.id.as_deref()).filter(|id| !id.is_empty());
-    if stated.is_some_and(|stated| stated != dto::owner_id(owner)) {
+    if stated.is_some_and(|stated| stated != owner_id(owner)) {
         return Err(denied());
     }
     let malformed = || error(S3ErrorCode::MalformedACLError, "A grant has a grantee and a permission of S3");
@@ -294,7 +294,7 @@ fn named(id: Option<&str>, uri: Option<&str>, email: Option<&str>) -> S3Result<G
         let group = GROUPS.iter().find(|(name, _)| *name == uri).map(|(_, group)| *group);
         return group.ok_or_else(|| error(S3ErrorCode::InvalidArgument, "Invalid group uri"));
     }
-    let tenant = id.map(dto::tenant_of).filter(|tenant| id == Some(dto::owner_id(*tenant).as_str()));
+    let tenant = id.map(dto::tenant_of).filter(|tenant| id == Some(owner_id(*tenant).as_str()));
     let tenant = tenant.filter(|tenant| *tenant != TenantId::MASTERS);
     tenant.map(Grantee::Tenant).ok_or_else(|| error(S3ErrorCode::InvalidArgument, "Invalid id"))
 }
@@ -306,7 +306,7 @@ fn invalid_grant(name: &str) -> S3Error {
 
 /// Whose a bucket and its objects are now.
 pub(crate) async fn access_now(caller: &Caller, bucket: &BucketName) -> S3Result<BucketAccess> {
-    let access = caller.context.bucket_access_now(bucket).await.map_err(error::operation)?;
+    let access = caller.features.ownerships.bucket_access_now(bucket).await.map_err(error::operation)?;
     access.ok_or_else(|| error(S3ErrorCode::NoSuchBucket, format!("There is no bucket {bucket}")))
 }
 
@@ -318,8 +318,8 @@ fn not_supported(bucket: &BucketName) -> S3Error {
 /// Whose objects are in a new bucket, and its list, by the headers of the request that makes it.
 pub(crate) fn of_new_bucket(caller: &Caller, ownership: Option<&str>) -> S3Result<(Option<ObjectOwnership>, Acl)> {
     let stated = ownership.map(super::public_access::ownership).transpose()?;
-    let ownership =
-        stated.or(Some(caller.context.options.new_bucket_ownership).filter(|it| *it != ObjectOwnership::default()));
+    let ownership = stated
+        .or(Some(caller.features.context.options.new_bucket_ownership).filter(|it| *it != ObjectOwnership::default()));
     let requested = RequestedAcl::of(&caller.headers)?;
     if ownership.unwrap_or_default() != ObjectOwnership::BucketOwnerEnforced {
         return Ok((ownership, Acl { owner: None, grants: requested.grants(caller.tenant()) }));
@@ -387,14 +387,14 @@ mod tests {
         assert_eq!(code("x-amz-acl", "bucket-owner-full-control", enforced), Ok(None));
         assert_eq!(code("x-amz-acl", "public-read", None), disabled);
         assert_eq!(code("x-amz-acl", "nonsense", None), Err("InvalidArgument".to_owned()));
-        assert_eq!(code("x-amz-grant-read", &format!("id={}", dto::owner_id(TenantId(8))), None), disabled);
+        assert_eq!(code("x-amz-grant-read", &format!("id={}", owner_id(TenantId(8))), None), disabled);
         assert_eq!(code("x-other", "", None), Err("MissingSecurityHeader".to_owned()));
     }
 
     #[test]
     fn a_list_is_shown_as_it_was_given() {
         let everybody = GROUPS[0].0;
-        let eight = dto::owner_id(TenantId(8));
+        let eight = owner_id(TenantId(8));
         let value = format!("uri=\"{everybody}\", id=\"{eight}\"");
         let RequestedAcl::Grants(grants) = RequestedAcl::of(&headers("x-amz-grant-read", &value)).unwrap() else {
             panic!("grants are grants");
@@ -415,7 +415,7 @@ mod tests {
             named(id, uri, email).unwrap_err().code().as_str().to_owned()
         };
         let none = "f".repeat(64);
-        for id in ["_foo", "7", none.as_str(), &dto::owner_id(TenantId::MASTERS)] {
+        for id in ["_foo", "7", none.as_str(), &owner_id(TenantId::MASTERS)] {
             assert_eq!(code(Some(id), None, None), "InvalidArgument", "{id}");
         }
         assert_eq!(code(None, Some("http://example.com"), None), "InvalidArgument");

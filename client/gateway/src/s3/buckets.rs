@@ -35,7 +35,9 @@ pub(crate) async fn create_bucket(caller: &Caller, input: CreateBucketInput) -> 
         let constraint = configuration.location_constraint;
         let region = constraint.as_ref().map_or("", BucketLocationConstraint::as_str);
         // Without a region of its own a cluster is in all of them.
-        if let Some(own) = caller.context.options.region.as_ref().filter(|own| !region.is_empty() && region != **own) {
+        if let Some(own) =
+            caller.features.context.options.region.as_ref().filter(|own| !region.is_empty() && region != **own)
+        {
             let message = format!("The location constraint is not the region of this cluster, {own}");
             return Err(error(S3ErrorCode::InvalidLocationConstraint, message));
         }
@@ -76,7 +78,7 @@ async fn set_up(
         Ok(())
     };
     let configured = configured.await;
-    caller.context.forget(name);
+    caller.features.forget(name);
     if configured.is_err()
         && let Err(problem) = caller.client.delete_bucket(name).await
     {
@@ -100,7 +102,7 @@ async fn is_there_already(
     let is_as_asked =
         |info: BucketInfo| (!lockable || info.settings.lock.is_some()) && is_labelled(&info.settings.tags);
     let is_same = async || caller.client.bucket(name).await.is_ok_and(is_as_asked);
-    is_own && caller.context.options.region() == CLASSIC && is_same().await
+    is_own && caller.features.context.options.region() == CLASSIC && is_same().await
 }
 
 /// Removes an empty bucket.
@@ -137,9 +139,9 @@ async fn give_uploads_up(caller: &Caller, bucket: &BucketName) -> S3Result<()> {
 pub(crate) async fn head_bucket(caller: &Caller, input: HeadBucketInput) -> Answer<HeadBucketOutput> {
     look(caller, &input.bucket, input.expected_bucket_owner.as_deref()).await?;
     let mut response = S3Response::new(HeadBucketOutput::default());
-    let value = HeaderValue::from_str(caller.context.options.region());
+    let value = HeaderValue::from_str(caller.features.context.options.region());
     response.headers.extend(value.map(|value| (http::HeaderName::from_static("x-amz-bucket-region"), value)));
-    if caller.context.old_store(&dto::bucket(&input.bucket)?).await.map_err(error::old_store)?.is_some() {
+    if caller.features.old_stores.of(&dto::bucket(&input.bucket)?).await.map_err(error::old_store)?.is_some() {
         response.headers.insert("x-cairn-switched", HeaderValue::from_static("true"));
     }
     Ok(response)
@@ -151,7 +153,7 @@ pub(crate) async fn get_bucket_location(
     input: GetBucketLocationInput,
 ) -> Answer<GetBucketLocationOutput> {
     look(caller, &input.bucket, input.expected_bucket_owner.as_deref()).await?;
-    let region = caller.context.options.region();
+    let region = caller.features.context.options.region();
     let location_constraint = (region != CLASSIC).then(|| BucketLocationConstraint::from(region.to_owned()));
     Ok(S3Response::new(GetBucketLocationOutput { location_constraint }))
 }
@@ -165,7 +167,7 @@ pub(crate) async fn list_buckets(caller: &Caller, input: ListBucketsInput) -> An
     };
     let prefix = input.prefix.clone().unwrap_or_default();
     let after = input.continuation_token.unwrap_or_default();
-    let elsewhere = input.bucket_region.is_some_and(|region| region != caller.context.options.region());
+    let elsewhere = input.bucket_region.is_some_and(|region| region != caller.features.context.options.region());
     let wanted = |info: &BucketInfo| {
         let name = info.name.as_str();
         !elsewhere && name.starts_with(&prefix) && name > after.as_str()
@@ -185,7 +187,7 @@ pub(crate) async fn list_buckets(caller: &Caller, input: ListBucketsInput) -> An
         && let Some((name, created)) = found.next()
     {
         buckets.push(Bucket {
-            bucket_region: Some(caller.context.options.region().to_owned()),
+            bucket_region: Some(caller.features.context.options.region().to_owned()),
             creation_date: Some(dto::time(created)),
             name: Some(name.into()),
         });
@@ -204,7 +206,7 @@ pub(crate) async fn list_buckets(caller: &Caller, input: ListBucketsInput) -> An
 pub(crate) async fn set<T: Default>(caller: &Caller, name: &str, change: BucketChange) -> Answer<T> {
     let name = dto::bucket(name)?;
     let outcome = caller.client.set_bucket(&name, change).await;
-    caller.context.forget(&name);
+    caller.features.forget(&name);
     outcome.map(|()| S3Response::new(T::default())).map_err(error::operation)
 }
 

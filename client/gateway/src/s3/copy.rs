@@ -56,7 +56,7 @@ pub(crate) async fn copy_object(caller: &Caller, input: CopyObjectInput) -> Answ
         ..ObjectCopy::new(from, to)
     };
     let CopyOutcome { committed, checksums, source_version, encryption } =
-        match copy.run(&caller.context, &caller.client).await {
+        match copy.run(&caller.features.keyring, &caller.client).await {
             Ok(copied) => copied,
             Err(problem) => return Err(refused(caller, &copy, problem).await),
         };

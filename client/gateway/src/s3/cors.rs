@@ -1,18 +1,18 @@
-//! CORS: a bucket's rules, responses to preflight requests, and the headers that let scripts see a response.
+//! CORS: a bucket's rules, and responses to preflight requests. [`crate::cors`] applies the rules.
 //!
-//! A preflight request carries no signature, so it is answered for any client, from rules that only the masters know. An
-//! origin that no rule is for gets no headers, and the browser keeps the answer from its script.
+//! A preflight request carries no signature, so it is answered for any client, from rules that only the masters know.
 
 use super::error::{self, custom, error};
 use super::host::BaseDomains;
 use super::service::{Answer, Caller};
 use super::settings;
 use crate::context::GatewayContext;
+use crate::cors::CrossOrigin;
 use axum::response::{IntoResponse as _, Response};
 use cairn_common::cors::{CorsError, CorsRule, check_cors};
 use cairn_common::name::BucketName;
 use http::request::Parts;
-use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
+use http::{HeaderValue, StatusCode, header};
 use percent_encoding::percent_decode_str;
 use s3s::dto::{CORSRule, GetBucketCorsInput, GetBucketCorsOutput, PutBucketCorsInput, PutBucketCorsOutput};
 use s3s::{S3Error, S3ErrorCode, S3Response, S3Result};
@@ -80,76 +80,9 @@ fn refused(problem: CorsError) -> S3Error {
     error(code, problem.to_string())
 }
 
-/// A request of a script, as its browser marks it.
-pub(crate) struct CrossOrigin {
-    origin: String,
-    /// What it is about: of what a browser asks first, the method that would follow.
-    method: String,
-    /// Headers that would come with it.
-    headers: Vec<String>,
-    bucket: Option<BucketName>,
-}
-
-impl CrossOrigin {
-    /// Whether the browser asks first: no script's request is this.
-    pub(crate) fn is_question(parts: &Parts) -> bool {
-        parts.method == Method::OPTIONS
-    }
-
-    /// What a request says of its origin; `None`: nothing.
-    pub(crate) fn of(parts: &Parts, domains: &BaseDomains) -> Option<CrossOrigin> {
-        CrossOrigin::to(parts, || bucket(parts, domains))
-    }
-
-    /// The same of a request to a bucket that is found in another way.
-    pub(crate) fn to(parts: &Parts, bucket: impl FnOnce() -> Option<BucketName>) -> Option<CrossOrigin> {
-        let text = |name: HeaderName| parts.headers.get(name).and_then(|value| value.to_str().ok());
-        let origin = text(header::ORIGIN)?.to_owned();
-        // S3 uses this header wherever it appears.
-        let method = match text(header::ACCESS_CONTROL_REQUEST_METHOD) {
-            None if CrossOrigin::is_question(parts) => return None,
-            method => method.unwrap_or(parts.method.as_str()).to_owned(),
-        };
-        let names = text(header::ACCESS_CONTROL_REQUEST_HEADERS).unwrap_or_default();
-        let names = names.split(',').map(str::trim).filter(|name| !name.is_empty());
-        let headers = names.map(str::to_owned).collect();
-        Some(CrossOrigin { origin, method, headers, bucket: bucket() })
-    }
-
-    /// The headers that let the script see the answer; `None`: no rule is for it.
-    pub(crate) async fn headers(&self, context: &GatewayContext) -> S3Result<Option<HeaderMap>> {
-        let Some(bucket) = &self.bucket else { return Ok(None) };
-        let rules = context.setting::<Vec<CorsRule>>(bucket).await.map_err(error::operation)?;
-        Ok(self.judge(&rules))
-    }
-
-    fn judge(&self, rules: &[CorsRule]) -> Option<HeaderMap> {
-        let (rule, pattern) = rules.iter().find_map(|rule| {
-            let pattern = rule.allows(&self.origin, &self.method)?;
-            rule.allows_headers(self.headers.iter().map(String::as_str)).then_some((rule, pattern))
-        })?;
-        let any = pattern == "*";
-        let mut headers = HeaderMap::new();
-        let mut put = |name: HeaderName, value: &str| {
-            headers.extend(HeaderValue::from_str(value).map(|value| (name, value)));
-        };
-        put(header::ACCESS_CONTROL_ALLOW_ORIGIN, if any { "*" } else { &self.origin });
-        put(header::ACCESS_CONTROL_ALLOW_METHODS, &rule.methods.join(", "));
-        if !any {
-            put(header::ACCESS_CONTROL_ALLOW_CREDENTIALS, "true");
-        }
-        if !self.headers.is_empty() {
-            put(header::ACCESS_CONTROL_ALLOW_HEADERS, &self.headers.join(", ").to_ascii_lowercase());
-        }
-        if !rule.expose.is_empty() {
-            put(header::ACCESS_CONTROL_EXPOSE_HEADERS, &rule.expose.join(", "));
-        }
-        if let Some(age) = rule.max_age_s {
-            put(header::ACCESS_CONTROL_MAX_AGE, &age.to_string());
-        }
-        put(header::VARY, "Origin, Access-Control-Request-Headers, Access-Control-Request-Method");
-        Some(headers)
-    }
+/// What a request says of its origin; `None`: nothing.
+pub(crate) fn cross_origin(parts: &Parts, domains: &BaseDomains) -> Option<CrossOrigin> {
+    CrossOrigin::to(parts, || bucket(parts, domains))
 }
 
 /// Answers what a browser asks first.
@@ -158,7 +91,7 @@ pub(crate) async fn answer(question: Option<CrossOrigin>, context: &GatewayConte
         let message = "Insufficient information. Origin and Access-Control-Request-Method headers are needed.";
         custom("BadRequest", StatusCode::BAD_REQUEST, message)
     })?;
-    let mut headers = question.headers(context).await?.ok_or_else(|| {
+    let mut headers = question.headers(context).await.map_err(error::operation)?.ok_or_else(|| {
         custom("AccessForbidden", StatusCode::FORBIDDEN, "CORSResponse: This CORS request is not allowed")
     })?;
     headers.insert(header::CONTENT_LENGTH, HeaderValue::from(0));
@@ -179,71 +112,10 @@ pub(super) fn bucket(parts: &Parts, domains: &BaseDomains) -> Option<BucketName>
 mod tests {
     use super::*;
 
-    fn asked(method: &str, headers: &[(&'static str, &'static str)]) -> Option<CrossOrigin> {
-        let mut request = http::Request::builder().method(method).uri("/my-bucket/k").header("host", "localhost");
-        for (name, value) in headers {
-            request = request.header(*name, *value);
-        }
+    #[test]
+    fn a_preflight_request_is_about_the_bucket_in_its_path() {
+        let request = http::Request::options("/my-bucket/k").header("host", "localhost");
         let (parts, ()) = request.body(()).unwrap().into_parts();
-        CrossOrigin::of(&parts, &BaseDomains::new(&[]))
-    }
-
-    fn rule(origin: &str, methods: &[&str]) -> CorsRule {
-        CorsRule {
-            origins: vec![origin.to_owned()],
-            methods: methods.iter().map(|method| (*method).to_owned()).collect(),
-            headers: vec!["x-*".to_owned()],
-            expose: vec!["ETag".to_owned()],
-            max_age_s: Some(60),
-            id: None,
-        }
-    }
-
-    fn header_of<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
-        headers.get(name).and_then(|value| value.to_str().ok())
-    }
-
-    #[test]
-    fn what_a_browser_asks_first_is_answered_by_the_first_rule_that_allows_all_of_it() {
-        let question = asked(
-            "OPTIONS",
-            &[
-                ("origin", "https://a.org"),
-                ("access-control-request-method", "PUT"),
-                ("access-control-request-headers", "X-One, x-two"),
-            ],
-        );
-        let question = question.unwrap();
-        assert_eq!(question.bucket.as_ref().map(BucketName::as_str), Some("my-bucket"));
-        let answer = question.judge(&[rule("https://a.org", &["GET"]), rule("https://*", &["PUT", "GET"])]).unwrap();
-        assert_eq!(header_of(&answer, "access-control-allow-origin"), Some("https://a.org"));
-        assert_eq!(header_of(&answer, "access-control-allow-methods"), Some("PUT, GET"));
-        assert_eq!(header_of(&answer, "access-control-allow-headers"), Some("x-one, x-two"));
-        assert_eq!(header_of(&answer, "access-control-allow-credentials"), Some("true"));
-        assert_eq!(header_of(&answer, "access-control-max-age"), Some("60"));
-        assert!(question.judge(&[rule("https://a.org", &["GET"])]).is_none());
-        assert!(question.judge(&[CorsRule { headers: Vec::new(), ..rule("*", &["PUT"]) }]).is_none());
-    }
-
-    #[test]
-    fn everybody_is_told_by_a_star_and_gets_no_credentials() {
-        let answer = asked("GET", &[("origin", "null")]).unwrap().judge(&[rule("*", &["GET"])]).unwrap();
-        assert_eq!(header_of(&answer, "access-control-allow-origin"), Some("*"));
-        assert_eq!(header_of(&answer, "access-control-allow-credentials"), None);
-        assert_eq!(header_of(&answer, "access-control-expose-headers"), Some("ETag"));
-    }
-
-    #[test]
-    fn a_method_that_is_named_counts_wherever_it_is() {
-        let headers = [("origin", "https://a.org"), ("access-control-request-method", "GET")];
-        assert!(asked("PUT", &headers).unwrap().judge(&[rule("*", &["GET"])]).is_some());
-        assert!(asked("PUT", &headers[..1]).unwrap().judge(&[rule("*", &["GET"])]).is_none());
-    }
-
-    #[test]
-    fn a_request_without_an_origin_is_no_script_s() {
-        assert!(asked("GET", &[]).is_none());
-        assert!(asked("OPTIONS", &[("origin", "https://a.org")]).is_none());
-        assert!(asked("OPTIONS", &[("access-control-request-method", "GET")]).is_none());
+        assert_eq!(bucket(&parts, &BaseDomains::new(&[])).as_ref().map(BucketName::as_str), Some("my-bucket"));
     }
 }

@@ -4,6 +4,7 @@ use super::error::{self, denied, error, unsupported};
 use super::{lock, tagging, unsupported};
 use crate::checksum::{Algorithm, encode};
 use crate::kept;
+use crate::ownership::owner_id;
 use cairn_common::file::{Attributes, Checksum, ETags, FileInfo, PartChecksums};
 use cairn_common::ids::{Stamp, TenantId};
 use cairn_common::name::{BucketName, FilePath};
@@ -74,11 +75,6 @@ pub(crate) fn milliseconds(time: Timestamp) -> S3Result<u64> {
 /// The tag that S3 shows.
 pub(crate) fn tag(tags: &ETags) -> ETag {
     ETag::Strong(tags.s3())
-}
-
-/// How a tenant is shown where S3 shows an account: 64 digits, as its canonical ids have.
-pub(crate) fn owner_id(tenant: TenantId) -> String {
-    format!("{:064x}", tenant.0)
 }
 
 /// The tenant that is meant by the id of an owner, or by the number of an account, as policies have it; of what is none: one that owns nothing.

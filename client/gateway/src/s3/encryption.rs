@@ -218,7 +218,7 @@ pub(crate) async fn put_bucket(caller: &Caller, input: PutBucketEncryptionInput)
     let bucket_key = rule.bucket_key_enabled.unwrap_or(false);
     let key = gateway_key(algorithm, by_default.kms_master_key_id.as_deref(), bucket_key)?;
     // With a key that is not here, every write would fail.
-    caller.context.gateway_key(&key).await.map_err(error::key)?;
+    caller.features.keyring.gateway_key(&key).await.map_err(error::key)?;
     set(caller, &input.bucket, BucketChange { encrypts: Some(Some(key)), ..BucketChange::default() }).await
 }
 

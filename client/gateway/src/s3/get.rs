@@ -13,7 +13,7 @@ use crate::conditions::{self, ConditionHeaders, if_range_holds, quoted};
 use crate::context::damage;
 use crate::kept;
 use crate::limits::OLD_STORE_FIRST_BYTES;
-use crate::old_store::{self, OldObject};
+use crate::old_store::OldObject;
 use crate::reading::{self, http_date};
 use crate::sse::{self, CustomerKey, OpenError, OpenOutcome};
 use cairn_client::{GetError, GetOptions, GetOutcome};
@@ -43,7 +43,8 @@ pub(crate) async fn get_object(caller: &Caller, input: GetObjectInput) -> Answer
         return Box::pin(relay(caller, &asked, &object)).await;
     }
     let ReadRequest { path, key, headers, .. } = &asked;
-    let opened = reading::open(&caller.context, &caller.client, path, asked.options(), key.as_ref(), headers).await;
+    let opened =
+        reading::open(&caller.features.keyring, &caller.client, path, asked.options(), key.as_ref(), headers).await;
     let (opened, range) = match opened {
         Ok(opened) => opened,
         Err(problem) => return Err(asked.dated(caller, unopened(problem, asked.range)).await),
@@ -69,7 +70,7 @@ async fn old_object(caller: &Caller, asked: &ReadRequest<'_>, reads: bool) -> S3
     if asked.version.is_some() {
         return Ok(None);
     }
-    let Some(object) = old_store::find(&caller.context, &asked.path).await.map_err(error::old_store)? else {
+    let Some(object) = caller.features.old_stores.find(&asked.path).await.map_err(error::old_store)? else {
         return Ok(None);
     };
     let FilePath { bucket, key } = &asked.path;
@@ -81,10 +82,10 @@ async fn old_object(caller: &Caller, asked: &ReadRequest<'_>, reads: bool) -> S3
     }
     if may && object.info.length > OLD_STORE_FIRST_BYTES {
         // If too many are fetched already, it is when it is asked for again.
-        let _ = old_store::begin(&caller.context, object.clone());
+        let _ = caller.features.old_stores.begin_fetch(object.clone());
         return Ok(Some(object));
     }
-    match old_store::fetch(&caller.context, object.clone()).await {
+    match caller.features.old_stores.fetch(object.clone()).await {
         Ok(()) => Ok(None),
         // It exists, whether or not it can be stored.
         Err(_) if may => Ok(Some(object)),
@@ -111,7 +112,7 @@ pub(crate) async fn head_object(caller: &Caller, input: HeadObjectInput) -> Answ
         Err(problem) => return Err(asked.dated(caller, problem).await),
     };
     encryption::check_signed(caller, &info)?;
-    sse::check(&caller.context, &info, asked.key.as_ref()).await.map_err(error::key)?;
+    sse::check(&caller.features.keyring, &info, asked.key.as_ref()).await.map_err(error::key)?;
     let sums = asked.sums(&info, range, &parts);
     let mut headers = asked.shown(caller, &info, range, bytes, sums).await;
     headers.extend(damage(&info));
@@ -217,7 +218,10 @@ impl<'a> ReadRequest<'a> {
         show("x-amz-tagging-count", tagging::count(&info.attributes.tags).map(|count| count.to_string()));
         if self.version.is_none() {
             let subject = (&info.attributes.tags, info.length);
-            show("x-amz-expiration", lifecycle::expiration(&caller.context, &self.path, subject, info.stamp).await);
+            show(
+                "x-amz-expiration",
+                lifecycle::expiration(&caller.features.context, &self.path, subject, info.stamp).await,
+            );
         }
         headers.extend(lock::shown(&info.attributes.lock));
         headers.extend(encryption::shown(info.attributes.encryption.as_ref(), self.key.as_ref()));
@@ -361,7 +365,7 @@ pub(crate) async fn get_object_attributes(
         ConditionOutcome::Failed => return Err(error::precondition_failed()),
         ConditionOutcome::NotModified => return Err(not_modified(stored(&info))),
     }
-    sse::check(&caller.context, &info, key.as_ref()).await.map_err(error::key)?;
+    sse::check(&caller.features.keyring, &info, key.as_ref()).await.map_err(error::key)?;
     let sums = Sums::of(&info.attributes.checksums);
     let has_sums = sums.kind.is_some();
     let checksum = with_sums!(Checksum { sums, checksum_type: sums.kind });

@@ -121,11 +121,11 @@ pub(crate) async fn abortion(context: &GatewayContext, upload: &MultipartRef) ->
 
 /// The same for a new object whose tags only the masters know.
 pub(crate) async fn expiration_of(caller: &Caller, path: &FilePath, committed: &Committed) -> Option<String> {
-    if caller.context.setting::<Vec<LifecycleRule>>(&path.bucket).await.ok()?.is_empty() {
+    if caller.features.context.setting::<Vec<LifecycleRule>>(&path.bucket).await.ok()?.is_empty() {
         return None;
     }
     let info = caller.stat_version(path, None).await.ok().filter(|info| info.stamp == committed.stamp)?;
-    expiration(&caller.context, path, (&info.attributes.tags, info.length), info.stamp).await
+    expiration(&caller.features.context, path, (&info.attributes.tags, info.length), info.stamp).await
 }
 
 fn malformed() -> S3Error {

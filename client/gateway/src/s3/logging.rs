@@ -4,7 +4,6 @@ use super::buckets::look;
 use super::dto;
 use super::error::{self, error, unsupported};
 use super::service::{Answer, Caller};
-use crate::bucket_log;
 use cairn_client::Error;
 use cairn_common::logging::{BucketLogging, LogKeyFormat, LoggedBucket, PartitionDate, SERVICE};
 use cairn_common::name::BucketName;
@@ -20,8 +19,8 @@ use s3s::{S3Error, S3ErrorCode, S3Response, S3Result};
 pub(crate) async fn get(caller: &Caller, input: GetBucketLoggingInput) -> Answer<GetBucketLoggingOutput> {
     let info = look(caller, &input.bucket, input.expected_bucket_owner.as_deref()).await?;
     // Uncached: a client that has just set it wants to see it.
-    caller.context.forget_log(&info.name);
-    let logged = caller.context.logged(&info.name).await.map_err(error::operation)?;
+    caller.features.bucket_logs.forget(&info.name);
+    let logged = caller.features.bucket_logs.logged(&info.name).await.map_err(error::operation)?;
     let logging_enabled = logged.map(|logged| shown(&logged.logging));
     Ok(S3Response::new(GetBucketLoggingOutput { logging_enabled }))
 }
@@ -32,12 +31,12 @@ pub(crate) async fn put(caller: &Caller, input: PutBucketLoggingInput) -> Answer
     let logging = input.bucket_logging_status.logging_enabled.map(read).transpose()?;
     if let Some(logging) = &logging {
         let logged = LoggedBucket { owner: info.tenant, logging: logging.clone() };
-        if !bucket_log::is_taken(&caller.context, &info.name, &logged).await.map_err(error::operation)? {
+        if !caller.features.bucket_logs.is_taken(&info.name, &logged).await.map_err(error::operation)? {
             return Err(not_taken(&info.name));
         }
     }
     let set = caller.client.set_logging(&info.name, logging).await;
-    caller.context.forget_log(&info.name);
+    caller.features.bucket_logs.forget(&info.name);
     match set {
         Ok(()) => Ok(S3Response::new(PutBucketLoggingOutput::default())),
         Err(Error::Master(MasterError::Refused(Refusal::Invalid(_)))) => Err(not_taken(&info.name)),

@@ -56,11 +56,8 @@ mod xml_body;
 mod xml_text;
 
 pub(crate) use access::operations;
-pub(crate) use cors::CrossOrigin;
-pub(crate) use dto::{owner_id, stored_attributes};
-pub(crate) use object_body::report;
-pub(crate) use request_context::{anonymous_context, of_request};
-pub(crate) use rest_name::{in_capitals, rest_name};
+pub(crate) use dto::stored_attributes;
+pub(crate) use rest_name::logged_name;
 
 use self::head::{RequestAuth, Signer};
 use self::host::BaseDomains;
@@ -69,8 +66,11 @@ use self::render::ErrorContext;
 use self::signed::SignedRequest;
 use self::upload_body::PendingBody;
 use self::xml_body::{DocumentKind, XmlBody};
-use crate::access_log::{Api, RequestLog, observe};
-use crate::context::{GatewayContext, content_length};
+use crate::access_log::{RequestLog, observe};
+use crate::api::Api;
+use crate::context::content_length;
+use crate::cors::CrossOrigin;
+use crate::features::Features;
 use crate::limits::{CDATA_GROWTH_MAX_BYTES, LARGE_XML_MAX, URI_MAX_BYTES, XML_LIST_MAX_BYTES};
 use crate::shares::{Sharer, Shares};
 use crate::upload::ExpectedDigests;
@@ -89,7 +89,7 @@ use std::sync::Arc;
 
 /// What every S3 request needs.
 struct S3State {
-    context: Arc<GatewayContext>,
+    features: Arc<Features>,
     service: S3Service,
     domains: BaseDomains,
     /// Places for large documents.
@@ -97,15 +97,15 @@ struct S3State {
 }
 
 /// All of S3, on a port of its own.
-pub(crate) fn router(context: Arc<GatewayContext>) -> Router {
-    let mut builder = S3ServiceBuilder::new(service::Service::new(Arc::clone(&context)));
+pub(crate) fn router(features: Arc<Features>) -> Router {
+    let mut builder = S3ServiceBuilder::new(service::Service::new(Arc::clone(&features)));
     builder.set_auth(access::NoSecrets);
-    builder.set_access(access::Access(Arc::clone(&context)));
-    builder.set_host(BaseDomains::new(&context.options.base_domains));
+    builder.set_access(access::Access(Arc::clone(&features)));
+    builder.set_host(BaseDomains::new(&features.context.options.base_domains));
     builder.set_validation(OurNames);
     builder.set_config(Arc::new(StaticConfigProvider::new(Arc::new(config()))));
-    let domains = BaseDomains::new(&context.options.base_domains);
-    let door = S3State { context, service: builder.build(), domains, large: Shares::new(LARGE_XML_MAX) };
+    let domains = BaseDomains::new(&features.context.options.base_domains);
+    let door = S3State { features, service: builder.build(), domains, large: Shares::new(LARGE_XML_MAX) };
     probe::routes().fallback(serve).with_state(Arc::new(door))
 }
 
@@ -128,16 +128,17 @@ impl NameValidation for OurNames {
 }
 
 async fn serve(State(door): State<Arc<S3State>>, request: Request) -> Response {
-    let region = door.context.options.region();
+    let region = door.features.context.options.region();
     let busy = |log: &RequestLog| render::refusal(error::busy(), region, log);
     // In a box: the future has kilobytes, and every layer around it would move them.
-    observe(&door.context, Api::S3, request, |request, log| Box::pin(receive(&door, request, log)), busy).await
+    observe(&door.features.access_log, Api::S3, request, |request, log| Box::pin(receive(&door, request, log)), busy)
+        .await
 }
 
 /// Answers CORS preflights; for other requests, tells scripts whether they may see the response.
 async fn receive(door: &S3State, request: Request, log: Arc<RequestLog>) -> Response {
     let (parts, body) = request.into_parts();
-    let (script, asked) = (CrossOrigin::of(&parts, &door.domains), ErrorContext::of(&parts, &door.domains));
+    let (script, asked) = (cors::cross_origin(&parts, &door.domains), ErrorContext::of(&parts, &door.domains));
     if let Some(notes) = log.notes()
         && let Some(Ok(bucket)) = asked.bucket.as_deref().map(BucketName::new)
     {
@@ -145,16 +146,16 @@ async fn receive(door: &S3State, request: Request, log: Arc<RequestLog>) -> Resp
     }
     if CrossOrigin::is_question(&parts) {
         log.set_operation("Preflight");
-        let region = door.context.options.region();
-        return Box::pin(cors::answer(script, &door.context))
+        let region = door.features.context.options.region();
+        return Box::pin(cors::answer(script, &door.features.context))
             .await
             .unwrap_or_else(|refusal| render::refusal(refusal, region, &log));
     }
     let shown = match &script {
-        Some(script) => Box::pin(script.headers(&door.context)).await,
+        Some(script) => Box::pin(script.headers(&door.features.context)).await.map_err(error::operation),
         None => Ok(None),
     };
-    let region = door.context.options.region();
+    let region = door.features.context.options.region();
     let response =
         admit(door, parts, body, &log).await.unwrap_or_else(|refusal| render::refusal(refusal, region, &log));
     let mut response = asked.complete(response, region);
@@ -169,14 +170,14 @@ async fn receive(door: &S3State, request: Request, log: Arc<RequestLog>) -> Resp
 
 /// Reads the head, sets the body aside or puts bounds around it, and lets `s3s` do the rest.
 async fn admit(door: &S3State, mut parts: Parts, body: axum::body::Body, log: &Arc<RequestLog>) -> S3Result<Response> {
-    let body = door.context.body(&parts.headers, body, log);
+    let body = door.features.uploads.body(&parts.headers, body, log.arrived());
     let query = head::pairs(parts.uri.query().unwrap_or_default());
     let (head, operation) = examine(door, &mut parts, &query, log)?;
     if operation.body == BodyKind::Form {
         return Box::pin(form::post(door, &parts, &head.signer, body, log)).await;
     }
     // No signature needs the body to be checked, only what the head says of it.
-    let signed = SignedRequest::verify(&door.context, &mut parts, &query, &head.signer).await?;
+    let signed = SignedRequest::verify(&door.features.context, &mut parts, &query, &head.signer).await?;
     parts.extensions.insert(operation);
     parts.extensions.insert(Arc::clone(log));
     let mut failure = None;
@@ -192,7 +193,7 @@ async fn admit(door: &S3State, mut parts: Parts, body: axum::body::Body, log: &A
     let answer = signed.answer(&door.service, parts).await;
     failure
         .and_then(|failure| failure.take())
-        .map_or_else(|| Ok(render::answer(answer, door.context.options.region(), log)), Err)
+        .map_or_else(|| Ok(render::answer(answer, door.features.context.options.region(), log)), Err)
 }
 
 fn examine(
@@ -205,7 +206,7 @@ fn examine(
         return Err(error::error(S3ErrorCode::InvalidURI, "The path and query are too long"));
     }
     query_headers::add_signed(parts, query)?;
-    let head = head::read(parts, query, &door.context.options, &door.domains)?;
+    let head = head::read(parts, query, &door.features.context.options, &door.domains)?;
     query_headers::add_others(parts, query)?;
     if let Some((access, how)) = head.signer.access() {
         log.set_access(access, how);
@@ -216,7 +217,7 @@ fn examine(
     // The policy of a form is signed, its file never.
     let unsigned =
         operation.body == BodyKind::Form || (operation.body == BodyKind::Content && !head.payload.is_signed());
-    if unsigned && door.context.options.require_signed_payload {
+    if unsigned && door.features.context.options.require_signed_payload {
         return Err(error::error(S3ErrorCode::AccessDenied, "The body must be signed"));
     }
     Ok((head, operation))

@@ -1,8 +1,8 @@
 //! Bodies of answers: bytes of an object, from wherever they are read.
 
+use crate::reading::report;
 use bytes::Bytes;
 use cairn_client::GetError;
-use cairn_common::error::ErrorKind;
 use cairn_common::seam::CallError;
 use futures::{Stream, StreamExt as _};
 use s3s::StdError;
@@ -78,14 +78,5 @@ where
 {
     fn remaining_length(&self) -> RemainingLength {
         usize::try_from(self.left).map_or_else(|_| RemainingLength::unknown(), RemainingLength::new_exact)
-    }
-}
-
-/// Logs why a response that had begun is aborted.
-pub(crate) fn report(error: &GetError) {
-    if error.kind() == ErrorKind::Corrupt {
-        tracing::error!(%error, "a file is damaged");
-    } else {
-        tracing::warn!(%error, "a file could not be read to its end");
     }
 }

@@ -21,7 +21,7 @@ async fn answer(State(door): State<Arc<S3State>>, request: Request) -> Response 
     let host = request.headers().get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
     let is_probe = matches!(*request.method(), Method::GET | Method::HEAD) && door.domains.bucket(host).is_none();
     let path = request.uri().path().strip_prefix(PREFIX).filter(|_| is_probe);
-    match path.and_then(|path| door.context.options.health.answer(path)) {
+    match path.and_then(|path| door.features.context.options.health.answer(path)) {
         Some(answer) => answer.into_response(),
         None => serve(State(door), request).await,
     }

@@ -113,7 +113,7 @@ pub(crate) async fn set_ownership(caller: &Caller, bucket: &str, ownership: Obje
     }
     let bucket = super::dto::bucket(bucket)?;
     let changed = caller.client.set_acl(&bucket, AclChange::Ownership(ownership)).await;
-    caller.context.forget(&bucket);
+    caller.features.forget(&bucket);
     changed.map_err(error::operation)
 }
 

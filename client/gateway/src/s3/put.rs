@@ -11,9 +11,8 @@ use super::unsupported;
 use super::upload_body::PendingBody;
 use crate::checksum::Algorithm;
 use crate::conditions::ConditionHeaders;
-use crate::context::{GatewayContext, expects_continue};
-use crate::sse::{EncryptionRequest, NewObjectKey, must_encrypt};
-use crate::upload::{BodyInspector, UploadBody};
+use crate::sse::{EncryptionRequest, Keyring, NewObjectKey, must_encrypt};
+use crate::upload::{BodyInspector, UploadBody, expects_continue};
 use cairn_client::{Client, PutError, PutOptions};
 use cairn_common::chunk::Chunking;
 use cairn_common::file::{Attributes, Condition, ConditionOutcome, FileInfo};
@@ -44,13 +43,14 @@ pub(crate) async fn put_object(caller: &Caller, input: PutObjectInput) -> Answer
     let (tags, length) = (attributes.tags.clone(), upload.length);
     let options = PutOptions { attributes, condition, length: Some(length), ..PutOptions::default() };
     let content = (upload.body, upload.inspector);
-    let (committed, headers) = store((&caller.context, &caller.client), &path, &wish, content, options).await?;
+    let (committed, headers) =
+        store((&caller.features.keyring, &caller.client), &path, &wish, content, options).await?;
     let sums = Sums::of(&computed.get().cloned().unwrap_or_default());
     let output = with_sums!(PutObjectOutput {
         sums,
         checksum_type: sums.kind,
         e_tag: Some(dto::tag(&committed.tags)),
-        expiration: lifecycle::expiration(&caller.context, &path, (&tags, length), committed.stamp).await,
+        expiration: lifecycle::expiration(&caller.features.context, &path, (&tags, length), committed.stamp).await,
         version_id: dto::made(committed.version),
         ..PutObjectOutput::default()
     });
@@ -59,13 +59,13 @@ pub(crate) async fn put_object(caller: &Caller, input: PutObjectInput) -> Answer
 
 /// Stores an object as `options` say, encrypted as its client wishes; answers how it is encrypted, too.
 pub(super) async fn store(
-    (context, client): (&GatewayContext, &Client),
+    (keyring, client): (&Keyring, &Client),
     path: &FilePath,
     wish: &EncryptionRequest,
     (body, inspector): (UploadBody, BodyInspector),
     options: PutOptions,
 ) -> S3Result<(Committed, HeaderMap)> {
-    let sealing = NewObjectKey::of(context, &path.bucket, wish).await.map_err(error::key)?;
+    let sealing = NewObjectKey::of(keyring, &path.bucket, wish).await.map_err(error::key)?;
     let encryption = sealing.as_ref().map(|sealing| sealing.encryption.clone());
     let (headers, must_exist) = (encryption::shown_of(encryption.as_ref(), wish), options.condition.if_match.is_some());
     let attributes = Attributes { encryption, ..options.attributes };
@@ -81,7 +81,7 @@ pub(super) async fn store(
     match client.put(path, body, options).await {
         Ok(committed) => Ok((committed, headers)),
         Err(problem) => {
-            must_encrypt(context, path, &problem);
+            must_encrypt(keyring, path, &problem);
             Err(write_refused(client, path, must_exist, problem).await)
         }
     }

@@ -1,17 +1,14 @@
 //! A request in terms of bucket policies: its action, and what is known about it. The masters authorize it from that.
-//!
-//! The address is that of the peer. What a proxy says of its own clients (`X-Forwarded-For`) is not trusted: any client
-//! can write it.
 
 use super::dto;
 use super::head::pairs;
 use super::operation::Operation;
 use super::signed::SignedRequest;
+use crate::request_facts::{header, of_connection};
 use cairn_common::listen::Peer;
 use cairn_common::policy::{Action, ConditionKey, HEADERS};
 use cairn_common::wire::master::RequestContext;
-use http::request::Parts;
-use http::{HeaderMap, HeaderName};
+use http::HeaderName;
 use s3s::access::S3AccessContext;
 
 /// Whose the bucket of a request must be.
@@ -75,31 +72,6 @@ pub(crate) fn of_operation(
     // A copy has two buckets, each with an owner of its own: their names are compared here.
     let owner = dto::stated_owner(headers, EXPECTED_OWNER).filter(|_| !headers.contains_key("x-amz-copy-source"));
     RequestContext { access: access.map(str::to_owned), action, owner, facts }
-}
-
-/// The context of a website visitor.
-pub(crate) fn anonymous_context(parts: &Parts) -> RequestContext {
-    RequestContext { access: None, action: None, owner: None, facts: of_request(parts) }
-}
-
-/// What every request says, at whatever port.
-pub(crate) fn of_request(parts: &Parts) -> Vec<(ConditionKey, String)> {
-    let mut facts = of_connection(parts.extensions.get::<Peer>().copied());
-    let told = [(ConditionKey::Referer, "referer"), (ConditionKey::UserAgent, "user-agent")];
-    facts.extend(told.into_iter().filter_map(|(fact, name)| Some((fact, header(&parts.headers, name)?))));
-    facts
-}
-
-/// What a connection says.
-pub(crate) fn of_connection(peer: Option<Peer>) -> Vec<(ConditionKey, String)> {
-    peer.map(Peer::facts).unwrap_or_default()
-}
-
-/// All values of a header, as one.
-fn header(headers: &HeaderMap, name: &str) -> Option<String> {
-    let values: Vec<_> =
-        headers.get_all(name).iter().map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned()).collect();
-    (!values.is_empty()).then(|| values.join(","))
 }
 
 #[cfg(test)]

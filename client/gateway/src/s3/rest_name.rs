@@ -1,9 +1,31 @@
 //! What operations are called in the access logs of buckets: `REST.PUT.OBJECT`.
 
 use super::operation::{Level, OPERATIONS, POST_OBJECT};
+use crate::api::Api;
+use http::Method;
+
+/// What the process's own access log calls `name`. Requests of the HTTP API are called like those of S3 that do the same.
+pub(crate) fn logged_name(api: Api, name: &str, method: &Method) -> String {
+    let same = match name {
+        "GetFile" => "GetObject",
+        "HeadFile" => "HeadObject",
+        "PutFile" => "PutObject",
+        "DeleteFile" => "DeleteObject",
+        "CopyFile" => "CopyObject",
+        "MoveFile" => "RenameObject",
+        "ListFiles" => "ListObjectsV2",
+        "PutBucket" => "CreateBucket",
+        name => name,
+    };
+    match (api, name) {
+        (Api::Website, _) => format!("WEBSITE.{method}.OBJECT"),
+        (_, "-") => "-".to_owned(),
+        _ => rest_name(same).unwrap_or_else(|| format!("REST.{method}.{}", in_capitals(name))),
+    }
+}
 
 /// The name of an operation of S3 there; `None`: it is none.
-pub(crate) fn rest_name(operation: &str) -> Option<String> {
+fn rest_name(operation: &str) -> Option<String> {
     if operation == POST_OBJECT.name {
         return Some("REST.POST.OBJECT".to_owned());
     }
@@ -32,7 +54,7 @@ pub(crate) fn rest_name(operation: &str) -> Option<String> {
 }
 
 /// `publicAccessBlock` as `PUBLIC_ACCESS_BLOCK`.
-pub(crate) fn in_capitals(name: &str) -> String {
+fn in_capitals(name: &str) -> String {
     let mut capitals = String::with_capacity(name.len() + 4);
     for letter in name.chars() {
         if letter.is_ascii_uppercase() && !capitals.is_empty() {
@@ -73,5 +95,15 @@ mod tests {
         }
         assert_eq!(rest_name("GetFile"), None);
         assert!(OPERATIONS.iter().all(|row| rest_name(row.name).is_some_and(|name| name.is_ascii())));
+    }
+
+    #[test]
+    fn both_apis_call_the_same_alike() {
+        let name = |api, name| logged_name(api, name, &Method::PUT);
+        assert_eq!(name(Api::Native, "PutFile"), name(Api::S3, "PutObject"));
+        assert_eq!(name(Api::Native, "MakeSnapshot"), "REST.PUT.MAKE_SNAPSHOT");
+        assert_eq!(name(Api::S3, "-"), "-");
+        assert_eq!(logged_name(Api::Website, "Visit", &Method::GET), "WEBSITE.GET.OBJECT");
+        assert_eq!(logged_name(Api::S3, "Preflight", &Method::OPTIONS), "REST.OPTIONS.PREFLIGHT");
     }
 }

@@ -12,9 +12,10 @@ use super::{
 };
 use crate::access_log::RequestLog;
 use crate::bucket_log::{OtherObject, RequestNotes};
-use crate::context::{GatewayContext, RequestIdentity};
-use crate::import::origin;
-use crate::old_store::{self, Fetched};
+use crate::context::RequestIdentity;
+use crate::features::Features;
+use crate::import::{Fetched, origin};
+use crate::old_store;
 use async_trait::async_trait;
 use cairn_client::Client;
 use cairn_common::bucket::{BucketChange, Tags};
@@ -41,7 +42,7 @@ pub(crate) type Answer<T> = S3Result<S3Response<T>>;
 
 /// The operations of S3.
 pub(crate) struct Service {
-    context: Arc<GatewayContext>,
+    features: Arc<Features>,
 }
 
 /// Who calls an operation, and with what beside its parameters.
@@ -50,7 +51,7 @@ pub(crate) struct Caller {
     pub(crate) client: Client,
     /// The headers of the request.
     pub(crate) headers: HeaderMap,
-    pub(crate) context: Arc<GatewayContext>,
+    pub(crate) features: Arc<Features>,
     /// Whether it came over TLS.
     pub(crate) is_secure: bool,
     identity: RequestIdentity,
@@ -109,7 +110,7 @@ impl Caller {
         }
         let owner = super::dto::stated_owner(&self.headers, "x-amz-source-expected-bucket-owner");
         let action = if version.is_some() { Action::GetObjectVersion } else { Action::GetObject };
-        must(&self.context, &self.identity, action, (&path.bucket, Some(path.key.as_str())), owner).await?;
+        must(&self.features.context, &self.identity, action, (&path.bucket, Some(path.key.as_str())), owner).await?;
         if version.is_none() { self.settle(path).await } else { Ok(()) }
     }
 
@@ -118,7 +119,8 @@ impl Caller {
         let pending = self.headers.get(PENDING).is_some();
         let (client, noted) = self.client.noting_details();
         let mut classes = Vec::new();
-        let listed = old_store::list(&self.context, (&client, &self.identity), pending, request, &mut classes).await;
+        let listed =
+            old_store::list(&self.features.old_stores, (&client, &self.identity), pending, request, &mut classes).await;
         let mut details = self.details(noted.take());
         details.add(classes);
         Ok((listed.map_err(error::old_store)?, details))
@@ -131,7 +133,7 @@ impl Caller {
 
     /// Takes a file over from the old store of its bucket, if it counts: before anything is done with it that is more than reading.
     pub(crate) async fn settle(&self, path: &FilePath) -> S3Result<()> {
-        old_store::settle(&self.context, path).await.map_err(error::old_store)
+        self.features.old_stores.settle(path).await.map_err(error::old_store)
     }
 
     /// Whose the bucket of a file is, if the caller may do this with the file.
@@ -164,15 +166,15 @@ impl Caller {
 }
 
 impl Service {
-    pub(crate) fn new(context: Arc<GatewayContext>) -> Service {
-        Service { context }
+    pub(crate) fn new(features: Arc<Features>) -> Service {
+        Service { features }
     }
 
     fn caller<T>(&self, mut request: S3Request<T>) -> S3Result<(Caller, T)> {
         // Put there by the check of the rights, without which no operation is called.
         let identity = request.extensions.remove::<RequestIdentity>().ok_or_else(denied)?;
         let signed = request.extensions.remove::<Arc<SignedRequest>>().and_then(Arc::into_inner).ok_or_else(denied)?;
-        let mut client = self.context.client_of(&identity);
+        let mut client = self.features.context.client_of(&identity);
         if let Some(header) = signed.headers.get(origin::HEADER) {
             let invalid = || {
                 error(S3ErrorCode::InvalidArgument, format!("{} begins with milliseconds since 1970", origin::HEADER))
@@ -184,7 +186,7 @@ impl Service {
             client,
             headers: signed.headers,
             is_secure: request.extensions.get::<Peer>().is_some_and(|peer| peer.tls),
-            context: Arc::clone(&self.context),
+            features: Arc::clone(&self.features),
             identity,
             arrival: request.extensions.remove(),
             document: request.extensions.remove(),

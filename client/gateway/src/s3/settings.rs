@@ -23,7 +23,7 @@ pub(crate) async fn get<S: BucketSetting>(caller: &Caller, bucket: &str) -> S3Re
 pub(crate) async fn put<T: Default>(caller: &Caller, bucket: &str, value: impl BucketSetting) -> Answer<T> {
     let bucket = dto::bucket(bucket)?;
     let outcome = caller.client.set_bucket_setting(&bucket, value).await;
-    caller.context.forget(&bucket);
+    caller.features.forget(&bucket);
     outcome.map(|()| S3Response::new(T::default())).map_err(error::operation)
 }
 

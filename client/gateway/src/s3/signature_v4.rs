@@ -244,7 +244,7 @@ mod tests {
             let hash = hex::encode(ring::digest::digest(&SHA256, canonical.as_bytes()));
             let text = format!("AWS4-HMAC-SHA256\n20130524T000000Z\n20130524/us-east-1/s3/aws4_request\n{hash}");
             let mut signed = Signature { headers: names.to_owned(), ..signature(Some(1)) };
-            signed.head.signature = crate::upload::signature_of(text.as_bytes(), "", "20130524", "us-east-1");
+            signed.head.signature = crate::signing::signature_of(text.as_bytes(), "", "20130524", "us-east-1");
             signed.made_by(&key, &parts, &pairs(parts.uri.query().unwrap()))
         };
         let amazon = "p=1&p=2\na:x \u{3000} y\nhost:h";

@@ -31,7 +31,7 @@ pub(crate) async fn wishes(caller: &Caller, path: &FilePath) -> S3Result<(Encryp
 
 async fn asked(caller: &Caller, path: &FilePath) -> S3Result<(EncryptionRequest, Acl)> {
     kept(&caller.headers)?;
-    let acl = acl::of_new(&caller.context, &caller.headers, caller.signer(), &path.bucket).await?;
+    let acl = acl::of_new(&caller.features.ownerships, &caller.headers, caller.signer(), &path.bucket).await?;
     Ok((encryption::wish(caller)?, acl))
 }
 

@@ -1,4 +1,4 @@
-//! What a bucket shows as a website: its configuration. [`crate::website`] serves it.
+//! What a bucket shows as a website: its configuration. [`crate::native`] serves it.
 
 use super::error::error;
 use super::service::{Answer, Caller};

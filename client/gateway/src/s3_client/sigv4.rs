@@ -3,7 +3,7 @@
 //! headers out.
 
 use super::InvalidStore;
-use crate::upload::signature_of;
+use crate::signing::signature_of;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use ring::digest::{SHA256, digest};
 use time::OffsetDateTime;

@@ -3,8 +3,8 @@
 //! An object's key is 32 random bytes. It is kept sealed with AES-256-GCM under a key that is derived, for this object alone, from the
 //! cluster's, a named or the customer's: so it never matters how many objects there are, and a customer's key that is wrong does not open it.
 
+use super::Keyring;
 use super::stream::Keystream;
-use crate::context::GatewayContext;
 use cairn_common::auth::Secret;
 use cairn_common::encryption::{Encryption, KeyHolder, KeyName, SEALED_BYTES, StreamSalt};
 use cairn_common::seam::Random;
@@ -82,7 +82,7 @@ impl ObjectKey {
 
     /// Opens the key of an object or an upload, if it is encrypted: with that of the gateways, or with the customer's that came with the request.
     pub(crate) async fn of(
-        context: &GatewayContext,
+        keyring: &Keyring,
         encryption: Option<&Encryption>,
         customer: Option<&CustomerKey>,
     ) -> Result<Option<ObjectKey>, KeyError> {
@@ -91,7 +91,7 @@ impl ObjectKey {
         };
         let key = match (&encryption.holder, customer) {
             (KeyHolder::Gateways(key), None) => {
-                ObjectKey::open(encryption, &context.gateway_key(key).await?).ok_or(KeyError::Damaged)
+                ObjectKey::open(encryption, &keyring.gateway_key(key).await?).ok_or(KeyError::Damaged)
             }
             (KeyHolder::Gateways(_), Some(_)) => Err(KeyError::Unneeded),
             (KeyHolder::Customer, None) => Err(KeyError::Missing),

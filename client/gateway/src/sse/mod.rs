@@ -1,22 +1,21 @@
 //! Encryption at rest: what a client asks to be encrypted leaves a gateway encrypted, and is decrypted only in one.
 //!
-//! Every object has a random key, sealed under the cluster's, a named one's ([`named`]) or a customer's ([`keys`]). Its bytes, or those of each of its
+//! Every object has a random key, sealed under the cluster's, a named one's ([`crate::named_keys`]) or a customer's ([`keys`]). Its bytes, or those of each of its
 //! parts, are one stream under a key of their own ([`stream`]): encryption keeps their length, so ranges, parts, copies and
 //! quotas are what they are of plain objects, and any byte can be decrypted separately. Checksums and MD5 are of the plain bytes; the hashes
 //! in manifests are of the encrypted ones, which is what is checked before anything is decrypted (P3).
 //! docs/decisions/0020-encryption.md says why it is not an authenticated cipher for each segment.
 
+mod keyring;
 mod keys;
-mod named;
 mod read;
 mod stream;
 
+pub(crate) use keyring::Keyring;
 pub(crate) use keys::{CustomerKey, KeyError, ObjectKey};
-pub use named::{NamedKeys, NamedKeysError};
 pub(crate) use read::{OpenError, OpenOutcome, check, open};
 pub(crate) use stream::Keystream;
 
-use crate::context::GatewayContext;
 use cairn_client::{Encryptor, PutError};
 use cairn_common::encryption::{BEGUN_PLAIN_REFUSAL, Encryption, GatewayKey, KeyHolder, StreamSalt};
 use cairn_common::name::{BucketName, FilePath};
@@ -44,20 +43,20 @@ pub(crate) struct NewObjectKey {
 impl NewObjectKey {
     /// A new key for an object, sealed as the client wishes; `None`: it is not to be encrypted.
     pub(crate) async fn of(
-        context: &GatewayContext,
+        keyring: &Keyring,
         bucket: &BucketName,
         wish: &EncryptionRequest,
     ) -> Result<Option<NewObjectKey>, KeyError> {
         let (holder, under) = match wish {
             EncryptionRequest::Customer(customer) => (KeyHolder::Customer, customer.key().clone()),
-            EncryptionRequest::Gateways(key) => (KeyHolder::Gateways(key.clone()), context.gateway_key(key).await?),
-            EncryptionRequest::BucketDefault => match context.encrypts_under(bucket).await? {
-                Some(key) => (KeyHolder::Gateways(key.clone()), context.gateway_key(&key).await?),
+            EncryptionRequest::Gateways(key) => (KeyHolder::Gateways(key.clone()), keyring.gateway_key(key).await?),
+            EncryptionRequest::BucketDefault => match keyring.encrypts_under(bucket).await? {
+                Some(key) => (KeyHolder::Gateways(key.clone()), keyring.gateway_key(&key).await?),
                 None => return Ok(None),
             },
         };
-        let key = ObjectKey::random(&*context.random);
-        let encryption = key.seal(&*context.random, holder, &under);
+        let key = ObjectKey::random(keyring.random());
+        let encryption = key.seal(keyring.random(), holder, &under);
         Ok(Some(NewObjectKey { key, encryption }))
     }
 
@@ -68,8 +67,8 @@ impl NewObjectKey {
 }
 
 /// Encrypts one part of an upload that has a key: a stream of its own, whatever was sent under its number before.
-pub(crate) fn part_sealer(context: &GatewayContext, key: Option<&ObjectKey>) -> Option<Box<dyn Encryptor>> {
-    key.map(|key| Box::new(StreamSealer::new(key, keys::salt(&*context.random))) as _)
+pub(crate) fn part_sealer(keyring: &Keyring, key: Option<&ObjectKey>) -> Option<Box<dyn Encryptor>> {
+    key.map(|key| Box::new(StreamSealer::new(key, keys::salt(keyring.random()))) as _)
 }
 
 /// What an upload is answered that was begun plain, and whose bucket encrypts by now.
@@ -82,10 +81,10 @@ pub(crate) fn was_begun_plain(error: &MasterError) -> bool {
 }
 
 /// Whether the masters refused to store something because it is plain. Then the bucket encrypts by now, whatever was remembered of it.
-pub(crate) fn must_encrypt(context: &GatewayContext, path: &FilePath, problem: &PutError) -> bool {
+pub(crate) fn must_encrypt(keyring: &Keyring, path: &FilePath, problem: &PutError) -> bool {
     let refused = matches!(problem, PutError::Master(MasterError::Refused(Refusal::MustEncrypt(_))));
     if refused {
-        context.forget(&path.bucket);
+        keyring.forget(&path.bucket);
     }
     refused
 }

@@ -1,8 +1,8 @@
 //! Reading objects that may be encrypted.
 
+use super::Keyring;
 use super::keys::{CustomerKey, KeyError, ObjectKey};
 use super::stream::Keystream;
-use crate::context::GatewayContext;
 use bytes::{Bytes, BytesMut};
 use cairn_client::{Client, FileReader, GetError, GetOptions, GetOutcome};
 use cairn_common::encryption::{Encryption, StreamSalt};
@@ -34,7 +34,7 @@ pub(crate) enum OpenOutcome {
 
 /// Opens an object, encrypted or not, to be read as it was stored. `customer`: the key that came with the request.
 pub(crate) async fn open(
-    context: &GatewayContext,
+    keyring: &Keyring,
     client: &Client,
     path: &FilePath,
     options: GetOptions,
@@ -45,7 +45,7 @@ pub(crate) async fn open(
         GetOutcome::NotModified(info) => return Ok(OpenOutcome::NotModified(info)),
     };
     let encryption = reader.info().attributes.encryption.as_ref();
-    let opener = match (ObjectKey::of(context, encryption, customer).await?, encryption) {
+    let opener = match (ObjectKey::of(keyring, encryption, customer).await?, encryption) {
         (Some(key), Some(encryption)) => {
             Some(Box::new(Decryptor { key, streams: streams(&reader, encryption)?, current: None }))
         }
@@ -56,12 +56,8 @@ pub(crate) async fn open(
 }
 
 /// Whether a caller with `customer` (or no key) may know what is in an object, without reading it.
-pub(crate) async fn check(
-    context: &GatewayContext,
-    info: &FileInfo,
-    customer: Option<&CustomerKey>,
-) -> Result<(), KeyError> {
-    ObjectKey::of(context, info.attributes.encryption.as_ref(), customer).await.map(drop)
+pub(crate) async fn check(keyring: &Keyring, info: &FileInfo, customer: Option<&CustomerKey>) -> Result<(), KeyError> {
+    ObjectKey::of(keyring, info.attributes.encryption.as_ref(), customer).await.map(drop)
 }
 
 /// Where the streams in the range being read begin, and their salts.

@@ -9,12 +9,16 @@ mod form;
 mod inspect;
 mod min_rate;
 mod signature;
+mod uploads;
 
-pub(crate) use body::{Arrived, Drain, IncomingBody};
+#[cfg(any(test, feature = "fuzzing"))]
+pub(crate) use body::Drain;
+pub(crate) use body::{Arrived, IncomingBody};
 pub(crate) use chunked::{ChunkedDecoder, ChunkedError};
 pub(crate) use form::{Form, FormError, FormFile};
 pub(crate) use inspect::{BodyInspector, DigestError, ExpectedChecksum, ExpectedDigests, Trailers};
-pub(crate) use signature::{ChunkSignatures, SignedHead, signature_of, signing_key};
+pub(crate) use signature::{ChunkSignatures, SignedHead};
+pub(crate) use uploads::{Uploads, expects_continue};
 
 use crate::limits::{PIECE_BYTES, SMALL_PIECE_BYTES};
 use bytes::{Bytes, BytesMut};

@@ -5,6 +5,7 @@
 //! chunks" (Amazon S3 API Reference). The head's own signature was checked before ([`crate::s3`]).
 
 use super::chunked::ChunkedError;
+use crate::signing::signing_key;
 use ring::{digest, hmac};
 
 /// What the head of a signed request says that chunk signatures need too.
@@ -104,18 +105,4 @@ impl ChunkSignatures {
         let same = constant_time_eq::constant_time_eq(right.as_bytes(), given.as_bytes());
         if same { Ok(()) } else { Err(ChunkedError::Signature) }
     }
-}
-
-/// The signature of a text with the key of a day and a region: 64 hex digits.
-pub(crate) fn signature_of(text: &[u8], secret: &str, date: &str, region: &str) -> String {
-    hex::encode(hmac::sign(&signing_key(secret, date, region), text))
-}
-
-/// The key that signs on a day, `YYYYMMDD`, for a region.
-pub(crate) fn signing_key(secret: &str, date: &str, region: &str) -> hmac::Key {
-    let key = |bytes: &[u8]| hmac::Key::new(hmac::HMAC_SHA256, bytes);
-    let first = key(format!("AWS4{secret}").as_bytes());
-    [date, region, "s3", "aws4_request"]
-        .into_iter()
-        .fold(first, |last, part| key(hmac::sign(&last, part.as_bytes()).as_ref()))
 }

@@ -8,7 +8,7 @@ use http::uri::Authority;
 use std::net::IpAddr;
 
 /// The host that a request is for, without its port.
-pub(super) fn of(parts: &Parts) -> Option<String> {
+pub(crate) fn of(parts: &Parts) -> Option<String> {
     let stated = || parts.headers.get(header::HOST)?.to_str().ok()?.parse::<Authority>().ok();
     let authority = parts.uri.authority().cloned().or_else(stated)?;
     let host = authority.host().trim_end_matches('.').to_ascii_lowercase();
@@ -16,7 +16,7 @@ pub(super) fn of(parts: &Parts) -> Option<String> {
 }
 
 /// The port that a request says it is for.
-pub(super) fn port(parts: &Parts) -> Option<u16> {
+pub(crate) fn port(parts: &Parts) -> Option<u16> {
     let stated = || parts.headers.get(header::HOST)?.to_str().ok()?.parse::<Authority>().ok();
     parts.uri.authority().cloned().or_else(stated)?.port_u16()
 }

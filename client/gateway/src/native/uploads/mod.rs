@@ -21,9 +21,9 @@ use super::problem::{Outcome, Problem, bad_request, busy, internal};
 use super::representation;
 use super::resource::{location, upload_location};
 use crate::conditions::ConditionHeaders;
-use crate::context::{GatewayContext, content_length};
+use crate::context::content_length;
 use crate::shares::Sharer;
-use crate::sse::{self, BEGUN_PLAIN, EncryptionRequest, NewObjectKey, ObjectKey};
+use crate::sse::{self, BEGUN_PLAIN, EncryptionRequest, Keyring, NewObjectKey, ObjectKey};
 use crate::upload::{BodyInspector, ExpectedDigests, IncomingBody, UploadBody};
 use axum::response::{IntoResponse as _, Response};
 use cairn_client::{Client, PutError, PutOptions};
@@ -63,9 +63,9 @@ pub(crate) async fn create(call: Call, bucket: BucketName, key: Option<Key>) -> 
         }
     };
     let path = FilePath { bucket, key };
-    may(&call.context, &call.identity, &path, Action::PutObject).await?;
+    may(&call.features.context, &call.identity, &path, Action::PutObject).await?;
     let mut attributes = headers::attributes(&metadata)?;
-    let sealing = NewObjectKey::of(&call.context, &path.bucket, &EncryptionRequest::BucketDefault).await?;
+    let sealing = NewObjectKey::of(&call.features.keyring, &path.bucket, &EncryptionRequest::BucketDefault).await?;
     attributes.encryption = sealing.map(|sealing| sealing.encryption);
     let condition = ConditionHeaders::HTTP.of_write(&call.headers)?;
     // They count when the upload ends; but what cannot succeed need not begin.
@@ -77,8 +77,9 @@ pub(crate) async fn create(call: Call, bucket: BucketName, key: Option<Key>) -> 
     if length == 0 {
         // There is nothing to append: clients take such an upload for done.
         let named = MultipartRef { path: path.clone(), upload };
-        let key = ObjectKey::of(&call.context, attributes.encryption.as_ref(), None).await?;
-        let options = PutOptions { sealer: sse::part_sealer(&call.context, key.as_ref()), ..PutOptions::default() };
+        let key = ObjectKey::of(&call.features.keyring, attributes.encryption.as_ref(), None).await?;
+        let options =
+            PutOptions { sealer: sse::part_sealer(&call.features.keyring, key.as_ref()), ..PutOptions::default() };
         let part = call.client.put_part(&named, 1, &b""[..], options).await?;
         let parts = vec![(1, hex::encode(part.md5))];
         let committed = call.client.complete_multipart(&named, parts, Condition::default(), BTreeMap::new()).await?;
@@ -140,12 +141,12 @@ pub(crate) async fn append(call: Call, body: IncomingBody, path: FilePath, uploa
     // A task of its own: it keeps storing what arrived when the connection, and with it this request, is gone. So it is
     // counted separately: requests that are gone are not.
     let sharer = Sharer::Key(call.identity.access().unwrap_or_default().to_owned());
-    let place = call.context.appends.try_acquire(sharer).ok_or_else(busy)?;
-    let key = ObjectKey::of(&call.context, state.encryption.as_ref(), None).await?;
-    let (client, context) = (call.client.clone(), Arc::clone(&call.context));
+    let place = call.features.uploads.appends.try_acquire(sharer).ok_or_else(busy)?;
+    let key = ObjectKey::of(&call.features.keyring, state.encryption.as_ref(), None).await?;
+    let (client, keyring) = (call.client.clone(), Arc::clone(&call.features.keyring));
     let storing = async move {
         let _place = place;
-        store((&client, &context, key.as_ref()), &named, state, arriving, checksum).await
+        store((&client, &keyring, key.as_ref()), &named, state, arriving, checksum).await
     };
     let storing = tokio::spawn(storing.in_current_span());
     let stopped = |error| {
@@ -220,7 +221,7 @@ async fn finished(client: &Client, named: &MultipartRef) -> Outcome<Option<Commi
 }
 
 async fn store(
-    (client, context, key): (&Client, &GatewayContext, Option<&ObjectKey>),
+    (client, keyring, key): (&Client, &Keyring, Option<&ObjectKey>),
     named: &MultipartRef,
     mut state: UploadState,
     mut arriving: AppendBody,
@@ -245,7 +246,7 @@ async fn store(
             chunking: Some(Chunking::FIXED),
             md5,
             inspector: inspector.take().map(|inspector| Box::new(inspector) as _),
-            sealer: sse::part_sealer(context, key),
+            sealer: sse::part_sealer(keyring, key),
             ..PutOptions::default()
         };
         let stored = client.put_part(named, number, arriving.part(state.length), options).await;

@@ -12,7 +12,6 @@ use super::access::must;
 use super::error::{self, MISMATCH, custom, error};
 use super::head::{CredentialScope, Payload, Signer, is_time, must_take};
 use super::operation::PUT_OBJECT;
-use super::request_context::of_connection;
 use super::signature_v2;
 use super::{acl, cors, dto, encryption, expect, put, tagging};
 use crate::access_log::RequestLog;
@@ -21,7 +20,9 @@ use crate::context::{GatewayContext, RequestIdentity};
 use crate::credentials::AccessKey;
 use crate::limits::PRESIGN_MAX_S;
 use crate::options::SignatureVersion2;
-use crate::upload::{BodyInspector, ExpectedChecksum, Form, IncomingBody, Trailers, UploadBody, signature_of};
+use crate::request_facts::of_connection;
+use crate::signing::signature_of;
+use crate::upload::{BodyInspector, ExpectedChecksum, Form, IncomingBody, Trailers, UploadBody};
 use axum::body::Body;
 use axum::response::Response;
 use base64::Engine as _;
@@ -73,7 +74,7 @@ pub(super) async fn post(
             "Only one way of signing is allowed: a form is signed by its policy",
         ));
     }
-    let context = &door.context;
+    let context = &door.features.context;
     let bucket = cors::bucket(parts, &door.domains);
     let bucket = bucket.ok_or_else(|| error(S3ErrorCode::MethodNotAllowed, "A form is posted to a bucket"))?;
     let content_type =
@@ -89,7 +90,7 @@ pub(super) async fn post(
     let headers = headers_of(&fields)?;
     PUT_OBJECT.check_headers(&headers)?;
     let writer = permission.credential.as_ref().and_then(|key| key.principal.tenant);
-    let acl = acl::of_new(context, &headers, writer, &path.bucket).await?;
+    let acl = acl::of_new(&door.features.ownerships, &headers, writer, &path.bucket).await?;
     let metadata =
         fields.iter().filter_map(|(name, value)| Some((name.strip_prefix("x-amz-meta-")?.to_owned(), value.clone())));
     let mut attributes = dto::attributes(&headers, Some(metadata.collect()))?;
@@ -105,7 +106,7 @@ pub(super) async fn post(
     }
     let length = permission.length;
     let request_context = request_context(parts, &permission, &fields, &attributes.tags);
-    let identity = RequestIdentity::new(permission.credential, request_context).noted_by(log.notes());
+    let identity = RequestIdentity::new(permission.credential, request_context).noting_acls(log.by_acl());
     if let Some(notes) = log.notes() {
         notes.set_subject(&path.bucket, Some(path.key.as_str()));
         notes.set_requester(identity.key.principal.tenant);
@@ -115,7 +116,7 @@ pub(super) async fn post(
     let file = file.of_length(length.0, length.1.min(PART_MAX_BYTES));
     let content = (UploadBody::form(file), BodyInspector::new(expected, Trailers::default()));
     let options = PutOptions { attributes, posted: true, ..PutOptions::default() };
-    let (committed, shown) = put::store((context, &client), &path, &wish, content, options).await?;
+    let (committed, shown) = put::store((&door.features.keyring, &client), &path, &wish, content, options).await?;
     let mut answer = answer(parts, &fields, &path, &committed)?;
     answer.headers_mut().extend(shown);
     Ok(answer)

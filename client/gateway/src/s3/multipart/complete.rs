@@ -58,7 +58,7 @@ pub(crate) async fn complete(
         Err(cairn_client::Error::Master(problem)) => {
             if was_begun_plain(&problem) {
                 // So that the next upload is begun encrypted.
-                caller.context.forget(&upload.path.bucket);
+                caller.features.forget(&upload.path.bucket);
                 return Err(error(S3ErrorCode::InvalidRequest, BEGUN_PLAIN));
             }
             return Err(write_refused(&caller.client, &upload.path, must_exist, PutError::Master(problem)).await);
@@ -66,7 +66,7 @@ pub(crate) async fn complete(
     };
     let checksums = if repeated { made_before(caller, &upload.path, &committed).await } else { checksums };
     let sums = Sums::of(&checksums);
-    let domains = BaseDomains::new(&caller.context.options.base_domains);
+    let domains = BaseDomains::new(&caller.features.context.options.base_domains);
     let output = with_sums!(CompleteMultipartUploadOutput {
         sums,
         location: Some(domains.address(&caller.headers, caller.is_secure, &upload.path)),

@@ -59,17 +59,17 @@ pub(crate) async fn create(caller: &Caller, input: CreateMultipartUploadInput) -
     attributes.check().map_err(error::attributes)?;
     let wanted = wanted(input.checksum_algorithm.as_ref(), input.checksum_type.as_ref())?;
     let checksum = wanted.map(|wanted| (wanted.algorithm.name().to_owned(), wanted.full));
-    let sealing = NewObjectKey::of(&caller.context, &path.bucket, &wish).await.map_err(error::key)?;
+    let sealing = NewObjectKey::of(&caller.features.keyring, &path.bucket, &wish).await.map_err(error::key)?;
     attributes.encryption = sealing.map(|sealing| sealing.encryption);
     let headers = encryption::shown_of(attributes.encryption.as_ref(), &wish);
     let begun = caller.client.begin_multipart(&path, attributes, checksum).await;
     let upload = begun.map_err(|cairn_client::Error::Master(problem)| {
         let problem = PutError::Master(problem);
-        must_encrypt(&caller.context, &path, &problem);
+        must_encrypt(&caller.features.keyring, &path, &problem);
         error::put(problem)
     })?;
     let named = MultipartRef { path, upload };
-    let (abort_date, abort_rule_id) = lifecycle::abortion(&caller.context, &named).await;
+    let (abort_date, abort_rule_id) = lifecycle::abortion(&caller.features.context, &named).await;
     let output = CreateMultipartUploadOutput {
         abort_date,
         abort_rule_id,

@@ -134,7 +134,7 @@ async fn stream(
 ) -> S3Result<PartInfo> {
     let wanted = range.map_or(GetRange::All, |(start, end)| GetRange::FromTo(start, end));
     let options = GetOptions { range: wanted, version: version.into(), condition, sealed: true };
-    let opened = sse::open(&caller.context, &caller.client, from, options, keys.source).await;
+    let opened = sse::open(&caller.features.keyring, &caller.client, from, options, keys.source).await;
     let reader = match opened.map_err(error::open)? {
         OpenOutcome::File(reader) => reader,
         OpenOutcome::NotModified(_) => return Err(error::precondition_failed()),
@@ -171,7 +171,7 @@ pub(crate) async fn list_parts(caller: &Caller, input: ListPartsInput) -> Answer
     let details = caller.details(noted.take());
     let (owner, class) = details.of(&upload.path.key, upload.upload.0);
     let wanted = RequestedChecksum::stored(page.checksum.as_ref());
-    let (abort_date, abort_rule_id) = lifecycle::abortion(&caller.context, &upload).await;
+    let (abort_date, abort_rule_id) = lifecycle::abortion(&caller.features.context, &upload).await;
     let last = page.parts.last().and_then(|part| i32::try_from(part.number).ok());
     Ok(S3Response::new(ListPartsOutput {
         abort_date,
@@ -232,7 +232,7 @@ async fn sealer(
     customer: Option<&CustomerKey>,
 ) -> S3Result<Option<Box<dyn Encryptor>>> {
     let key = key_of(caller, encryption, customer).await?;
-    Ok(sse::part_sealer(&caller.context, key.as_ref()))
+    Ok(sse::part_sealer(&caller.features.keyring, key.as_ref()))
 }
 
 /// The key of an upload, with the customer's that came with a request about it.
@@ -241,7 +241,7 @@ pub(super) async fn key_of(
     encryption: Option<&Encryption>,
     customer: Option<&CustomerKey>,
 ) -> S3Result<Option<ObjectKey>> {
-    ObjectKey::of(&caller.context, encryption, customer).await.map_err(|problem| match problem {
+    ObjectKey::of(&caller.features.keyring, encryption, customer).await.map_err(|problem| match problem {
         KeyError::Missing => {
             let message = "The multipart upload initiate requested encryption. Subsequent part requests must include the \
                            appropriate encryption parameters.";

@@ -1,0 +1,17 @@
+//! The keys of AWS Signature Version 4, for those who sign and those who verify.
+
+use ring::hmac;
+
+/// The signature of a text with the key of a day and a region: 64 hex digits.
+pub(crate) fn signature_of(text: &[u8], secret: &str, date: &str, region: &str) -> String {
+    hex::encode(hmac::sign(&signing_key(secret, date, region), text))
+}
+
+/// The key that signs on a day, `YYYYMMDD`, for a region.
+pub(crate) fn signing_key(secret: &str, date: &str, region: &str) -> hmac::Key {
+    let key = |bytes: &[u8]| hmac::Key::new(hmac::HMAC_SHA256, bytes);
+    let first = key(format!("AWS4{secret}").as_bytes());
+    [date, region, "s3", "aws4_request"]
+        .into_iter()
+        .fold(first, |last, part| key(hmac::sign(&last, part.as_bytes()).as_ref()))
+}

@@ -1,0 +1,38 @@
+//! What all incoming bodies of a gateway share.
+
+use super::body::{Arrived, Drain, IncomingBody};
+use crate::limits::{APPENDS_MAX, LONG_JSON_MAX};
+use crate::shares::Shares;
+use axum::body::Body;
+use cairn_common::seam::Clock;
+use http::{HeaderMap, HeaderValue, header};
+use std::sync::Arc;
+
+/// The bounds on bodies that are being read or discarded.
+pub(crate) struct Uploads {
+    /// One permit per append to a resumable upload that is being stored.
+    pub(crate) appends: Arc<Shares>,
+    /// One permit per long document that is being read.
+    pub(crate) long_documents: Arc<Shares>,
+    drain: Arc<Drain>,
+}
+
+impl Uploads {
+    pub(crate) fn new(clock: Arc<dyn Clock>) -> Uploads {
+        let drain = Arc::new(Drain::new(clock));
+        Uploads { appends: Shares::new(APPENDS_MAX), long_documents: Shares::new(LONG_JSON_MAX), drain }
+    }
+
+    /// Takes over the body of a request. `counted` is told how many bytes came.
+    pub(crate) fn body(&self, headers: &HeaderMap, body: Body, counted: Arc<Arrived>) -> IncomingBody {
+        IncomingBody::new(body, expects_continue(headers), counted, Arc::clone(&self.drain))
+    }
+}
+
+/// Whether the client waits for `100 Continue` before it sends its body.
+pub(crate) fn expects_continue(headers: &HeaderMap) -> bool {
+    headers
+        .get(header::EXPECT)
+        .map(HeaderValue::as_bytes)
+        .is_some_and(|value| value.eq_ignore_ascii_case(b"100-continue"))
+}
