@@ -67,7 +67,9 @@ async fn head_has_the_headers_of_get_and_no_body() {
     ] {
         let (get, head) = (send(&gateway, request("GET", target)).await, send(&gateway, request("HEAD", target)).await);
         let headers = |answer: &Answer| {
-            let varying = |name: &str| matches!(name, "date" | "x-request-id");
+            // These hold the time since a heartbeat, whose digits become more and fewer.
+            let is_live = matches!(target, "/v1/status" | "/v1/admin/status" | "/v1/admin/nodes");
+            let varying = |name: &str| matches!(name, "date" | "x-request-id") || (is_live && name == "content-length");
             answer.headers.iter().filter(|(name, _)| !varying(name)).cloned().collect::<Vec<_>>()
         };
         assert_eq!((head.status, headers(&head)), (get.status, headers(&get)), "{target}");
