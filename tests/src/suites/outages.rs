@@ -234,6 +234,9 @@ pub fn moves_wait_while_they_are_paused() -> Result<()> {
         ensure!(fetched(&client.status().await?) == before, "chunks move although moves are paused");
         let told = cluster.cli_json(&["admin", "rebalance", "status"])?;
         ensure!(told.iter().any(|line| line["paused"] == true && line["missing"].as_u64() > Some(0)), "{told:?}");
+        let status = cluster.cli_json(&["admin", "status"])?;
+        let health = status.iter().find_map(|record| record["health"].as_str()).context("no health")?;
+        ensure!(health.contains("cairn admin rebalance resume"), "health does not say that moves are paused: {health}");
         ensure!(cluster.cli(&["admin", "rebalance", "limit", "64"])?.status.success(), "admin rebalance limit");
         ensure!(cluster.cli(&["admin", "rebalance", "resume"])?.status.success(), "admin rebalance resume");
         audited(&cluster).await?;

@@ -147,6 +147,8 @@ fn health(status: &Status) -> String {
     let eta = eta_seconds(status).map_or_else(String::new, |seconds| format!(", at least {seconds} s to go"));
     if upkeep().any(|upkeep| !upkeep.lost.is_empty()) {
         "damaged: some chunks are good on no node".to_owned()
+    } else if missing > 0 && status.membership.rings.len() > 1 && status.rebalance.paused {
+        format!("moving: {missing} chunks have new owners, and moves are paused: cairn admin rebalance resume")
     } else if missing > 0 && status.membership.rings.len() > 1 {
         format!("moving: {missing} chunks are on their way to new owners{eta}")
     } else if missing > 0 {
