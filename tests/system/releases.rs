@@ -1,7 +1,8 @@
 //! Upgrades from the programs of earlier releases.
 
 use cairn_tests::suites::releases::{
-    a_master_that_0_2_0_has_stopped_comes_back, buckets_are_deleted_during_an_upgrade,
+    a_master_that_0_2_0_has_stopped_comes_back, an_upgrade_has_begun_under_a_leader_of_0_2_0,
+    buckets_are_deleted_during_an_upgrade,
 };
 
 #[test]
@@ -22,4 +23,9 @@ fn buckets_are_deleted_during_an_upgrade_from_0_2_0_that_has_not_finished_its_ow
 #[test]
 fn a_master_that_0_2_0_has_stopped_as_diverged_comes_back() {
     a_master_that_0_2_0_has_stopped_comes_back().unwrap();
+}
+
+#[test]
+fn an_upgrade_is_not_said_to_be_finished_under_a_leader_of_0_2_0() {
+    an_upgrade_has_begun_under_a_leader_of_0_2_0().unwrap();
 }

@@ -5,6 +5,7 @@ use crate::operation::{Changed, Needs, Route, operations};
 use crate::{AdminError, Operation, moment};
 use cairn_client::{Client, Error};
 use cairn_common::membership::Membership;
+use cairn_common::remedy::Remedy;
 use cairn_common::wire::level::LEVEL_OF_0_2_0;
 use cairn_common::wire::master::{MasterError, RunningNode, UpgradeOrder, UpgradeStatus};
 use schemars::JsonSchema;
@@ -43,6 +44,9 @@ impl Operation for PatchUpgrade {
     type Output = Changed<GetUpgrade>;
 
     async fn run(self, client: &Client) -> Result<Changed<GetUpgrade>, AdminError> {
+        if self.held {
+            check_leader(client).await?;
+        }
         send(client, if self.held { UpgradeOrder::Hold } else { UpgradeOrder::Resume }).await?;
         Ok(Changed(GetUpgrade))
     }
@@ -57,6 +61,7 @@ impl Operation for FinishUpgrade {
     type Output = Changed<GetUpgrade>;
 
     async fn run(self, client: &Client) -> Result<Changed<GetUpgrade>, AdminError> {
+        check_leader(client).await?;
         send(client, UpgradeOrder::Finish).await?;
         Ok(Changed(GetUpgrade))
     }
@@ -68,6 +73,22 @@ async fn send(client: &Client, order: UpgradeOrder) -> Result<UpgradeStatus, Adm
         Error::Master(MasterError::BadRequest(_)) => AdminError::OldMasters { release: "0.1.0" },
         error => AdminError::blocked(error),
     })
+}
+
+/// A leader of 0.2.0 sees no upgrade beyond its own level: it would refuse to hold one, and say that it has finished it.
+async fn check_leader(client: &Client) -> Result<(), AdminError> {
+    let status = send(client, UpgradeOrder::Show).await?;
+    if status.level < status.newest || status.newest >= newest_level(&status) {
+        return Ok(());
+    }
+    let reason = "the leading master still runs release 0.2.0, which can neither hold nor finish this upgrade. It does not finish by itself \
+                  until a day after the last node was replaced";
+    Err(AdminError::Blocked { reason: reason.to_owned(), remedy: Some(Remedy::UpgradeMasters) })
+}
+
+/// The highest feature level that a node knows. A leader of 0.2.0 states its own.
+fn newest_level(status: &UpgradeStatus) -> u16 {
+    status.nodes.iter().filter_map(|node| node.level).fold(status.newest, u16::max)
 }
 
 /// The status of an upgrade.
@@ -91,6 +112,8 @@ pub struct UpgradeRecord {
     pub feature_level: u16,
     /// The feature level of the newest release.
     pub newest_level: u16,
+    /// Whether the upgrade waits until an operator finishes it.
+    pub held: bool,
     /// When the upgrade finishes automatically.
     pub finishes: Option<String>,
     /// The remaining steps.
@@ -127,10 +150,10 @@ impl UpgradeRecord {
         let counts = |node: &&RunningNode| {
             status.newest > LEVEL_OF_0_2_0 || membership.nodes.get(&node.node).is_some_and(|node| node.roles.master)
         };
-        let behind =
-            status.nodes.iter().filter(counts).filter(|node| node.level.is_none_or(|level| level < status.newest));
+        let newest = newest_level(status);
+        let behind = status.nodes.iter().filter(counts).filter(|node| node.level.is_none_or(|level| level < newest));
         let behind: Vec<String> = behind.map(|node| node_name(membership, node.node)).collect();
-        let state = if status.level >= status.newest {
+        let state = if status.level >= newest {
             "finished"
         } else if !behind.is_empty() {
             "replacing"
@@ -142,8 +165,10 @@ impl UpgradeRecord {
         let left = match state {
             "finished" => others_left(membership, status),
             "replacing" => format!(
-                "replace the program of these nodes, or start them: {}. Until then all nodes can go back to the release before",
-                behind.join(", ")
+                "replace the program of these nodes, or start them: {}. Take one that is permanently lost out with `cairn admin node rm`. \
+                 All nodes can go back to the release before until {}",
+                behind.join(", "),
+                if status.held { "you type `cairn admin upgrade finish`" } else { "a day after the last one" }
             ),
             "held" => "all nodes can go back to the release before, until you type `cairn admin upgrade finish`".to_owned(),
             _ => "all nodes can go back to the release before until then. `cairn admin upgrade finish` does not wait, `cairn admin upgrade hold` waits \
@@ -153,7 +178,8 @@ impl UpgradeRecord {
         UpgradeRecord {
             state,
             feature_level: status.level,
-            newest_level: status.newest,
+            newest_level: newest,
+            held: status.held,
             finishes: status.finishes.map(|finishes| moment(finishes.ms())),
             left,
         }

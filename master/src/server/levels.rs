@@ -17,7 +17,7 @@ use crate::server::MasterServer;
 use crate::server::peers::{PeerReply, PeerRequest, ReleaseReport};
 use crate::store::key::LevelKey;
 use cairn_common::ids::NodeId;
-use cairn_common::limits::REPORT_MS;
+use cairn_common::limits::{MASTER_ANSWER_MS, REPORT_MS};
 use cairn_common::membership::{Node, NodeState};
 use cairn_common::seam::Disk;
 use cairn_common::wire::command::{Command, Refusal};
@@ -35,6 +35,9 @@ use std::time::Duration;
 const WAY_BACK_MS: u64 = 24 * 3_600_000;
 /// The first level whose masters can be asked for a [`ReleaseReport`].
 const REPORTING_LEVEL: u16 = 3;
+/// Every node that runs reports within this time.
+const REPORT_ROUND: Duration = Duration::from_millis(REPORT_MS * 3 / 2);
+const _: () = assert!(REPORT_MS * 3 / 2 < MASTER_ANSWER_MS);
 
 /// Whether this master keeps rollback to the previous release open.
 pub(crate) struct UpgradeHold {
@@ -77,6 +80,16 @@ impl Releases {
         self.each.values().map(|report| report.map_or(0, |report| report.level)).min().unwrap_or(0)
     }
 
+    /// The highest level that one of them knows. The leader is replaced last, so this is often not its own.
+    pub(crate) fn newest(&self) -> u16 {
+        self.each.values().flatten().map(|report| report.level).max().unwrap_or(0)
+    }
+
+    /// Whether a node knows more than the cluster uses.
+    pub(crate) fn is_under_way(&self) -> bool {
+        self.level < self.newest()
+    }
+
     /// Whether one of them holds rollback open.
     pub(crate) fn is_held(&self) -> bool {
         self.each.values().flatten().any(|report| report.held == self.level)
@@ -84,7 +97,8 @@ impl Releases {
 
     /// Nodes that do not know the newest level, or may not.
     pub(crate) fn behind(&self) -> Vec<NodeId> {
-        let knows = |report: &Option<ReleaseReport>| report.is_some_and(|report| report.level >= feature_level());
+        let newest = self.newest();
+        let knows = |report: &Option<ReleaseReport>| report.is_some_and(|report| report.level >= newest);
         self.each.iter().filter(|(_, report)| !knows(report)).map(|(node, _)| *node).collect()
     }
 
@@ -115,7 +129,7 @@ impl MasterServer {
         if self.level()? >= feature_level() {
             return Ok(());
         }
-        let releases = self.releases().await?;
+        let releases = self.releases_since(self.clock.monotonic().saturating_sub(REPORT_ROUND)).await?;
         if releases.finishes_in_ms() == Some(0) {
             let level = releases.common();
             tracing::info!(level, "all nodes have had a new feature level for a day");
@@ -126,37 +140,70 @@ impl MasterServer {
 
     /// Leader: raises the level now.
     pub(crate) async fn finish_upgrade(&self, dry_run: bool) -> Result<(), MasterError> {
-        let mut releases = self.releases().await?;
-        // A new leader has not heard the nodes yet.
-        if releases.level < feature_level()
-            && releases.each.iter().any(|(node, it)| it.is_none() && !self.may_speak(*node))
-        {
-            self.clock.sleep(Duration::from_millis(REPORT_MS + REPORT_MS / 4)).await;
-            releases = self.releases().await?;
+        // There is no way back from it, so a node that has stopped a moment ago must not count: only reports from now on do.
+        let asked = self.clock.monotonic();
+        if self.level()? < feature_level() {
+            self.await_reports(asked).await?;
+        }
+        let releases = self.releases_since(asked).await?;
+        if !releases.is_under_way() {
+            return Ok(());
         }
         let behind: Vec<String> = releases.behind().into_iter().map(|node| self.called(node)).collect();
-        if !behind.is_empty() && releases.level < feature_level() {
+        if !behind.is_empty() {
             let reason = format!(
-                "these nodes run an earlier release, or do not answer: {}. Replace their program or start them first; `cairn admin upgrade \
-                 status` says what runs where",
+                "these nodes run an earlier release, or do not answer: {}. Replace their program or start them first, or take one that is \
+                 permanently lost out with `cairn admin node rm`; `cairn admin upgrade status` says what runs where",
                 behind.join(", ")
             );
             return Err(Refusal::Invalid(reason).into());
         }
-        if releases.level < feature_level() && !dry_run {
+        if !dry_run {
             tracing::info!(level = feature_level(), "an administrator has finished the upgrade");
             self.execute(Command::SetLevel { level: feature_level() }).await?;
         }
         Ok(())
     }
 
+    /// Returns when every node that cannot be asked has reported after `since`, or has had the time to.
+    async fn await_reports(&self, since: Duration) -> Result<(), MasterError> {
+        loop {
+            let (members, now) = (self.members()?, self.clock.monotonic());
+            let heard = self.reports.current(&members.membership, now);
+            let is_known = |node: &Node| {
+                node.state == NodeState::Removed
+                    || self.may_speak(node.id)
+                    || heard.get(&node.id).is_some_and(|heard| heard.when >= since)
+            };
+            if members.membership.nodes.values().all(is_known) || now >= since + REPORT_ROUND {
+                return Ok(());
+            }
+            self.clock.sleep(REPORT_ROUND / 20).await;
+        }
+    }
+
+    /// Leader: an alarm for each node that was taken back to a release without the level in use. Masters do not start then, other roles do.
+    pub(crate) fn release_alarms(&self) -> Vec<String> {
+        let (Ok(level), Ok(members)) = (self.level(), self.members()) else { return Vec::new() };
+        let heard = self.reports.current(&members.membership, self.clock.monotonic());
+        let old = heard.into_iter().filter(|(_, heard)| heard.report.level < level);
+        let alarm = |node| {
+            format!(
+                "node {} runs a release from before the last upgrade, and ignores what is new since: replace its program; `cairn admin upgrade \
+                 status` says what runs where",
+                self.called(node)
+            )
+        };
+        old.map(|(node, _)| alarm(node)).collect()
+    }
+
     /// Leader: has all masters hold rollback open, or end the hold. One that misses this request never learns of it: one holder is enough to keep
     /// the hold, and all holders must be reachable to end it.
     pub(crate) async fn hold_upgrade(&self, hold: bool) -> Result<(), MasterError> {
         let releases = self.releases().await?;
-        if hold && releases.level >= feature_level() {
+        if hold && !releases.is_under_way() {
             let reason = "no upgrade is under way: all nodes run this release, and masters of earlier ones do not start in this cluster. Hold the next \
-                          upgrade when its first master runs the new release";
+                          upgrade when its first node runs the new release";
             return Err(Refusal::Invalid(reason.to_owned()).into());
         }
         let level = if hold { releases.level } else { 0 };
@@ -193,6 +240,11 @@ impl MasterServer {
 
     /// The release reports of all nodes.
     pub(crate) async fn releases(&self) -> Result<Releases, MasterError> {
+        self.releases_since(Duration::ZERO).await
+    }
+
+    /// The same, without reports from before `since` on the monotonic clock.
+    async fn releases_since(&self, since: Duration) -> Result<Releases, MasterError> {
         let conf = self.group_members().conf;
         let ids = [conf.voters, conf.voters_outgoing, conf.learners, conf.learners_next].concat();
         let in_group = ids.into_iter().filter_map(|id| u32::try_from(id).ok()).map(NodeId);
@@ -203,7 +255,7 @@ impl MasterServer {
         let masters = reports.await.into_iter().chain([(self.node, Some(self.own_release()))]);
         let heard = self.reports.current(&members.membership, self.clock.monotonic());
         let reported = |node: &Node| {
-            let heard = heard.get(&node.id)?;
+            let heard = heard.get(&node.id).filter(|heard| heard.when >= since)?;
             Some(ReleaseReport { level: heard.report.level, up_ms: heard.at_level_ms, held: 0 })
         };
         let nodes = members.membership.nodes.values().filter(|node| node.state != NodeState::Removed);
@@ -271,6 +323,16 @@ mod tests {
         assert_eq!(earlier.finishes_in_ms(), Some(0), "an earlier upgrade was held, and is finished");
         let mixed = releases(&[report(new, 30, 0), report(old, 99, 0), None]);
         assert_eq!((mixed.finishes_in_ms(), mixed.behind()), (None, vec![NodeId(2), NodeId(3)]));
+    }
+
+    #[test]
+    fn an_upgrade_is_under_way_when_any_node_knows_more_than_is_used() {
+        let report = |level| Some(ReleaseReport { level, up_ms: 0, held: 0 });
+        let (own, next) = (feature_level(), feature_level() + 1);
+        let releases = |other| Releases { each: [(NodeId(1), report(own)), (NodeId(2), other)].into(), level: own };
+        assert!(!releases(report(own)).is_under_way() && !releases(None).is_under_way());
+        let begun = releases(report(next));
+        assert_eq!((begun.is_under_way(), begun.newest(), begun.behind()), (true, next, vec![NodeId(1)]));
     }
 
     #[test]

@@ -21,7 +21,7 @@ pub(crate) struct HeardReport {
     /// The run that sent it. The next one may be of another release.
     boot: BootCount,
     /// When, on the monotonic clock.
-    when: Duration,
+    pub(crate) when: Duration,
 }
 
 /// One report for each node.

@@ -70,6 +70,23 @@ pub fn a_master_that_0_2_0_has_stopped_comes_back() -> Result<()> {
     })
 }
 
+/// Under a leader of 0.2.0, which sees no upgrade beyond its own level, nothing says that the upgrade is finished.
+pub fn an_upgrade_has_begun_under_a_leader_of_0_2_0() -> Result<()> {
+    block_on(async {
+        let mut cluster = start("0.2.0")?;
+        let name = leader_first(&cluster)?.pop().context("no master")?;
+        replace(&mut cluster, &name, "TERM", &program()?).await?;
+        let has_begun = async || Ok(super::upgrade::upgrade(&cluster)?["state"] == "replacing");
+        ensure!(eventually(PATIENCE, has_begun).await?, "the upgrade is said to be finished");
+        for verb in ["hold", "finish"] {
+            let output = cluster.cli(&["admin", "upgrade", verb])?;
+            let message = String::from_utf8_lossy(&output.stderr);
+            ensure!(!output.status.success() && message.contains("still runs release 0.2.0"), "{verb}: {message}");
+        }
+        cluster.wipe()
+    })
+}
+
 fn start(release: &str) -> Result<Cluster> {
     let cluster = Cluster::start(Plan { program: Some(release_program(release)?), ..Plan::new(Shape::Nodes(3)) })?;
     cluster.cli_json(&["mb", "entries"])?;

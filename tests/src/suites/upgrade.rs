@@ -29,31 +29,33 @@ pub fn one_by_one(seed: u64) -> Result<Counted> {
         let options = LoadOptions { workers: 4, seed, name: "load".to_owned(), strict: true };
         let load = Load::start(&client, &oracle, &options);
         let names = leader_first(&cluster)?;
-        for name in &names[..2] {
-            cluster.kill(name, "TERM")?;
-            cluster.start_process_as(name, None)?;
-        }
+        cluster.kill(&names[1], "TERM")?;
+        cluster.start_process_as(&names[1], None)?;
+        let has_begun = async || Ok(upgrade(&cluster)?["state"] == "replacing");
+        ensure!(super::eventually(PATIENCE, has_begun).await?, "a leader of the older release sees no upgrade");
+        refuses_to_finish(&cluster, &names[2])?;
+        cluster.cli_json(&["admin", "upgrade", "hold"])?;
+        ensure!(upgrade(&cluster)?["held"] == true, "the hold is not shown");
+        cluster.kill(&names[0], "TERM")?;
+        cluster.start_process_as(&names[0], None)?;
         tokio::time::sleep(LOOK).await;
         ensure!(level(&cluster)? == LEVEL - 1, "a level is used that a master does not know");
         let last = &names[2];
         cluster.kill(last, "TERM")?;
         tokio::time::sleep(LOOK).await;
         ensure!(level(&cluster)? == LEVEL - 1, "a level is used that a master may not know, which is down");
-        let early = cluster.cli(&["admin", "upgrade", "finish"])?;
-        let told = String::from_utf8_lossy(&early.stderr).into_owned();
-        ensure!(!early.status.success() && told.contains(last.as_str()), "it is finished without {last}: {told}");
+        refuses_to_finish(&cluster, last)?;
         cluster.start_process_as(last, None)?;
-        cluster.cli_json(&["admin", "upgrade", "hold"])?;
         tokio::time::sleep(LOOK).await;
         ensure!(level(&cluster)? == LEVEL - 1, "the way back is closed, though nobody said so");
-        let early = cluster.cli(&["admin", "upgrade", "finish"])?;
-        let told = String::from_utf8_lossy(&early.stderr).into_owned();
-        ensure!(
-            !early.status.success() && told.contains(CHUNKSERVER),
-            "it is finished without the chunkserver: {told}"
-        );
+        refuses_to_finish(&cluster, CHUNKSERVER)?;
         load.finish().await?;
         cluster.kill(CHUNKSERVER, "TERM")?;
+        cluster.start_process_as(CHUNKSERVER, None)?;
+        let is_held = async || Ok(upgrade(&cluster)?["state"] == "held");
+        ensure!(super::eventually(PATIENCE, is_held).await?, "the upgrade still waits for a node");
+        cluster.kill(CHUNKSERVER, "KILL")?;
+        refuses_to_finish(&cluster, CHUNKSERVER)?;
         cluster.start_process_as(CHUNKSERVER, None)?;
         let load = Load::start(&client, &oracle, &LoadOptions { name: "later".to_owned(), ..options });
         let is_finished = async || Ok(cluster.cli(&["admin", "upgrade", "finish"])?.status.success());
@@ -61,6 +63,14 @@ pub fn one_by_one(seed: u64) -> Result<Counted> {
         ensure!(level(&cluster)? == LEVEL, "the level is not raised");
         load.finish().await?;
         check_everything(&client, &oracle, "").await?;
+        cluster.kill(CHUNKSERVER, "TERM")?;
+        cluster.start_process(CHUNKSERVER)?;
+        let is_named = async || {
+            let records = cluster.cli_json(&["admin", "status"])?;
+            let mut alarms = records.iter().filter_map(|record| record["alarm"].as_str());
+            Ok(alarms.any(|alarm| alarm.contains(CHUNKSERVER) && alarm.contains("runs a release from before")))
+        };
+        ensure!(super::eventually(PATIENCE, is_named).await?, "no alarm names a node that went back");
         // First it has the command in its log only, then in its state.
         for (signal, complaint) in
             [("KILL", format!("log entry of feature level {LEVEL}")), ("TERM", format!("is of feature level {LEVEL}"))]
@@ -123,6 +133,19 @@ async fn replace_all(cluster: &mut Cluster, program: &Path) -> Result<()> {
         ensure!(super::eventually(PATIENCE, is_whole).await?, "the cluster is not whole again after {name}");
     }
     Ok(())
+}
+
+/// `admin upgrade finish` fails, and names `node`.
+fn refuses_to_finish(cluster: &Cluster, node: &str) -> Result<()> {
+    let output = cluster.cli(&["admin", "upgrade", "finish"])?;
+    let message = String::from_utf8_lossy(&output.stderr);
+    ensure!(!output.status.success() && message.contains(node), "it is finished without {node}: {message}");
+    Ok(())
+}
+
+/// The first record of `admin upgrade status`.
+pub(super) fn upgrade(cluster: &Cluster) -> Result<serde_json::Value> {
+    cluster.cli_json(&["admin", "upgrade", "status"])?.into_iter().next().context("admin upgrade status is empty")
 }
 
 fn level(cluster: &Cluster) -> Result<u64> {

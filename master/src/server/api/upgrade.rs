@@ -4,7 +4,6 @@ use super::request::Request;
 use crate::server::MasterServer;
 use cairn_common::ids::Stamp;
 use cairn_common::membership::NodeState;
-use cairn_common::wire::feature_level;
 use cairn_common::wire::master::{MasterError, MasterReply, RunningNode, UpgradeOrder, UpgradeStatus};
 
 impl MasterServer {
@@ -28,8 +27,8 @@ impl MasterServer {
         });
         Ok(MasterReply::Upgrade(Box::new(UpgradeStatus {
             level: releases.level,
-            newest: feature_level(),
-            held: releases.is_held() && releases.level < feature_level(),
+            newest: releases.newest(),
+            held: releases.is_held() && releases.is_under_way(),
             finishes,
             nodes: nodes.collect(),
         })))
