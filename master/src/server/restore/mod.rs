@@ -20,6 +20,7 @@ use cairn_common::membership::{Membership, Node, NodeState, Roles};
 use cairn_common::seam::{Disk, seeded_bug};
 use cairn_common::wire::DecodeError;
 use cairn_common::wire::feature_level;
+use cairn_common::wire::level::LEVEL_OF_0_2_0;
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -60,6 +61,9 @@ pub enum RestoreError {
     /// It lacks what every state has.
     #[error("the backup holds no cluster")]
     NoCluster,
+    /// It may hold what this release would misread.
+    #[error("the backup is of feature level {0}, which a later release has brought: restore it with that release")]
+    LaterRelease(u16),
 }
 
 /// The master that a state is brought back for.
@@ -116,6 +120,10 @@ fn begin_generation(
     master: &RestoredMaster,
 ) -> Result<(WriteBatch, Restored), RestoreError> {
     let mut membership = view.row(&MembershipKey)?.ok_or(RestoreError::NoCluster)?;
+    let level = view.row(&LevelKey)?.unwrap_or(1);
+    if level > feature_level() {
+        return Err(RestoreError::LaterRelease(level));
+    }
     let clock = view.row(&ClockKey)?.unwrap_or(Stamp::ZERO).max(header.stamp);
     let gap = if seeded_bug("restore-without-gap") { 0 } else { STAMPS };
     let stamp = Stamp(clock.0.saturating_add(gap)).max(Stamp::from_ms(header.made_ms));
@@ -137,8 +145,8 @@ fn begin_generation(
     put(&mut batch, &MembershipStampKey, &stamp);
     put(&mut batch, &CollectionKey, &collection);
     put(&mut batch, &TotalsKey, &totals);
-    // No other master is left that may know less.
-    put(&mut batch, &LevelKey, &view.row(&LevelKey)?.unwrap_or(1).max(feature_level()));
+    // Levels up to this one wait for masters only, and no other master is left. Later ones wait for all nodes, so a restore finishes no upgrade.
+    put(&mut batch, &LevelKey, &level.max(LEVEL_OF_0_2_0));
     put(&mut batch, &RaftMembersKey, &members_of_one(node));
     Ok((batch, restored))
 }

@@ -88,7 +88,6 @@ fn the_new_master_is_alone_and_the_lost_ones_are_gone() {
     assert_eq!(view.row(&RaftMembersKey).unwrap(), Some(members_of_one(made.node)));
     assert_eq!(after.nodes[&NodeId(2)].state, NodeState::Removed, "it was nothing but a master");
     assert_eq!(after.nodes[&NodeId(1)].state, NodeState::Live, "it still has its chunks");
-    assert_eq!(view.row(&LevelKey).unwrap(), Some(feature_level()), "no master is left that knows less");
     let (_, _, made) = restored(&RestoredMaster::New { name: "n3".to_owned(), address: String::new() });
     assert_eq!(made.name, format!("n3-{}", made.node.0), "a node that is still there has that name");
     let (_, _, made) = restored(&RestoredMaster::Again("n3".to_owned()));
@@ -98,4 +97,22 @@ fn the_new_master_is_alone_and_the_lost_ones_are_gone() {
     let after = view.row(&MembershipKey).unwrap().unwrap();
     assert_eq!(made.node, NodeId(1));
     assert!(after.nodes[&NodeId(1)].roles.master && after.nodes[&NodeId(1)].roles.chunkserver);
+}
+
+#[test]
+fn a_restore_finishes_no_upgrade_and_refuses_a_later_release() {
+    let (before, store, _) = restored(&new());
+    let header = BackupHeader::new(before.cluster, (Generation(1), Generation(1)), STAMP, 0, [0; 32]);
+    let restore_at = |level: u16| {
+        let mut batch = WriteBatch::new();
+        put(&mut batch, &LevelKey, &level);
+        store.write(&batch, &Position::default()).unwrap();
+        let (batch, _) = begin_generation(&store, &header, &new())?;
+        store.write(&batch, &Position::default()).unwrap();
+        Ok((&store as &dyn MetaView).row(&LevelKey).unwrap().unwrap())
+    };
+    assert_eq!(restore_at(2).unwrap(), LEVEL_OF_0_2_0, "no master is left that knows less");
+    assert_eq!(restore_at(LEVEL_OF_0_2_0).unwrap(), LEVEL_OF_0_2_0, "chunkservers and gateways may know no more");
+    assert_eq!(restore_at(feature_level()).unwrap(), feature_level());
+    assert!(matches!(restore_at(feature_level() + 1), Err(RestoreError::LaterRelease(_))));
 }
