@@ -11,8 +11,19 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// Each value, and when it was requested.
-type Entries<V> = BTreeMap<BucketName, (Duration, V)>;
+struct Entries<V> {
+    /// Each value, and when it was requested.
+    values: BTreeMap<BucketName, (Duration, V)>,
+    /// How often one was invalidated.
+    invalidations: u64,
+}
+
+/// The moment at which a value is requested from the masters.
+#[derive(Clone, Copy)]
+pub(crate) struct Fetch {
+    at: Duration,
+    invalidations: u64,
+}
 
 /// One setting of a bounded number of buckets. Times are of the monotonic clock.
 pub(crate) struct BucketCache<V> {
@@ -28,7 +39,7 @@ impl<V: Clone> Default for BucketCache<V> {
 
 impl<V: Clone> BucketCache<V> {
     pub(crate) fn with_capacity(capacity: usize) -> BucketCache<V> {
-        BucketCache { entries: Mutex::default(), capacity }
+        BucketCache { entries: Mutex::new(Entries { values: BTreeMap::new(), invalidations: 0 }), capacity }
     }
 
     fn entries(&self) -> MutexGuard<'_, Entries<V>> {
@@ -37,27 +48,37 @@ impl<V: Clone> BucketCache<V> {
 
     /// The value, if it is less than [`REMEMBERED_MS`] old.
     pub(crate) fn fresh(&self, bucket: &BucketName, now: Duration) -> Option<V> {
-        self.entries().get(bucket).filter(|(at, _)| is_fresh(*at, now)).map(|(_, value)| value.clone())
+        self.entries().values.get(bucket).filter(|(at, _)| is_fresh(*at, now)).map(|(_, value)| value.clone())
     }
 
     /// The value, however old.
     pub(crate) fn last(&self, bucket: &BucketName) -> Option<V> {
-        self.entries().get(bucket).map(|(_, value)| value.clone())
+        self.entries().values.get(bucket).map(|(_, value)| value.clone())
     }
 
-    /// `at`: when the value was requested. It is not stored if the cache is full of fresh values.
-    pub(crate) fn remember(&self, bucket: &BucketName, value: V, at: Duration) {
-        let mut entries = self.entries();
-        if entries.len() >= self.capacity {
-            entries.retain(|_, (requested, _)| is_fresh(*requested, at));
+    /// To be called before the value is requested.
+    pub(crate) fn begin_fetch(&self, now: Duration) -> Fetch {
+        Fetch { at: now, invalidations: self.entries().invalidations }
+    }
+
+    /// The value is not stored if the cache is full of fresh values, or if it may be from before a change that was made meanwhile.
+    pub(crate) fn remember(&self, bucket: &BucketName, value: V, fetch: Fetch) {
+        let Entries { values, invalidations } = &mut *self.entries();
+        if *invalidations != fetch.invalidations {
+            return;
         }
-        if entries.len() < self.capacity {
-            entries.insert(bucket.clone(), (at, value));
+        if values.len() >= self.capacity {
+            values.retain(|_, (requested, _)| is_fresh(*requested, fetch.at));
+        }
+        if values.len() < self.capacity {
+            values.insert(bucket.clone(), (fetch.at, value));
         }
     }
 
     pub(crate) fn forget(&self, bucket: &BucketName) {
-        self.entries().remove(bucket);
+        let mut entries = self.entries();
+        entries.values.remove(bucket);
+        entries.invalidations += 1;
     }
 }
 
@@ -100,15 +121,25 @@ mod tests {
         let kept = BucketCache::default();
         let age = Duration::from_millis(REMEMBERED_MS);
         for number in 0..=REMEMBERED_MAX {
-            kept.remember(&bucket(number), true, Duration::ZERO);
+            kept.remember(&bucket(number), true, kept.begin_fetch(Duration::ZERO));
         }
         assert!(kept.fresh(&bucket(0), age - Duration::from_millis(1)).is_some());
         assert!(kept.fresh(&bucket(REMEMBERED_MAX), Duration::ZERO).is_none());
         assert!(kept.fresh(&bucket(0), age).is_none());
-        kept.remember(&bucket(REMEMBERED_MAX), true, age);
+        kept.remember(&bucket(REMEMBERED_MAX), true, kept.begin_fetch(age));
         assert!(kept.fresh(&bucket(REMEMBERED_MAX), age).is_some());
-        assert_eq!(kept.entries().len(), 1);
+        assert_eq!(kept.entries().values.len(), 1);
         kept.forget(&bucket(REMEMBERED_MAX));
         assert!(kept.fresh(&bucket(REMEMBERED_MAX), age).is_none());
+    }
+
+    #[test]
+    fn an_answer_that_was_requested_before_a_change_is_not_remembered() {
+        let (kept, now) = (BucketCache::default(), Duration::ZERO);
+        let before = kept.begin_fetch(now);
+        kept.forget(&bucket(0));
+        kept.remember(&bucket(0), "new", kept.begin_fetch(now));
+        kept.remember(&bucket(0), "old", before);
+        assert_eq!(kept.fresh(&bucket(0), now), Some("new"));
     }
 }

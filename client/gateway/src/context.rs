@@ -135,8 +135,9 @@ impl GatewayContext {
         if let Some(value) = kept.fresh(bucket, now) {
             return Ok(value);
         }
+        let fetch = kept.begin_fetch(now);
         let value = ask.await?;
-        kept.remember(bucket, value.clone(), now);
+        kept.remember(bucket, value.clone(), fetch);
         Ok(value)
     }
 

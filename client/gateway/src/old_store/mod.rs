@@ -87,6 +87,7 @@ impl OldStores {
         if let Some(known) = self.known.fresh(bucket, now) {
             return Ok(known);
         }
+        let fetch = self.known.begin_fetch(now);
         let (store, any) = Box::pin(self.context.own_client().old_store(bucket)).await?;
         if !any {
             *lock(&self.none_until) = now + Duration::from_millis(REMEMBERED_MS);
@@ -98,7 +99,7 @@ impl OldStores {
             (Some(store), Some(before)) if before.store == store => Some(before),
             (Some(store), _) => Some(Arc::new(OldBucket::new(store)?)),
         };
-        self.known.remember(bucket, found.clone(), now);
+        self.known.remember(bucket, found.clone(), fetch);
         Ok(found)
     }
 
