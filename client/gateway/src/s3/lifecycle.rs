@@ -221,12 +221,17 @@ fn read_expiration(expiration: LifecycleExpiration) -> S3Result<Expiration> {
         (Some(days), None, false) => Ok(Expiration::Days(count(days)?)),
         (None, Some(date), false) => Ok(Expiration::Date(dto::milliseconds(date)?)),
         (None, None, true) => Ok(Expiration::LonelyMarks),
-        _ => Err(malformed()),
+        _ => {
+            let message = "An Expiration must have exactly one of Days, Date and ExpiredObjectDeleteMarker true; leave it out if no \
+                           current version is to expire";
+            Err(error(S3ErrorCode::MalformedXML, message))
+        }
     }
 }
 
 fn read_noncurrent(rule: NoncurrentVersionExpiration) -> S3Result<NoncurrentExpiration> {
-    let days = count(rule.noncurrent_days.ok_or_else(malformed)?)?;
+    let missing = || error(S3ErrorCode::MalformedXML, "A NoncurrentVersionExpiration must have NoncurrentDays");
+    let days = count(rule.noncurrent_days.ok_or_else(missing)?)?;
     let keep = rule.newer_noncurrent_versions.map(count).transpose()?.unwrap_or(0);
     Ok(NoncurrentExpiration { days, keep })
 }
