@@ -58,7 +58,22 @@ mod tests {
         for operation in operations.filter(|operation| operation.get("x-needs").is_some()) {
             operation["responses"]["default"] = json!({ "$ref": "#/components/responses/Problem" });
         }
+        widen_integers(&mut document);
         document
+    }
+
+    /// Generators of clients take an integer without a format for one of 32 bits, which holds no size of a disk.
+    fn widen_integers(value: &mut Value) {
+        let types = value["type"].as_array().map_or(std::slice::from_ref(&value["type"]), Vec::as_slice);
+        let is_small = value["maximum"].as_i64().is_some_and(|maximum| i32::try_from(maximum).is_ok());
+        if types.iter().any(|kind| kind == "integer") && !is_small {
+            value["format"] = json!("int64");
+        }
+        match value {
+            Value::Array(items) => items.iter_mut().for_each(widen_integers),
+            Value::Object(members) => members.values_mut().for_each(widen_integers),
+            _ => {}
+        }
     }
 
     fn expand(value: &mut Value, shared: &Value) {
@@ -175,6 +190,11 @@ mod tests {
             let change = serde_json::from_str::<BucketPatch>(&format!("{{{name:?}: null}}"));
             assert!(change.is_ok(), "{name}");
         }
+    }
+
+    #[test]
+    fn sizes_have_64_bits() {
+        assert_eq!(generate()["components"]["schemas"]["Node"]["properties"]["free_bytes"]["format"], "int64");
     }
 
     #[test]
