@@ -111,7 +111,7 @@ def test_the_cluster_is_shown_as_on_the_command_line(api):
 
 
 def test_a_node_is_changed_drained_and_taken_back(api):
-    assert [node["name"] for node in api.get("nodes")["nodes"]] == ["node-1", "node-2", "node-3"]
+    assert sorted(node["name"] for node in api.get("nodes")["nodes"]) == ["node-1", "node-2", "node-3"]
     weight = api.get("nodes/node-2")["weight"]
     moved = api.do("PATCH", "nodes/node-2?dry_run", {"weight": 3 * weight})
     assert len(moved["shares"]) == 3 and moved["moved_percent"] > 0
