@@ -160,6 +160,8 @@ fn a_node_that_stops_says_so_and_serves_until_a_second_signal() {
 fn a_node_that_stops_serves_until_load_balancers_have_noticed() {
     let delay = Duration::from_secs(3);
     let cluster = Cluster::start(Plan { config: "shutdown-delay = 3\n", ..Plan::new(Shape::Nodes(1)) }).unwrap();
+    // A node whose readiness nobody asks for ends at once.
+    assert!(is_ready(&doors(&cluster, "node-1")));
     let elapsed = stopwatch();
     terminate(&cluster);
     while elapsed() < delay - Duration::from_secs(1) {
