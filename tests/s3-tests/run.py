@@ -112,6 +112,8 @@ def main(checkout):
     os.environ.update(AWS_CONFIG_FILE=os.devnull, AWS_SHARED_CREDENTIALS_FILE=os.devnull, AWS_EC2_METADATA_DISABLED="true")
     directory = Path(tempfile.mkdtemp(prefix="s3-tests-"), "cluster")
     fields = start(directory)
+    # Some tests make their own connections, and ignore ssl_verify.
+    os.environ.update(SSL_CERT_FILE=fields["ca"], REQUESTS_CA_BUNDLE=fields["ca"])
     try:
         found = outcomes(checkout, configure(directory, fields), directory / "report.xml")
     finally:
