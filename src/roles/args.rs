@@ -102,6 +102,8 @@ const MASTERS_AND_GATEWAYS: &str = "Masters and gateways";
 
 /// What can be set. Flags win over `CAIRN_*` variables, those over the file; names in the file are those of the flags, with `-` or `_`.
 #[derive(Args, Clone, Debug, Default)]
+// Or each heading would have a layout of its own, with `[env: NAME]` broken across lines.
+#[command(next_line_help = true)]
 pub(super) struct RoleArgs {
     /// TOML file with any of these settings
     #[arg(long, env = "CAIRN_CONFIG", value_name = "FILE")]
