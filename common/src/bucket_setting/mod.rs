@@ -175,7 +175,7 @@ mod table;
 #[cfg(test)]
 mod tests;
 
-pub use table::{SettingKind, SettingValue};
+pub use table::*;
 
 impl SettingValue {
     /// What it takes to give a bucket this value.
