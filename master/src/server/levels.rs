@@ -153,7 +153,7 @@ impl MasterServer {
         if !behind.is_empty() {
             let reason = format!(
                 "these nodes run an earlier release, or do not answer: {}. Replace their program or start them first, or take one that is \
-                 permanently lost out with `cairn admin node rm`; `cairn admin upgrade status` says what runs where",
+                 permanently lost out with `cairn admin node rm`, and try again; `cairn admin upgrade status` says what runs where",
                 behind.join(", ")
             );
             return Err(Refusal::Invalid(reason).into());
