@@ -419,6 +419,15 @@ mod tests {
     }
 
     #[test]
+    fn under_every_heading_of_the_help_an_option_has_a_line_to_itself() {
+        for role in RoleCommand::command().get_subcommands() {
+            let help = role.clone().term_width(100).render_help().to_string();
+            let options: Vec<&str> = help.lines().filter(|line| line.starts_with("      --")).collect();
+            assert!(!options.is_empty() && options.iter().all(|line| !line.trim().contains("  ")), "{help}");
+        }
+    }
+
+    #[test]
     fn every_role_parses() {
         for role in ["server", "master", "chunkserver", "gateway"] {
             let command =
