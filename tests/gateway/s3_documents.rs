@@ -33,6 +33,18 @@ async fn a_lifecycle_rule_that_does_not_say_what_it_is_for_is_refused() {
 }
 
 #[tokio::test]
+async fn an_expiration_that_does_not_say_when_is_refused_with_what_it_lacks() {
+    let gateway = TestGateway::with_bucket().await;
+    for (action, lacks) in [
+        ("<Expiration><ExpiredObjectDeleteMarker>false</ExpiredObjectDeleteMarker></Expiration>", "one of Days, Date"),
+        ("<NoncurrentVersionExpiration></NoncurrentVersionExpiration>", "must have NoncurrentDays"),
+    ] {
+        let answer = gateway.s3(lifecycle(&format!("<Filter/>{action}"))).await;
+        assert!(answer.code() == "MalformedXML" && answer.text().contains(lacks), "{}", answer.text());
+    }
+}
+
+#[tokio::test]
 async fn a_lifecycle_comes_back_as_it_was_sent() {
     let gateway = TestGateway::with_bucket().await;
     let name = "x-amz-transition-default-minimum-object-size";
