@@ -1,7 +1,9 @@
 //! Owners and storage classes of what a listing shows. Both are among the attributes, which the rows of listings do not have.
 
 use super::{QueryError, bucket};
-use crate::store::key::{AttributesKey, BucketRow, CurrentKey, MultipartKey, Record as _, RowKey as _};
+use crate::store::key::{
+    AttributesKey, BucketRow, CurrentKey, MultipartKey, Record as _, RowKey as _, VersionAttributes,
+};
 use crate::store::{KeyRange, MetaView, ScanDirection, StoreError, Table, VersionLookup, locate};
 use cairn_common::file::Attributes;
 use cairn_common::ids::{Stamp, UploadId};
@@ -80,7 +82,7 @@ impl<'a> Collector<'a> {
             let Some((_, row)) = cursor.row().filter(|(at, _)| *at == &wanted[..]) else { continue };
             if mark.find(row).is_some() {
                 let damaged = |reason| StoreError::row(Table::Attributes, &wanted, reason);
-                self.add(key, stamp.0, &Attributes::from_slice(row).map_err(damaged)?);
+                self.add(key, stamp.0, &VersionAttributes::from_slice(row).map_err(damaged)?.given);
             }
             cursor.advance()?;
         }
@@ -89,14 +91,14 @@ impl<'a> Collector<'a> {
 
     fn version(&mut self, key: &Key, stamp: Stamp, which: VersionSelector) -> Result<(), StoreError> {
         if let VersionLookup::File(found) = locate(self.view, &self.bucket, key.as_str(), which)? {
-            self.add(key, stamp.0, &found.attributes);
+            self.add(key, stamp.0, &found.attributes.given);
         }
         Ok(())
     }
 
     fn upload(&mut self, key: &Key, upload: UploadId) -> Result<(), StoreError> {
         if let Some(row) = self.view.row(&MultipartKey { bucket: self.bucket.id, key: key.to_string(), upload })? {
-            self.add(key, upload.0, &row.attributes);
+            self.add(key, upload.0, &row.attributes.given);
         }
         Ok(())
     }

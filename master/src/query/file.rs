@@ -141,6 +141,7 @@ pub(super) fn find(
     let found = locate(view, &bucket, path.key.as_str(), which)?.file(path, which)?;
     let LocatedFile { row, attributes, .. } = found;
     let version = (bucket.versioning != Versioning::Off).then(|| row.id());
+    let attributes = attributes.into_reply();
     let info = FileInfo { stamp: row.stamp, version, length: row.length, tags: row.tags, attributes, damaged: false };
     match condition.evaluate(Some(row.facts())) {
         ConditionOutcome::Holds => Ok(ReadOutcome::Here((info, row))),

@@ -52,8 +52,8 @@ pub fn parts(
     let key = MultipartKey { bucket, key: path.key.as_str().to_owned(), upload };
     let row = view.row(&key)?.ok_or(Refusal::NoSuchUpload(upload))?;
     let limit = if limit == 0 { PARTS_MAX } else { limit.min(PARTS_MAX) } as usize;
-    let encryption = row.attributes.encryption.clone();
-    let appended = row.length.map(|length| (length, row.attributes));
+    let encryption = row.attributes.given.encryption.clone();
+    let appended = row.length.map(|length| (length, row.attributes.into_reply()));
     let mut page = PartsPage { parts: Vec::new(), more: false, checksum: row.checksum, appended, encryption };
     let Some(number) = after.checked_add(1) else { return Ok(page) };
     let range =

@@ -50,10 +50,10 @@ fn set_object(
     check(grants)?;
     let path = FilePath { bucket: bucket.clone(), key: key.clone() };
     let (bucket, found) = noncurrent::find(tx, &path, version, &Condition::default())?;
-    let owner = Acl::of(&found.attributes).and_then(|acl| acl.owner);
+    let owner = Acl::of(&found.attributes.given).and_then(|acl| acl.owner);
     let mut attributes = found.attributes.clone();
-    Acl { owner, grants: grants.to_vec() }.put(&mut attributes);
-    attributes.check()?;
+    Acl { owner, grants: grants.to_vec() }.put(&mut attributes.given);
+    attributes.given.check()?;
     Ok(noncurrent::amend(tx, &bucket, key, &found, attributes)?)
 }
 

@@ -24,7 +24,7 @@ pub(super) fn check(tx: &Tx<'_>, judged: &AuthorizationSnapshot) -> ApplyResult<
     tx.check_judged(tx.get(&RevokedKey)?.unwrap_or_default())?;
     for seen in &judged.tags {
         let now = match noncurrent::find(tx, &seen.path, seen.version, &Condition::default()) {
-            Ok((_, found)) => found.attributes.tags,
+            Ok((_, found)) => found.attributes.given.tags,
             // A missing file has no tags.
             Err(Abort::Refused(_)) => Tags::new(),
             Err(stop) => return Err(stop),

@@ -9,16 +9,15 @@ use super::staging;
 use super::tx::{ApplyResult, Tx};
 use super::{acl, fork, lock, noncurrent, past};
 use crate::store::StoreError;
-use crate::store::key::{AttributesKey, BucketRow, CurrentKey, CurrentRow};
+use crate::store::key::{AttributesKey, BucketRow, CurrentKey, CurrentRow, VersionAttributes};
 use cairn_common::bucket::Tags;
 use cairn_common::event::EventKind;
-use cairn_common::file::{Attributes, Condition, ConditionOutcome, ETags, S3ETag};
+use cairn_common::file::{Condition, ConditionOutcome, ETags, S3ETag};
 use cairn_common::limits::{LIST_MAX_KEYS, PURGED_MAX};
 use cairn_common::name::{BucketName, FilePath, Key};
 use cairn_common::seam::seeded_bug;
 use cairn_common::version::{Lock, VersionId, Versioning};
 use cairn_common::wire::command::{CommandOutput, CommitFile, Committed, CopyFile, DeleteOutcome, NewContent, Refusal};
-use std::borrow::Cow;
 
 pub(super) fn commit(tx: &mut Tx<'_>, commit: &CommitFile) -> ApplyResult<CommandOutput> {
     let bucket = bucket::find(tx, &commit.path.bucket)?;
@@ -42,7 +41,7 @@ pub(super) fn commit(tx: &mut Tx<'_>, commit: &CommitFile) -> ApplyResult<Comman
         NewContent::Chunks(chunks) => staging::close(tx, &bucket, chunks, commit.root, commit.length)?,
     };
     let cause = if commit.posted { EventKind::Post } else { EventKind::Put };
-    let committed = place.put(tx, &stored, commit.tag, &commit.attributes, cause)?;
+    let committed = place.put(tx, &stored, commit.tag, commit.attributes.clone().into(), cause)?;
     if without_bytes {
         // Checked last: a client refused only for this stores the bytes through a gateway.
         check_encryption()?;
@@ -63,18 +62,18 @@ pub(super) fn copy(tx: &mut Tx<'_>, copy: &CopyFile) -> ApplyResult<CommandOutpu
             attributes.check()?;
             lock::check(tx, &to_bucket, &copy.to.bucket, attributes.lock)?;
             // The bytes are shared, and so is what they are encrypted with.
-            if attributes.encryption != source.attributes.encryption {
+            if attributes.encryption != source.attributes.given.encryption {
                 return Err(Refusal::Encrypted(copy.from.clone()).into());
             }
-            attributes.clone()
+            attributes.clone().into()
         }
         // A file restored onto its own key keeps its ACL.
-        None if copy.from == copy.to => Attributes { lock: Lock::default(), ..source.attributes },
-        None => acl::of_copy(tx, Attributes { lock: Lock::default(), ..source.attributes })?,
+        None if copy.from == copy.to => source.attributes.with_lock(Lock::default()),
+        None => acl::of_copy(tx, source.attributes.with_lock(Lock::default()).given)?.into(),
     };
-    bucket::check_encryption(&to_bucket, &copy.to.bucket, &attributes)?;
+    bucket::check_encryption(&to_bucket, &copy.to.bucket, &attributes.given)?;
     let stored = hold(tx, &source.row)?;
-    Ok(CommandOutput::Committed(place.put(tx, &stored, source.row.tags.s3, &attributes, EventKind::Copy)?))
+    Ok(CommandOutput::Committed(place.put(tx, &stored, source.row.tags.s3, attributes, EventKind::Copy)?))
 }
 
 pub(super) fn rename(
@@ -102,12 +101,12 @@ pub(super) fn rename(
             replaced: false,
         }));
     }
-    let attributes = Attributes { lock: Lock::default(), ..found.attributes };
+    let attributes = found.attributes.with_lock(Lock::default());
     // Reference the body at the new key before dropping the old one, so the count never reaches zero.
     let stored = hold(tx, &source)?;
     // Delete before counting the new key: a move within a full bucket needs no extra quota.
     delete_or_mark(tx, &bucket, CurrentKey { bucket: bucket.id, key: from.key.as_str() }, &source, EventKind::Delete)?;
-    Ok(CommandOutput::Committed(place.put(tx, &stored, source.tags.s3, &attributes, EventKind::Copy)?))
+    Ok(CommandOutput::Committed(place.put(tx, &stored, source.tags.s3, attributes, EventKind::Copy)?))
 }
 
 pub(super) fn delete(tx: &mut Tx<'_>, bucket: &BucketName, files: &[(Key, Condition)]) -> ApplyResult<CommandOutput> {
@@ -160,8 +159,9 @@ pub(super) fn set_tags(
     tags: &Tags,
 ) -> ApplyResult<CommandOutput> {
     let (bucket, found) = noncurrent::find(tx, path, version, &Condition::default())?;
-    let attributes = Attributes { tags: tags.clone(), ..found.attributes.clone() };
-    attributes.check()?;
+    let mut attributes = found.attributes.clone();
+    attributes.given.tags = tags.clone();
+    attributes.given.check()?;
     noncurrent::amend(tx, &bucket, &path.key, &found, attributes)?;
     Ok(CommandOutput::Nothing)
 }
@@ -182,8 +182,12 @@ pub(super) fn judge(condition: &Condition, current: Option<&CurrentRow>, path: &
 }
 
 /// The attributes of a current version.
-pub(super) fn attributes_of(tx: &Tx<'_>, key: CurrentKey<'_>, current: &CurrentRow) -> Result<Attributes, StoreError> {
-    if current.attributes { tx.expect(&AttributesKey(key)) } else { Ok(Attributes::default()) }
+pub(super) fn attributes_of(
+    tx: &Tx<'_>,
+    key: CurrentKey<'_>,
+    current: &CurrentRow,
+) -> Result<VersionAttributes, StoreError> {
+    if current.attributes { tx.expect(&AttributesKey(key)) } else { Ok(VersionAttributes::default()) }
 }
 
 /// Adds a reference to the bytes of a version.
@@ -250,15 +254,12 @@ impl<'a> CommitTarget<'a> {
         tx: &mut Tx<'_>,
         stored: &StoredBody,
         tag: S3ETag,
-        attributes: &Attributes,
+        attributes: VersionAttributes,
         cause: EventKind,
     ) -> ApplyResult<Committed> {
         let mut change = noncurrent::displace_current(tx, &self.bucket, self.key, self.current.as_ref(), cause)?;
-        let lock = lock::of_new(tx, &self.bucket, attributes.lock);
-        let attributes = match lock == attributes.lock {
-            true => Cow::Borrowed(attributes),
-            false => Cow::Owned(Attributes { lock, ..attributes.clone() }),
-        };
+        let lock = lock::of_new(tx, &self.bucket, attributes.given.lock);
+        let attributes = attributes.with_lock(lock);
         let tags = ETags { root: stored.root, s3: tx.origin().map_or(tag, |origin| origin.etag_for(tag)) };
         let row = CurrentRow {
             stamp: tx.version_stamp(),

@@ -43,7 +43,8 @@ pub fn ended(
     let inherited = if bucket.forked { inherited(view, bucket.id, key)? } else { None };
     let current = inherited.as_ref().map_or_else(|| view.row(&place), |found| Ok(Some(found.row)))?;
     if let Some(row) = &current {
-        let tags = inherited.map_or_else(|| tags_of(view, place, row, rules), |found| Ok(found.attributes.tags))?;
+        let tags =
+            inherited.map_or_else(|| tags_of(view, place, row, rules), |found| Ok(found.attributes.given.tags))?;
         let subject = LifecycleObject { key, tags: &tags, length: row.length };
         if rules.iter().any(|rule| rule.ends_current(subject, row.stamp, at)) {
             ended.push(ExpiredVersion::Current);
@@ -93,7 +94,7 @@ fn tags_of(
     if !row.attributes || rules.iter().all(|rule| rule.scope.tags.is_empty()) {
         return Ok(Tags::new());
     }
-    Ok(view.expect_row(&AttributesKey(place))?.tags)
+    Ok(view.expect_row(&AttributesKey(place))?.given.tags)
 }
 
 fn ends_earlier(
@@ -107,7 +108,7 @@ fn ends_earlier(
     let none = Tags::new();
     let (tags, length, locked) = match &row.file {
         None => (&none, 0, false),
-        Some(file) => (&file.attributes.tags, file.length, file.attributes.lock.holds(at.now, false)),
+        Some(file) => (&file.attributes.given.tags, file.length, file.attributes.given.lock.holds(at.now, false)),
     };
     let subject = LifecycleObject { key: &place.key, tags, length };
     !locked && rules.iter().any(|rule| rule.ends_noncurrent(subject, replaced, newer, at))

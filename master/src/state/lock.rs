@@ -12,6 +12,9 @@ use cairn_common::name::{BucketName, FilePath};
 use cairn_common::version::{Lock, LockChange, VersionId};
 use cairn_common::wire::command::{CommandOutput, Refusal};
 
+/// From this level on a lifted legal hold is a system attribute, and takes no room of the user metadata.
+const HOLD_LIFTED_LEVEL: u16 = 4;
+
 /// Changes the lock of a version.
 pub(super) fn set(
     tx: &mut Tx<'_>,
@@ -24,7 +27,7 @@ pub(super) fn set(
     if bucket.lock.is_none() {
         return Err(Refusal::NoObjectLock(path.bucket.clone()).into());
     }
-    let before = found.attributes.lock;
+    let before = found.attributes.given.lock;
     let lock = match change {
         LockChange::LegalHold(legal_hold) => Lock { legal_hold, ..before },
         LockChange::Retention(retention) => Lock { retention, ..before },
@@ -37,10 +40,11 @@ pub(super) fn set(
             return Err(Refusal::Locked { path: path.clone() }.into());
         }
     }
-    let mut attributes = Attributes { lock, ..found.attributes.clone() };
+    let mut attributes = found.attributes.clone().with_lock(lock);
     match change {
+        LockChange::LegalHold(false) if tx.all_have_level(HOLD_LIFTED_LEVEL)? => attributes.system.hold_lifted = true,
         LockChange::LegalHold(false) if tx.all_have_level(acl::LEVEL)? => {
-            attributes.user.insert(Lock::HOLD_KEY.to_owned(), Lock::HOLD_OFF.to_owned());
+            attributes.given.user.insert(Lock::HOLD_KEY.to_owned(), Lock::HOLD_OFF.to_owned());
         }
         LockChange::LegalHold(_) | LockChange::Retention(_) => {}
     }

@@ -9,11 +9,12 @@ use super::file;
 use super::tx::{ApplyResult, Tx};
 use super::{body, fork, lock, past};
 use crate::store::key::{
-    AttributesKey, BucketRow, CurrentKey, CurrentRow, NoncurrentKey, NoncurrentRow, NullVersionKey, VersionData,
+    AttributesKey, BucketRow, CurrentKey, CurrentRow, NoncurrentKey, NoncurrentRow, NullVersionKey, VersionAttributes,
+    VersionData,
 };
 use crate::store::{KeyRange, LocatedFile, StoreError, VersionLookup, locate, noncurrent_key};
 use cairn_common::event::EventKind;
-use cairn_common::file::{Attributes, Condition, ConditionOutcome};
+use cairn_common::file::{Condition, ConditionOutcome};
 use cairn_common::ids::Stamp;
 use cairn_common::limits::LIST_MAX_KEYS;
 use cairn_common::name::{BucketName, FilePath, Key};
@@ -49,7 +50,7 @@ pub(super) fn amend(
     bucket: &BucketRow,
     key: &Key,
     found: &LocatedFile,
-    attributes: Attributes,
+    attributes: VersionAttributes,
 ) -> Result<(), StoreError> {
     let (place, LocatedFile { row, current, .. }) = (CurrentKey { bucket: bucket.id, key: key.as_str() }, found);
     if !current {
@@ -112,7 +113,7 @@ fn keep(tx: &mut Tx<'_>, place: CurrentKey<'_>, old: &CurrentRow) -> Result<(), 
     Ok(())
 }
 
-fn kept(row: &CurrentRow, attributes: Attributes) -> NoncurrentRow {
+fn kept(row: &CurrentRow, attributes: VersionAttributes) -> NoncurrentRow {
     let CurrentRow { length, tags, body, versioned, .. } = *row;
     NoncurrentRow { versioned, file: Some(Box::new(VersionData { length, tags, body, attributes })) }
 }
@@ -230,7 +231,9 @@ pub(super) fn delete_one(
         VersionLookup::DeleteMarker(_) if !condition.is_empty() && !condition.is_any() => {
             return Ok(DeleteOutcome::ConditionFailed);
         }
-        VersionLookup::File(found) if lock::holds(tx, &found.attributes, bypass) => return Ok(DeleteOutcome::Locked),
+        VersionLookup::File(found) if lock::holds(tx, &found.attributes.given, bypass) => {
+            return Ok(DeleteOutcome::Locked);
+        }
         VersionLookup::File(found) if found.current => {
             file::remove(tx, bucket, place, &found.row, EventKind::Delete)?;
             DeleteOutcome::Removed

@@ -3,10 +3,9 @@
 
 use super::key::{
     AttributesKey, BucketRow, CurrentKey, CurrentRow, ForkKey, ForkOwnKey, ForkRow, HorizonKey, NoncurrentKey,
-    NullVersionKey, PastKey, RowKey, SnapshotKey, decode_row,
+    NullVersionKey, PastKey, RowKey, SnapshotKey, VersionAttributes, decode_row,
 };
 use super::{KeyRange, MetaView, ScanDirection, StoreError, successor};
-use cairn_common::file::Attributes;
 use cairn_common::ids::{BucketId, Stamp};
 use cairn_common::name::FilePath;
 use cairn_common::version::{Lock, VersionId, VersionSelector, Versioning};
@@ -49,7 +48,7 @@ pub struct LocatedFile {
     /// What it is.
     pub row: CurrentRow,
     /// Its attributes.
-    pub attributes: Attributes,
+    pub attributes: VersionAttributes,
     /// Whether it is the current version.
     pub current: bool,
 }
@@ -85,7 +84,8 @@ fn located_current(view: &dyn MetaView, place: CurrentKey<'_>, row: CurrentRow) 
 }
 
 fn of_current(view: &dyn MetaView, place: CurrentKey<'_>, row: CurrentRow) -> Result<LocatedFile, StoreError> {
-    let attributes = if row.attributes { view.expect_row(&AttributesKey(place))? } else { Attributes::default() };
+    let attributes =
+        if row.attributes { view.expect_row(&AttributesKey(place))? } else { VersionAttributes::default() };
     Ok(LocatedFile { row, attributes, current: true })
 }
 
@@ -163,7 +163,7 @@ pub fn read_through_fork(view: &dyn MetaView, fork: &ForkRow, key: &str) -> Resu
 impl ForkRow {
     /// A file as the fork has it: without a version's id and a lock, and seen since the fork was made.
     fn shows(&self, found: LocatedFile) -> LocatedFile {
-        let attributes = Attributes { lock: Lock::default(), ..found.attributes };
+        let attributes = found.attributes.with_lock(Lock::default());
         let row = CurrentRow { attributes: !attributes.is_empty(), ..self.shows_row(found.row) };
         LocatedFile { row, attributes, current: true }
     }

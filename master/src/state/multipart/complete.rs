@@ -38,13 +38,13 @@ pub(in crate::state) fn complete(tx: &mut Tx<'_>, complete: &CompleteMultipart) 
         file::judge(condition, place.current.as_ref(), &complete.upload.path)?;
     }
     let mut attributes = row.attributes;
-    attributes.checksums.extend(complete.checksums.clone());
-    attributes.check()?;
+    attributes.given.checksums.extend(complete.checksums.clone());
+    attributes.given.check()?;
     // Its parts are stored and can no longer be encrypted, so a retry would not help, as it does elsewhere.
-    bucket::check_encryption(&bucket, &complete.upload.path.bucket, &attributes)
+    bucket::check_encryption(&bucket, &complete.upload.path.bucket, &attributes.given)
         .map_err(|_| Refusal::Invalid(BEGUN_PLAIN_REFUSAL.to_owned()))?;
 
-    if let (Some(encryption), [only]) = (&mut attributes.encryption, &chosen[..]) {
+    if let (Some(encryption), [only]) = (&mut attributes.given.encryption, &chosen[..]) {
         // The file is that part's stream. Streams of several are kept with their lengths.
         encryption.salt = only.salt.unwrap_or(encryption.salt);
     }
@@ -58,7 +58,7 @@ pub(in crate::state) fn complete(tx: &mut Tx<'_>, complete: &CompleteMultipart) 
     let stored = join(tx, &bucket, chosen, complete.checksums.keys().next())?;
     // The pending bytes become the file: the quota already counts them.
     bucket::count(tx, bucket.id, UsageChange { pending_bytes: -signed(pending), ..UsageChange::default() })?;
-    let committed = place.put(tx, &stored, tag, &attributes, EventKind::Multipart)?;
+    let committed = place.put(tx, &stored, tag, attributes, EventKind::Multipart)?;
     finish(tx, &key, Some(committed.clone()))?;
     Ok(CommandOutput::Committed(committed))
 }

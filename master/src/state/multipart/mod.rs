@@ -57,7 +57,7 @@ pub(super) fn begin(
         let due = tx.stamp().plus_ms(APPENDED_UPLOAD_MS);
         tx.put(&DueKey { due, what: Due::Appended(upload) }, &tx.stamp());
     }
-    let (attributes, checksum, condition) = (attributes.clone(), checksum.clone(), condition.clone());
+    let (attributes, checksum, condition) = (attributes.clone().into(), checksum.clone(), condition.clone());
     tx.put(&key, &MultipartRow { attributes, checksum, length, condition });
     bucket::count(tx, bucket.id, UsageChange { uploads: 1, ..UsageChange::default() })?;
     Ok(CommandOutput::Upload(upload))

@@ -61,7 +61,7 @@ pub(in crate::state) fn copy_part(
     let (bucket, begun) = check_place(tx, upload, number)?;
     let (from_bucket, found) = noncurrent::find(tx, from.path, from.version, from.condition)?;
     let source = found.row;
-    if begun.encrypted || found.attributes.encryption.is_some() {
+    if begun.encrypted || found.attributes.given.encryption.is_some() {
         // Each part is a stream of its own, under the key of its own upload.
         return Err(Refusal::Encrypted(from.path.clone()).into());
     }
@@ -77,7 +77,7 @@ pub(in crate::state) fn copy_part(
     let row = match source.body {
         BodyLocation::Inline(_) => return Err(Refusal::SourceInline(from.path.clone()).into()),
         BodyLocation::Empty => empty(tx),
-        BodyLocation::Manifest(id) if whole => whole_of(tx, id, &source, found.attributes)?,
+        BodyLocation::Manifest(id) if whole => whole_of(tx, id, &source, found.attributes.given)?,
         BodyLocation::Manifest(id) => range_of(tx, &bucket, id, start, end)?,
     };
     put(tx, (&bucket, begun.length), upload, number, row)
@@ -98,7 +98,7 @@ fn check_place(tx: &Tx<'_>, upload: &MultipartRef, number: u32) -> ApplyResult<(
         None => (1..=PARTS_MAX).contains(&number),
         Some(_) => (1..=APPENDED_PARTS_MAX).contains(&number) && is_next(tx, upload.upload, number)?,
     };
-    let begun = BegunUpload { length: row.length, encrypted: row.attributes.encryption.is_some() };
+    let begun = BegunUpload { length: row.length, encrypted: row.attributes.given.encryption.is_some() };
     if in_range { Ok((bucket, begun)) } else { Err(Refusal::InvalidPartOrder(number).into()) }
 }
 

@@ -3,6 +3,7 @@
 use super::*;
 use crate::query;
 use crate::store::locate;
+use cairn_common::limits::USER_METADATA_MAX_BYTES;
 use cairn_common::policy::{Acl, AclPermission, Grantee, ObjectOwnership};
 use cairn_common::version::{Lock, LockChange, ObjectLock, VersionSelector, Versioning};
 use cairn_common::wire::command::{AclChange, CopyFile};
@@ -27,7 +28,7 @@ fn put_public(world: &mut World, key: &str) {
 
 fn attributes(world: &World, key: &str, version: VersionSelector) -> Attributes {
     let bucket = world.view().row(&BucketKey(&name("one"))).unwrap().unwrap();
-    locate(world.view(), &bucket, key, version).unwrap().file(&path(key), version).unwrap().attributes
+    locate(world.view(), &bucket, key, version).unwrap().file(&path(key), version).unwrap().attributes.into_reply()
 }
 
 fn acl(world: &World, key: &str) -> Option<Acl> {
@@ -100,22 +101,50 @@ fn a_copy_is_private_and_a_file_that_comes_back_is_what_it_was() {
     assert_eq!((acl(&world, "before"), acl(&world, "after"), acl(&world, "a")), (Some(public()), None, Some(public())));
 }
 
-#[test]
-fn a_hold_that_was_taken_off_is_told_from_one_that_never_was() {
+/// A cluster of a feature level whose bucket has Object Lock.
+fn lockable(level: u16) -> World {
     let mut world = World::new();
-    world.bare(Command::SetLevel { level: 3 }).unwrap();
+    world.bare(Command::SetLevel { level }).unwrap();
     let lockable = BucketChange {
         versioning: Some(Versioning::Enabled),
         lock: Some(ObjectLock::default()),
         ..BucketChange::default()
     };
     world.run(Command::SetBucket { name: name("one"), change: lockable }).unwrap();
-    world.put_inline("k", b"1");
-    let said = |world: &World| attributes(world, "k", VersionSelector::Current).user.contains_key(Lock::HOLD_KEY);
-    assert!(!said(&world));
+    world
+}
+
+fn lift_hold(world: &mut World, key: &str) {
     let change = LockChange::LegalHold(false);
-    world.run(Command::SetLock { path: path("k"), version: None, change, bypass: false }).unwrap();
-    assert!(said(&world));
-    copy(&mut world, "k", "copy");
-    assert!(attributes(&world, "copy", VersionSelector::Current).is_empty());
+    world.run(Command::SetLock { path: path(key), version: None, change, bypass: false }).unwrap();
+}
+
+#[test]
+fn a_hold_that_was_taken_off_is_told_from_one_that_never_was() {
+    for level in [3, 4] {
+        let mut world = lockable(level);
+        let first = VersionSelector::Version(world.put(inline("k", b"1")).unwrap().version.unwrap());
+        let said = |world: &World, key, version| attributes(world, key, version).user.contains_key(Lock::HOLD_KEY);
+        assert!(!said(&world, "k", first));
+        lift_hold(&mut world, "k");
+        assert!(said(&world, "k", first));
+        copy(&mut world, "k", "copy");
+        assert!(attributes(&world, "copy", VersionSelector::Current).is_empty());
+        let (to, from_condition, condition) = (Key::new("moved").unwrap(), Condition::default(), Condition::default());
+        world.run(Command::RenameFile { from: path("k"), to, from_condition, condition }).unwrap();
+        assert!(said(&world, "k", first) && said(&world, "moved", VersionSelector::Current), "at level {level}");
+    }
+}
+
+#[test]
+fn from_level_4_a_lifted_hold_takes_no_room_of_the_user_metadata() {
+    for (level, fits) in [(3, false), (4, true)] {
+        let mut world = lockable(level);
+        let mut full = inline("k", b"1");
+        full.attributes.user.insert("k".to_owned(), "v".repeat(USER_METADATA_MAX_BYTES - 1));
+        world.put(full).unwrap();
+        lift_hold(&mut world, "k");
+        let tags = [("a".to_owned(), "b".to_owned())].into();
+        assert_eq!(world.run(Command::SetTags { path: path("k"), version: None, tags }).is_ok(), fits);
+    }
 }

@@ -12,7 +12,7 @@ fn current_in(world: &World, bucket: &str, key: &str) -> Option<(CurrentRow, Att
     let bucket = world.view().row(&BucketKey(&name(bucket))).unwrap().unwrap().id;
     let key = CurrentKey { bucket, key };
     let row = world.view().row(&key).unwrap()?;
-    Some((row, world.view().row(&AttributesKey(key)).unwrap().unwrap_or_default()))
+    Some((row, world.view().row(&AttributesKey(key)).unwrap().unwrap_or_default().given))
 }
 
 fn current(world: &World, key: &str) -> Option<CurrentRow> {

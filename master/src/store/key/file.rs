@@ -1,9 +1,11 @@
 //! Current versions: what a listing shows, the attributes, and inline bodies.
 
-use super::{KeyBytes, KeyReader, KeyWriter, Record, RowKey, ScannedKey, SystemKind, postcard_records};
+use super::{
+    KeyBytes, KeyReader, KeyWriter, Record, RowKey, ScannedKey, SystemKind, VersionAttributes, postcard_records,
+};
 use crate::store::Table;
 use bytes::Bytes;
-use cairn_common::file::{Attributes, ETags, S3ETag, VersionFacts};
+use cairn_common::file::{ETags, S3ETag, VersionFacts};
 use cairn_common::ids::{BucketId, ManifestId, Stamp};
 use cairn_common::manifest::Root;
 use cairn_common::version::VersionId;
@@ -206,14 +208,14 @@ pub struct AttributesKey<'a>(pub CurrentKey<'a>);
 
 impl RowKey for AttributesKey<'_> {
     const TABLE: Table = Table::Attributes;
-    type Row = Attributes;
+    type Row = VersionAttributes;
 
     fn encode(&self) -> KeyBytes {
         self.0.encode()
     }
 }
 
-postcard_records!(Attributes, u64);
+postcard_records!(u64);
 
 /// An inline body: its id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

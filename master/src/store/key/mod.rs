@@ -8,6 +8,7 @@
 //!
 //! The type of a key fixes the type of its value ([`RowKey::Row`]), so that a row cannot be read as another kind.
 
+mod attributes;
 mod bucket;
 mod cluster;
 mod file;
@@ -23,6 +24,7 @@ mod tests;
 mod upload;
 mod webhook;
 
+pub use attributes::{SystemAttributes, VersionAttributes};
 pub use bucket::{
     BucketAclKey, BucketAclRow, BucketKey, BucketOfTenantKey, BucketRow, EncryptionKey, HistoryPolicy, HorizonKey,
     PolicyKey, PolicyRow, PublicKey, QuotaKey, SharingKey, TenantKey, TenantRow, UsageKey,

@@ -3,9 +3,9 @@
 //! The newest comes first within its key. If that is a delete marker, the key has no current row, so listings skip it.
 
 use super::file::{BodyLocation, CurrentRow};
-use super::{KeyBytes, KeyReader, KeyWriter, RowKey, ScannedKey, SystemKind, postcard_records};
+use super::{KeyBytes, KeyReader, KeyWriter, RowKey, ScannedKey, SystemKind, VersionAttributes, postcard_records};
 use crate::store::Table;
-use cairn_common::file::{Attributes, ETags};
+use cairn_common::file::ETags;
 use cairn_common::ids::{BucketId, Stamp};
 use cairn_common::version::VersionId;
 use serde::{Deserialize, Serialize};
@@ -40,7 +40,7 @@ pub struct VersionData {
     /// Where its bytes are.
     pub body: BodyLocation,
     /// Its attributes.
-    pub attributes: Attributes,
+    pub attributes: VersionAttributes,
 }
 
 impl VersionData {

@@ -230,7 +230,8 @@ fn values_of_manifests_and_uploads_are_pinned() {
         touched: Stamp(300),
     };
     pin(staging, &format!("0107010002030007{}00000102ac02", "00".repeat(32)));
-    let attributes = Attributes { content_type: Some("x".to_owned()), ..Attributes::default() };
+    let attributes =
+        VersionAttributes::from(Attributes { content_type: Some("x".to_owned()), ..Attributes::default() });
     pin(attributes.clone(), "010101780000000000000000000000");
     let multipart = MultipartRow {
         attributes,
@@ -267,7 +268,7 @@ fn earlier_versions_are_pinned_and_the_newest_comes_first() {
     let (tags, body) = (ETags { root: Root([0xcd; 32]), s3: S3ETag::Root }, BodyLocation::Inline(InlineId(300)));
     let retention = Some(Retention { mode: RetentionMode::Compliance, until_ms: 300 });
     let attributes = Attributes { lock: Lock { retention, legal_hold: true }, ..Attributes::default() };
-    let file = VersionData { length: 5, tags, body, attributes };
+    let file = VersionData { length: 5, tags, body, attributes: attributes.into() };
     let row = NoncurrentRow { versioned: false, file: Some(Box::new(file)) };
     pin(row, &format!("01000105{}0201ac02000000000000000000{}", "cd".repeat(32), "0101ac020100"));
 }
@@ -291,7 +292,7 @@ fn the_past_is_pinned() {
     assert_eq!(hex::encode(due.encode()), "1e0000000000000007090102030405060708");
     assert_eq!(DueKey::decode(&due.encode()), Some(due));
     let tags = ETags { root: Root([0xcd; 32]), s3: S3ETag::Root };
-    let file = VersionData { length: 5, tags, body: BodyLocation::Empty, attributes: Attributes::default() };
+    let file = VersionData { length: 5, tags, body: BodyLocation::Empty, attributes: VersionAttributes::default() };
     let row = PastRow { since: Stamp(300), stamp: Stamp(7), versioned: true, file };
     pin(row, &format!("01ac02070105{}0200{}", "cd".repeat(32), "00".repeat(12)));
     let horizon = HistoryHorizon { window_ms: 300, exact_from: Stamp(1), looked_to: Stamp(2), due: Some(Stamp(3)) };

@@ -1,10 +1,12 @@
 //! Uploads that are no file yet: staged ones, and multipart uploads with their parts.
 
-use super::{BodyLocation, KeyBytes, KeyReader, KeyWriter, RowKey, ScannedKey, SystemKind, postcard_records};
+use super::{
+    BodyLocation, KeyBytes, KeyReader, KeyWriter, RowKey, ScannedKey, SystemKind, VersionAttributes, postcard_records,
+};
 use crate::store::Table;
 use cairn_common::chunk::Chunking;
 use cairn_common::encryption::StreamSalt;
-use cairn_common::file::{Attributes, Checksum, Condition};
+use cairn_common::file::{Checksum, Condition};
 use cairn_common::ids::{BucketId, ManifestId, Stamp, TenantId, UploadId};
 use cairn_common::manifest::{Root, RootHasher};
 use cairn_common::wire::command::Committed;
@@ -81,7 +83,7 @@ pub struct MultipartKey {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MultipartRow {
     /// What will be stored with the file.
-    pub attributes: Attributes,
+    pub attributes: VersionAttributes,
     /// Name of the checksum algorithm asked for, and whether it is of the full object.
     pub checksum: Option<(String, bool)>,
     /// Of one that is appended to: the length of the whole.
