@@ -3,6 +3,7 @@
 // Helpers of tests are tests: what fails in them fails the test.
 #![allow(clippy::unwrap_used)]
 
+mod acls;
 mod authorisation;
 mod bounds;
 mod bucket_logs;

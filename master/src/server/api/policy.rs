@@ -326,7 +326,10 @@ impl MasterServer {
         };
         // A caller that may list the bucket learns that an object does not exist.
         let found = self.attributes(&path, version)?;
-        Ok(found.map_or_else(|| Some(lists.bucket.clone()), |attributes| Acl::of(&attributes)))
+        let acl = found.map_or_else(|| Some(lists.bucket.clone()), |attributes| Acl::of(&attributes));
+        // Applications withdraw a public file by deleting it, so no grant opens the past. The owner stays.
+        let is_past = matches!(version, VersionSelector::AsOf(_));
+        Ok(acl.map(|acl| if is_past { Acl { grants: Vec::new(), ..acl } } else { acl }))
     }
 
     /// The tags of a version of a file. A missing one has none.
