@@ -234,6 +234,14 @@ impl Client {
         (Client { asker, ..self.clone() }, noted)
     }
 
+    /// The same client, whose [`Client::check_access`] allows only what is allowed whatever tags and ACL the object has. For gateways that
+    /// would answer from an old store. Masters of 0.2.0 ignore it.
+    pub fn for_unseen_object(&self) -> Client {
+        let mut asker = self.asker.clone();
+        asker.context.options.unseen_object = true;
+        Client { asker, ..self.clone() }
+    }
+
     /// The same client as of a stamp: it reads, lists and copies the state after all changes up to that stamp, and none later.
     /// Nothing can be changed through it; a copy is created in the present.
     pub fn as_of(&self, at: Stamp) -> Client {

@@ -1,5 +1,6 @@
 //! A bucket that goes on with an old store, which is another gateway: what applications see of both.
 
+use crate::acls::enable_acls;
 use crate::support::http::{Answer, Request};
 use crate::support::{ACCESS, SECRET, TestGateway, bucket, eventually, noise};
 use cairn_common::import::ImportOptions;
@@ -89,6 +90,36 @@ async fn what_was_not_copied_is_fetched_once_and_kept_as_it_was() {
         assert!(both.new.stored("a b/ü+").await.is_some());
     }
     assert_eq!(both.get("nowhere").await.code(), "NoSuchKey");
+}
+
+#[tokio::test]
+async fn a_bucket_that_anyone_may_list_opens_no_object_of_its_old_store() {
+    let both = Switched::with(&[("small", b"private"), ("large", &noise((8 << 20) + 1))]).await;
+    enable_acls(&both.new).await;
+    assert_eq!(both.ask(Request::new("PUT", "/bucket?acl").with("x-amz-acl", "public-read")).await.status, 200);
+    for (method, key) in [("HEAD", "small"), ("GET", "large")] {
+        assert_eq!(request(method, key).send(both.new.s3).await.status, 403, "{method}");
+    }
+}
+
+#[tokio::test]
+async fn a_policy_on_tags_judges_objects_of_the_old_store_by_their_own() {
+    let statement = |effect: &str, tag: &str| {
+        let condition = serde_json::json!({"StringEquals": {format!("s3:ExistingObjectTag/{tag}"): "yes"}});
+        serde_json::json!({
+            "Effect": effect, "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::bucket/*", "Condition": condition,
+        })
+    };
+    let both = Switched::with(&[("plain", b"private")]).await;
+    for tag in ["public", "secret"] {
+        assert_eq!(both.old.s3(request("PUT", tag).with("x-amz-tagging", format!("{tag}=yes"))).await.status, 200);
+    }
+    let policy = serde_json::json!({"Version": "2012-10-17", "Statement": [statement("Allow", "public"), statement("Deny", "secret")]});
+    let set = both.ask(Request::new("PUT", "/bucket?policy").body(policy.to_string())).await;
+    assert_eq!(set.status, 204, "{}", set.text());
+    assert_eq!(request("HEAD", "plain").send(both.new.s3).await.status, 403);
+    assert_eq!(request("HEAD", "public").send(both.new.s3).await.status, 200);
+    assert_eq!(both.ask(request("HEAD", "secret")).await.status, 403);
 }
 
 #[tokio::test]

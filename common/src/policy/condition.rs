@@ -65,13 +65,20 @@ pub struct Context {
     facts: BTreeMap<ConditionKey, String>,
     /// Whether the requested objects are not all known yet, so that it is evaluated again.
     pub is_early: bool,
+    /// Whether the tags of the object are not known and never will be, so that the worst is assumed.
+    pub tags_unknown: bool,
     pub(super) steps: Steps,
 }
 
 impl Context {
     /// These facts are known, and nothing was evaluated yet.
     pub fn new(facts: impl IntoIterator<Item = (ConditionKey, String)>) -> Context {
-        Context { facts: facts.into_iter().collect(), is_early: false, steps: Steps::new(POLICY_STEPS_MAX) }
+        Context {
+            facts: facts.into_iter().collect(),
+            is_early: false,
+            tags_unknown: false,
+            steps: Steps::new(POLICY_STEPS_MAX),
+        }
     }
 
     /// Moves on to another object of the same request, of which nothing is known yet.

@@ -292,6 +292,9 @@ impl Resources {
 impl Condition {
     /// Whether it may hold, so that its statement counts: an object of which not all is known yet is denied nothing.
     fn may_hold(&self, statement: &Statement, context: &Context) -> bool {
+        if context.tags_unknown && matches!(self.fact, ConditionKey::ExistingTag(_)) {
+            return statement.denies;
+        }
         if context.is_early && self.fact.is_of_object() { !statement.denies } else { self.holds(context) }
     }
 

@@ -74,8 +74,9 @@ async fn old_object(caller: &Caller, asked: &ReadRequest<'_>, reads: bool) -> S3
         return Ok(None);
     };
     let FilePath { bucket, key } = &asked.path;
-    // What an object says of who may read it is known here alone, and so are its parts.
-    let may = caller.client.check_access(bucket, Some(key.as_str()), Right::Read, Action::GetObject).await.is_ok();
+    // Its tags, its ACL and its parts are known only when it is here: where they count, it is fetched and then judged like any other.
+    let unseen = caller.client.for_unseen_object();
+    let may = unseen.check_access(bucket, Some(key.as_str()), Right::Read, Action::GetObject).await.is_ok();
     let may = may && !matches!(asked.range, GetRange::Part(_));
     if may && !reads {
         return Ok(Some(object));

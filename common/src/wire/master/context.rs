@@ -58,6 +58,10 @@ pub struct CallOptions {
     /// Listings are answered with [`MasterReply::Detailed`](super::MasterReply::Detailed).
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub listing_details: bool,
+    /// An access check is the decision about an object of an old store, whose tags and ACL the masters do not know: it allows only
+    /// what they cannot change.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub unseen_object: bool,
 }
 
 impl CallContext {

@@ -37,7 +37,8 @@ impl CallContext {
     /// The same for masters of 0.2.0.
     pub fn to_earlier(&self) -> Option<Actor> {
         // A new option does not compile here. If leaving it out could allow more than was asked, the call must fail instead.
-        let CallOptions { acl_note, listing_details } = self.options;
+        // `unseen_object` is the exception: under a leader of 0.2.0 a switched bucket goes on as in that release.
+        let CallOptions { acl_note, listing_details, unseen_object: _ } = self.options;
         let context = |served: &ServedRequest| {
             let mut context = served.context.clone();
             context.facts.retain(|(fact, _)| !INVENTED.iter().any(|name| is_header(fact, name)));
@@ -118,7 +119,7 @@ mod tests {
         let context = CallContext::from(Some(Actor::Asking(Box::new(sent.clone()))));
         let (id, region) = (Some("17".to_owned()), Some("eu".to_owned()));
         let served = ServedRequest { context: with_headers(&[("x-amz-acl", "private")]), id, region };
-        let options = CallOptions { acl_note: true, listing_details: true };
+        let options = CallOptions { acl_note: true, listing_details: true, unseen_object: false };
         assert_eq!(context, CallContext { level: 0, subject: Subject::Client(Arc::new(served)), options });
         assert_eq!(context.to_earlier(), Some(Actor::Asking(Box::new(sent))));
         let delivery = Actor::LogDelivery(Box::new(with_headers(&[])));

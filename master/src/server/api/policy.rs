@@ -69,6 +69,13 @@ pub(super) struct AccessQuery<'a> {
     pub(super) request: &'a MasterRequest,
 }
 
+impl AccessQuery<'_> {
+    /// Whether it is about an object that only an old store has.
+    fn is_of_unseen_object(self) -> bool {
+        self.call.options.unseen_object && matches!(self.request, MasterRequest::CheckAccess { .. })
+    }
+}
+
 /// What a request is evaluated against.
 #[derive(Default)]
 pub(super) struct Grounds {
@@ -278,7 +285,8 @@ impl MasterServer {
             None => &nothing,
             Some(_) if matches!(question.request, MasterRequest::CheckAccess { .. }) => {
                 let context = grounds.context(question, demand.listing);
-                context.is_early = true;
+                context.tags_unknown = question.is_of_unseen_object();
+                context.is_early = !context.tags_unknown;
                 context
             }
             Some(policy) => {
@@ -309,7 +317,7 @@ impl MasterServer {
         demand: &Demand<'_>,
     ) -> Result<Option<Acl>, MasterError> {
         let lists = rules.and_then(|rules| rules.lists.as_ref()).filter(|_| demand.instead != Instead::Undenied);
-        let Some(lists) = lists else { return Ok(None) };
+        let Some(lists) = lists.filter(|_| !question.is_of_unseen_object()) else { return Ok(None) };
         let path = match demand.scope {
             Scope::Key(key) if demand.actions.iter().any(|action| action.is_of_content()) => {
                 FilePath::new(demand.bucket.as_str(), key).ok()
