@@ -1,14 +1,15 @@
 //! A line of the access log of a bucket, field by field as S3 has it ("Amazon S3 server access log format", Amazon S3 User Guide). What is not
 //! known is `-`.
 //!
-//! Most of a line is untrusted text. It is percent-encoded wherever it could end its field or the line, and signatures and tokens
-//! are left out: a reader of the log must not gain the access that they give.
+//! Most of a line is untrusted text. It is percent-encoded wherever it could end its field or the line, and signatures, tokens
+//! and encryption keys are left out: a reader of the log must not gain the access that they give.
 
 use cairn_common::ids::TenantId;
 use cairn_common::listen::TlsSession;
 use cairn_common::logging::account;
+use http::uri::PathAndQuery;
 use http::{HeaderValue, Method, Uri, Version};
-use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, percent_decode_str, percent_encode, utf8_percent_encode};
+use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, percent_decode, percent_encode, utf8_percent_encode};
 use std::fmt::Display;
 use std::net::IpAddr;
 use time::OffsetDateTime;
@@ -20,7 +21,14 @@ const QUOTED: &AsciiSet = &CONTROLS.add(b'"').add(b'\\');
 /// Would end a field without them.
 const BARE: &AsciiSet = &QUOTED.add(b' ');
 /// Parameters of a query that are secret, in small letters.
-const SECRETS: [&str; 4] = ["signature", "x-amz-security-token", "x-amz-signature", "x-signature"];
+const SECRETS: [&str; 6] = [
+    "signature",
+    "x-amz-copy-source-server-side-encryption-customer-key",
+    "x-amz-security-token",
+    "x-amz-server-side-encryption-customer-key",
+    "x-amz-signature",
+    "x-signature",
+];
 
 const MONTHS: [&str; 12] = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
 
@@ -65,6 +73,7 @@ impl Line<'_> {
         let requester =
             self.requester.map(|(tenant, access)| format!("arn:aws:iam::{}:user/{access}", account(tenant)));
         let (signature, auth) = signed(self.auth);
+        let target = without_secrets(self.uri.path_and_query().map_or("", PathAndQuery::as_str).as_bytes());
         let sent = Some(self.bytes_sent).filter(|bytes| *bytes > 0);
         [
             self.bucket.to_owned(),
@@ -74,14 +83,14 @@ impl Line<'_> {
             self.id.to_owned(),
             self.operation.to_owned(),
             known(self.key.map(|key| encoded(key, self.operation))),
-            quoted(format!("{} {} {:?}", self.method, without_secrets(self.uri), self.version).as_bytes()),
+            quoted(&[self.method.as_str().as_bytes(), &target, format!("{:?}", self.version).as_bytes()].join(&b' ')),
             self.status.to_string(),
             self.error.map_or_else(|| "-".to_owned(), |error| bare(error.as_bytes())),
             known(sent),
             known(self.object_bytes),
             self.total_ms.to_string(),
             self.turn_around_ms.to_string(),
-            quoted(self.referer.map_or(b"-", HeaderValue::as_bytes)),
+            quoted(&without_secrets(self.referer.map_or(b"-", HeaderValue::as_bytes))),
             quoted(self.user_agent.map_or(b"-", HeaderValue::as_bytes)),
             bare(self.version_id.unwrap_or_default().as_bytes()),
             // There is no id of a host.
@@ -143,14 +152,16 @@ fn signed(auth: &str) -> (&'static str, &'static str) {
     }
 }
 
-fn without_secrets(uri: &Uri) -> String {
-    let Some(query) = uri.query() else { return uri.path().to_owned() };
-    let shown = query.split('&').map(|pair| {
-        let name = pair.split_once('=').map_or(pair, |(name, _)| name);
-        let decoded = percent_decode_str(name).decode_utf8_lossy().to_ascii_lowercase();
-        if SECRETS.contains(&decoded.as_str()) { format!("{name}=-") } else { pair.to_owned() }
+/// A URL, or its path and query, with `-` for the value of each secret parameter.
+fn without_secrets(url: &[u8]) -> Vec<u8> {
+    let Some(mark) = url.iter().position(|byte| *byte == b'?') else { return url.to_vec() };
+    let (path, query) = url.split_at(mark + 1);
+    let shown = query.split(|byte| *byte == b'&').map(|pair| {
+        let name = pair.split(|byte| *byte == b'=').next().unwrap_or(pair);
+        let decoded = percent_decode(name).decode_utf8_lossy().to_ascii_lowercase();
+        if SECRETS.contains(&decoded.as_str()) { [name, b"=-"].concat() } else { pair.to_vec() }
     });
-    format!("{}?{}", uri.path(), shown.collect::<Vec<_>>().join("&"))
+    [path, &shown.collect::<Vec<_>>().join(&b'&')].concat()
 }
 
 #[cfg(test)]
@@ -239,6 +250,17 @@ mod tests {
         assert!(!text.contains(char::is_control) && text.is_ascii(), "{text}");
         assert_eq!(text.matches('"').count(), 6, "{text}");
         assert_eq!(fields(&text).len(), 25, "{text}");
+    }
+
+    #[test]
+    fn neither_a_customers_key_nor_the_signature_of_a_referer_is_logged() {
+        let key = "server-side-encryption-customer-key";
+        let uri =
+            format!("/b/k?x-amz-{key}=hidden&X-Amz-Copy-Source-{key}=hidden&x-amz-{key}-md5=shown").parse().unwrap();
+        let referer = HeaderValue::from_static("https://s3.test/b/page?Expires=1&Signature=hidden");
+        let text = Line { referer: Some(&referer), ..line(&uri, &Method::GET) }.text();
+        assert!(!text.contains("hidden") && text.contains("-md5=shown"), "{text}");
+        assert!(text.contains("\"https://s3.test/b/page?Expires=1&Signature=-\""), "{text}");
     }
 
     #[test]
