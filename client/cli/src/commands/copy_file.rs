@@ -12,6 +12,7 @@ use bytes::Bytes;
 use cairn_client::{Client, PutError, PutOptions, StreamSource};
 use cairn_common::file::{Attributes, Condition, ETagCondition, FileInfo};
 use cairn_common::name::FilePath;
+use cairn_common::policy::Acl;
 use cairn_common::version::Lock;
 use cairn_common::wire::command::Committed;
 use futures::stream::{BoxStream, StreamExt as _, TryStreamExt as _};
@@ -140,7 +141,24 @@ async fn opened<'a>(
     Ok((FileInfo { attributes, ..info }, body.boxed()))
 }
 
-/// What a copy that shares no bytes with its source has beside them.
-fn copied(attributes: Attributes) -> Attributes {
+/// What a copy that shares no bytes with its source has beside them. Like every copy it is private, and was never held.
+fn copied(mut attributes: Attributes) -> Attributes {
+    Acl::private().put(&mut attributes);
+    attributes.user.retain(|name, value| (name.as_str(), value.as_str()) != (Lock::HOLD_KEY, Lock::HOLD_OFF));
     Attributes { lock: Lock::default(), encryption: None, ..attributes }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use cairn_common::policy::{AclPermission, Grantee};
+
+    #[test]
+    fn a_copy_has_the_metadata_of_its_source_and_neither_its_acl_nor_its_hold() {
+        let plain = Attributes { user: [("by".to_owned(), "ada".to_owned())].into(), ..Attributes::default() };
+        let mut source = plain.clone();
+        Acl::new([(Grantee::Everybody, AclPermission::Read)]).put(&mut source);
+        source.user.insert(Lock::HOLD_KEY.to_owned(), Lock::HOLD_OFF.to_owned());
+        assert_eq!(copied(source), plain);
+    }
 }
