@@ -195,6 +195,7 @@ async fn a_form_that_its_policy_does_not_allow_stores_nothing() {
         (after(|form| form.with("AWSAccessKeyId", ACCESS)), "InvalidArgument"),
         (right().allowing("x-amz-server-side-encryption", "aws:kms").signed(), "NotImplemented"),
         (right().allowing("acl", "public-read").signed(), "AccessControlListNotSupported"),
+        (right().allowing("acl", "private").allowing("x-amz-acl", "public-read").signed(), "InvalidArgument"),
         (right().allowing("x-amz-checksum-crc32", "AAAAAA==").signed(), "BadDigest"),
         (right().allowing("tagging", "<Tagging>").signed(), "MalformedXML"),
         (right().with("x-amz-date", "20260101T000000Z"), "InvalidArgument"),

@@ -270,7 +270,11 @@ fn headers_of(fields: &Fields) -> S3Result<HeaderMap> {
         }
         let unusable = || invalid(format!("The field '{field}' cannot be a header"));
         let name = HeaderName::from_bytes(name.as_bytes()).map_err(|_| unusable())?;
-        headers.insert(name, HeaderValue::from_bytes(value.as_bytes()).map_err(|_| unusable())?);
+        let value = HeaderValue::from_bytes(value.as_bytes()).map_err(|_| unusable())?;
+        // Policies would judge one, and the object get the other.
+        if headers.insert(name, value.clone()).is_some_and(|other| other != value) {
+            return Err(invalid("The fields 'acl' and 'x-amz-acl' differ; send one of them".to_owned()));
+        }
     }
     Ok(headers)
 }
