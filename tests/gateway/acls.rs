@@ -2,10 +2,12 @@
 
 use crate::support::http::Request;
 use crate::support::{TestGateway, TestKey};
+use cairn_common::limits::ACL_GRANTS_MAX;
 
 /// Enables ACLs in `bucket`.
 pub(crate) async fn enable_acls(gateway: &TestGateway) {
-    let controls = "<OwnershipControls><Rule><ObjectOwnership>ObjectWriter</ObjectOwnership></Rule></OwnershipControls>";
+    let controls =
+        "<OwnershipControls><Rule><ObjectOwnership>ObjectWriter</ObjectOwnership></Rule></OwnershipControls>";
     let answer = gateway.s3(Request::new("PUT", "/bucket?ownershipControls").body(controls)).await;
     assert_eq!(answer.status, 200, "{}", answer.text());
 }
@@ -30,4 +32,15 @@ async fn a_public_object_that_was_deleted_is_in_the_past_of_its_owner_alone() {
     assert_eq!(gateway.api(then.clone()).await.text(), "data");
     assert_eq!(gateway.api_as(&other, then.clone()).await.status, 403);
     assert_eq!(then.send(gateway.api).await.status, 401);
+}
+
+#[tokio::test]
+async fn an_object_with_more_grants_than_an_acl_holds_is_refused() {
+    let gateway = with_object("private").await;
+    let put = |count| {
+        let grants = vec!["uri=http://acs.amazonaws.com/groups/global/AllUsers"; count].join(",");
+        Request::new("PUT", "/bucket/k").with("x-amz-grant-read", grants)
+    };
+    assert_eq!(gateway.s3(put(ACL_GRANTS_MAX)).await.status, 200);
+    assert_eq!(gateway.s3(put(ACL_GRANTS_MAX + 1)).await.code(), "InvalidArgument");
 }

@@ -11,6 +11,7 @@ use super::service::{Answer, Caller};
 use crate::ownership::{Ownerships, owner_id};
 use cairn_common::file::Condition;
 use cairn_common::ids::TenantId;
+use cairn_common::limits::ACL_GRANTS_MAX;
 use cairn_common::name::BucketName;
 use cairn_common::policy::{Acl, AclGrant, AclPermission, Action, Grantee, ObjectOwnership};
 use cairn_common::wire::command::AclChange;
@@ -114,6 +115,10 @@ impl RequestedAcl {
                     grants.push(AclGrant { grantee: grantee?, permission });
                 }
             }
+        }
+        if grants.len() > ACL_GRANTS_MAX {
+            let message = format!("An access control list has at most {ACL_GRANTS_MAX} grants");
+            return Err(error(S3ErrorCode::InvalidArgument, message));
         }
         let canned = headers.get(CANNED).filter(|acl| !acl.is_empty());
         match canned {
