@@ -44,3 +44,12 @@ async fn an_object_with_more_grants_than_an_acl_holds_is_refused() {
     assert_eq!(gateway.s3(put(ACL_GRANTS_MAX)).await.status, 200);
     assert_eq!(gateway.s3(put(ACL_GRANTS_MAX + 1)).await.code(), "InvalidArgument");
 }
+
+#[tokio::test]
+async fn a_key_that_only_monitors_is_no_authenticated_user() {
+    let gateway = with_object("authenticated-read").await;
+    let other = gateway.add_key(TestKey::new("AKOTHER").tenant(2)).await;
+    let monitor = gateway.add_key(TestKey::new("AKMONITOR").grant("monitoring")).await;
+    assert_eq!(gateway.s3_as(&other, Request::new("GET", "/bucket/k")).await.status, 200);
+    assert_eq!(gateway.s3_as(&monitor, Request::new("GET", "/bucket/k")).await.status, 403);
+}

@@ -95,7 +95,7 @@ struct Statement {
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Principals {
     Everybody,
-    /// Any holder of an access key.
+    /// Any holder of an access key, but for one that only monitors, which is of no tenant.
     Authenticated,
     These(BTreeSet<Named>),
 }
@@ -224,7 +224,7 @@ impl Principals {
     fn hold(&self, principal: &Principal) -> bool {
         let these = match self {
             Principals::Everybody => return true,
-            Principals::Authenticated => return principal.access().is_some(),
+            Principals::Authenticated => return principal.access().is_some() && principal.tenant.is_some(),
             Principals::These(these) => these,
         };
         match (principal.tenant, &principal.user) {
