@@ -52,6 +52,8 @@ async fn what_is_wrong_is_answered_as_for_version_4() {
         (more("x-amz-security-token=x"), "InvalidToken"),
         (more("Signature=x"), "AccessDenied"),
         (more("acl"), "SignatureDoesNotMatch"),
+        (more("response-content-disposition=Q%26A%3D1"), "SignatureDoesNotMatch"),
+        (more("response-content-disposition=inline%26versionId%3D1"), "InvalidArgument"),
         (Signer::default().sign(right(), gateway.s3, &sha256(b"")), "InvalidArgument"),
     ] {
         let answer = request.clone().send(gateway.s3).await;

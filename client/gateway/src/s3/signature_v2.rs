@@ -78,7 +78,7 @@ impl SignedText {
             access: access.to_owned(),
             auth_type: HEADER,
             valid: Validity::Around(signed_ms),
-            texts: texts(parts, query, date, domains),
+            texts: texts(parts, query, date, domains)?,
             signature: signature.to_owned(),
         })
     }
@@ -102,7 +102,7 @@ impl SignedText {
             access: access.to_owned(),
             auth_type: "REST-QUERY-STRING",
             valid: Validity::Until(until_ms.ok_or_else(|| error(S3ErrorCode::AccessDenied, message))?),
-            texts: texts(parts, query, expires, domains),
+            texts: texts(parts, query, expires, domains)?,
             signature: signature.to_owned(),
         })
     }
@@ -154,7 +154,7 @@ pub(super) fn check_end(until_ms: u64, now_ms: u64) -> S3Result<()> {
 }
 
 /// What a request must have been signed with. `time`: when, or until when.
-fn texts(parts: &Parts, query: &[(String, String)], time: &str, domains: &BaseDomains) -> Vec<Vec<u8>> {
+fn texts(parts: &Parts, query: &[(String, String)], time: &str, domains: &BaseDomains) -> S3Result<Vec<Vec<u8>>> {
     let mut text = format!("{}\n", parts.method).into_bytes();
     for name in ["content-md5", "content-type"] {
         text.extend(parts.headers.get(name).map(HeaderValue::as_bytes).unwrap_or_default());
@@ -164,11 +164,11 @@ fn texts(parts: &Parts, query: &[(String, String)], time: &str, domains: &BaseDo
     for (name, value) in amz_headers(&parts.headers, query) {
         text.extend([name.as_bytes(), b":", &value, b"\n"].concat());
     }
-    let (mut paths, subresources) = (vec![path(parts, domains)], subresources(query));
+    let (mut paths, subresources) = (vec![path(parts, domains)], subresources(query)?);
     if !paths[0][1..].contains('/') {
         paths.push(format!("{}/", paths[0]));
     }
-    paths.iter().map(|path| [&text, path.as_bytes(), subresources.as_bytes()].concat()).collect()
+    Ok(paths.iter().map(|path| [&text, path.as_bytes(), subresources.as_bytes()].concat()).collect())
 }
 
 /// Names and values of all `x-amz-` headers, those that stand in the query among them. What stands at both places is one header; that they do not contradict
@@ -193,15 +193,21 @@ fn path(parts: &Parts, domains: &BaseDomains) -> String {
 }
 
 /// The parameters that are signed, in the order of their names, with their values decoded. Others decide nothing but what a listing shows.
-fn subresources(query: &[(String, String)]) -> String {
+fn subresources(query: &[(String, String)]) -> S3Result<String> {
     let mut signed: Vec<_> = query.iter().filter(|(name, _)| is_subresource(name)).collect();
+    // Values are signed without escapes, so the holder of a URL could drop a parameter by making it the end of the value before.
+    let is_parameter = |piece: &str| piece.split_once('=').is_some_and(|(name, _)| is_subresource(name));
+    if let Some((name, _)) = signed.iter().find(|(_, value)| value.split('&').skip(1).any(is_parameter)) {
+        let message = format!("The value of {name} looks like further parameters; sign it with Signature Version 4");
+        return Err(error(S3ErrorCode::InvalidArgument, message));
+    }
     signed.sort_by(|one, other| one.0.cmp(&other.0));
     let pair = |(name, value): &(String, String)| match value.as_str() {
         "" => name.clone(),
         value => format!("{name}={value}"),
     };
     let signed: Vec<String> = signed.into_iter().map(pair).collect();
-    if signed.is_empty() { String::new() } else { format!("?{}", signed.join("&")) }
+    Ok(if signed.is_empty() { String::new() } else { format!("?{}", signed.join("&")) })
 }
 
 /// A request without its signature, which was checked: nothing takes it for one that it has to check.
