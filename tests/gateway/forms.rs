@@ -212,6 +212,15 @@ async fn a_form_that_its_policy_does_not_allow_stores_nothing() {
 }
 
 #[tokio::test]
+async fn metadata_that_no_header_can_name_leaves_its_object_readable() {
+    let gateway = TestGateway::with_bucket().await;
+    let form = Form::new(b"hello").allowing("x-amz-meta-first name", "Ann").allowing("x-amz-meta-age", "7");
+    assert_eq!(form.signed().post(&gateway).await.status, 204);
+    let answer = gateway.s3(Request::new("GET", "/bucket/in/cat.png")).await;
+    assert_eq!((answer.status, answer.find("x-amz-meta-age")), (200, Some("7")));
+}
+
+#[tokio::test]
 async fn a_policy_may_be_signed_by_version_2() {
     let gateway = TestGateway::with_bucket().await;
     let soon = time(600);

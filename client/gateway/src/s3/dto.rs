@@ -147,9 +147,10 @@ fn without_framing(encoding: &str) -> Option<String> {
     (!codings.is_empty()).then(|| codings.join(", "))
 }
 
-/// User metadata as `s3s` wants it.
+/// User metadata as `s3s` wants it. A form or the command line can store a name that no header can have: that one is left out.
 pub(crate) fn metadata(attributes: &Attributes) -> Option<Metadata> {
     let shown = attributes.user.iter().filter(|(name, value)| !kept::is_kept(name, value));
+    let shown = shown.filter(|(name, _)| name.is_empty() || header::HeaderName::from_bytes(name.as_bytes()).is_ok());
     let shown: Metadata = shown.map(|(name, value)| (name.clone(), value.clone())).collect();
     (!shown.is_empty()).then_some(shown)
 }
