@@ -2,7 +2,6 @@
 
 use super::{Algorithm, Hasher};
 use cairn_common::file::Checksum;
-use crc_fast::CrcAlgorithm;
 
 /// One part of an object: the checksum of its bytes, and how many they are.
 #[derive(Clone, Debug)]
@@ -39,20 +38,53 @@ pub(crate) fn composite(algorithm: Algorithm, parts: &[PartSum<'_>]) -> Result<C
 
 /// The checksum of all bytes of all parts in order.
 pub(crate) fn full_object(algorithm: Algorithm, parts: &[PartSum<'_>]) -> Result<Checksum, CombineError> {
-    let crc = match algorithm {
-        Algorithm::Crc32 => CrcAlgorithm::Crc32IsoHdlc,
-        Algorithm::Crc32c => CrcAlgorithm::Crc32Iscsi,
-        Algorithm::Crc64Nvme => CrcAlgorithm::Crc64Nvme,
+    // Reflected, as the three algorithms compute.
+    let polynomial = match algorithm {
+        Algorithm::Crc32 => 0xedb8_8320,
+        Algorithm::Crc32c => 0x82f6_3b78,
+        Algorithm::Crc64Nvme => 0x9a6c_9329_ac4b_c9b5,
         Algorithm::Sha1 | Algorithm::Sha256 => return Err(CombineError::NotACrc),
     };
-    let mut sum = None;
+    let ring = Remainders { polynomial, one: 1 << (8 * algorithm.bytes() - 1) };
+    // The CRC of no bytes.
+    let mut sum = 0;
     for part in parts {
-        let value = number(part.value, algorithm).ok_or(CombineError::Length)?;
-        // Joining costs more than the rest of a small request, so the first part is taken as it is.
-        sum = Some(sum.map_or(value, |sum| crc_fast::checksum_combine(crc, sum, value, part.length)));
+        sum = ring.shifted(sum, part.length) ^ number(part.value, algorithm).ok_or(CombineError::Length)?;
     }
-    let bytes = sum.unwrap_or_else(|| crc_fast::checksum(crc, b"")).to_be_bytes();
+    let bytes = sum.to_be_bytes();
     Ok(Checksum { value: bytes[bytes.len() - algorithm.bytes()..].to_vec(), parts: None })
+}
+
+/// Polynomials over GF(2) modulo that of a CRC. `crc_fast` joins by squaring matrices, which takes seconds for 10,000 parts.
+#[derive(Clone, Copy)]
+struct Remainders {
+    polynomial: u64,
+    /// The highest bit is the lowest power of x.
+    one: u64,
+}
+
+impl Remainders {
+    fn product(self, a: u64, mut b: u64) -> u64 {
+        let (mut product, mut bit) = (0, self.one);
+        while bit != 0 {
+            product ^= if a & bit == 0 { 0 } else { b };
+            b = b >> 1 ^ if b & 1 == 0 { 0 } else { self.polynomial };
+            bit >>= 1;
+        }
+        product
+    }
+
+    /// What a CRC adds to that of all bytes when so many follow: it is multiplied by x^8 for each.
+    fn shifted(self, mut crc: u64, mut bytes: u64) -> u64 {
+        let mut factor = self.one >> 8;
+        while bytes != 0 && crc != 0 {
+            if bytes & 1 == 1 {
+                crc = self.product(crc, factor);
+            }
+            (factor, bytes) = (self.product(factor, factor), bytes >> 1);
+        }
+        crc
+    }
 }
 
 /// A big-endian value of the algorithm's length as a number.

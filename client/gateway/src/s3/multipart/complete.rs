@@ -18,8 +18,8 @@ use cairn_common::error::ErrorKind;
 use cairn_common::file::{Checksum, Condition};
 use cairn_common::limits::{FILE_MAX_BYTES, PARTS_MAX};
 use cairn_common::name::FilePath;
-use cairn_common::wire::command::Committed;
-use cairn_common::wire::master::{PartInfo, PartsPage, ReadOutcome};
+use cairn_common::wire::command::{Committed, Refusal};
+use cairn_common::wire::master::{MasterError, PartInfo, PartsPage, ReadOutcome};
 use http::HeaderMap;
 use s3s::dto::{ChecksumType, CompleteMultipartUploadInput, CompleteMultipartUploadOutput, CompletedPart};
 use s3s::{S3Error, S3ErrorCode, S3Response, S3Result};
@@ -164,6 +164,10 @@ impl ExpectedObject {
         let find =
             |part: &CompletedPartEntry| known.get(&part.number).copied().ok_or_else(|| invalid_part(part.number));
         let parts = named.iter().map(find).collect::<S3Result<Vec<&PartInfo>>>()?;
+        // Before anything is computed of them: one part could be named ten thousand times.
+        if let Some(pair) = named.windows(2).find(|pair| pair[0].number >= pair[1].number) {
+            return Err(error::operation(MasterError::from(Refusal::InvalidPartOrder(pair[1].number)).into()));
+        }
         for (named, part) in named.iter().zip(&parts) {
             let matches = |(algorithm, value): &(Algorithm, String)| {
                 part.checksums.get(algorithm.name()).is_some_and(|known| encode(known) == *value)
