@@ -38,7 +38,7 @@ pub const LOG_DELAY_MS: u64 = 5_000;
 pub const LOG_OBJECT_BYTES: usize = 1 << 20;
 /// Bytes of lines of one bucket that wait, because it takes longer to store them; more are lost.
 pub const LOG_SOURCE_BYTES_MAX: usize = 8 << 20;
-/// The same of all buckets together.
+/// The same of all buckets together. The buckets of one tenant get no more than is still free.
 pub const LOG_BYTES_MAX: usize = 32 << 20;
 /// Pause before a log that was not taken is tried again, the first time; it doubles up to [`LOG_RETRY_MAX_MS`].
 pub const LOG_RETRY_MS: u64 = 500;
@@ -51,6 +51,8 @@ pub const LOGGED_REMEMBERED_MAX: usize = 4096;
 
 /// XML body of an operation on a list: 10,000 parts, or 1,000 keys of 1,024 bytes, each character escaped.
 pub const XML_LIST_MAX_BYTES: usize = 8 << 20;
+/// Opening and closing tags in it: 10,000 parts, each with its number, its ETag and every checksum.
+pub const XML_LIST_TAGS_MAX: usize = 170_000;
 /// Any other XML body.
 pub const XML_MAX_BYTES: usize = 1 << 20;
 /// By how much a document may grow when what stands in its CDATA is written as text: 16,384 characters that must be escaped, next to others.

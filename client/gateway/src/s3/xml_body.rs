@@ -7,7 +7,7 @@
 use super::document;
 use super::error::{self, error as answer};
 use super::xml_text::{without_cdata, without_elements};
-use crate::limits::{CDATA_GROWTH_MAX_BYTES, LARGE_XML_BYTES, XML_LIST_MAX_BYTES, XML_MAX_BYTES};
+use crate::limits::{CDATA_GROWTH_MAX_BYTES, LARGE_XML_BYTES, XML_LIST_MAX_BYTES, XML_LIST_TAGS_MAX, XML_MAX_BYTES};
 use crate::shares::{Sharer, Shares};
 use crate::upload::{BodyError, BodyInspector, ExpectedDigests, IncomingBody};
 use bytes::Bytes;
@@ -114,6 +114,11 @@ async fn read(
         return Ok((document.into(), TagSet::new()));
     }
     let mut document = without_cdata(document)?;
+    // `s3s` builds every entry of a list before anything counts them.
+    if kind == DocumentKind::List && document.iter().filter(|byte| **byte == b'<').count() > XML_LIST_TAGS_MAX {
+        let message = "A request names at most 1,000 objects, or 10,000 parts";
+        return Err(answer(S3ErrorCode::MalformedXML, message));
+    }
     let tags = document::check(&document)?;
     if kind == DocumentKind::Configuration {
         // It says that nothing is blocked, or was refused a line ago.
