@@ -45,6 +45,8 @@ struct Source {
     hurry: Arc<Notify>,
     /// Whether it was said that lines are lost.
     lost: bool,
+    /// Whose the bucket is, once that is known.
+    owner: Option<TenantId>,
 }
 
 /// What became of a line.
@@ -66,6 +68,8 @@ pub(super) struct Waiting(Mutex<Sources>);
 struct Sources {
     all: BTreeMap<BucketName, Source>,
     bytes: usize,
+    /// The same by the owner of their bucket. No owner gets more than is still free, so that there is always room for another.
+    by_owner: BTreeMap<Option<TenantId>, usize>,
 }
 
 impl Waiting {
@@ -79,7 +83,8 @@ impl Waiting {
         let is_new = !sources.all.contains_key(bucket);
         let bytes = line.len() + 1;
         let more = bytes + if is_new { SOURCE_BYTES } else { 0 };
-        let is_full = sources.bytes + more > LOG_BYTES_MAX;
+        let owner = sources.all.get(bucket).and_then(|source| source.owner);
+        let is_full = sources.is_over_share(owner, more);
         if is_new && is_full {
             return Noted::Lost(true);
         }
@@ -88,6 +93,7 @@ impl Waiting {
             return Noted::Lost(std::mem::replace(&mut source.lost, true));
         }
         (source.bytes, sources.bytes) = (source.bytes + more, sources.bytes + more);
+        *sources.by_owner.entry(owner).or_default() += more;
         if source.batches.last().is_none_or(|batch| batch.day != day || batch.text.len() >= LOG_OBJECT_BYTES) {
             source.batches.push(Batch { day, ..Batch::default() });
         }
@@ -100,6 +106,22 @@ impl Waiting {
             }
         }
         if is_new { Noted::First(Arc::clone(&source.hurry)) } else { Noted::Waits }
+    }
+
+    /// Counts the lines of a bucket against its owner's share. If that has no room for them, they are dropped: returns how many.
+    pub(super) fn set_owner(&self, bucket: &BucketName, owner: TenantId) -> u64 {
+        let sources = &mut *self.sources();
+        let Some(mut source) = sources.remove(bucket) else { return 0 };
+        let mut dropped = 0;
+        if sources.is_over_share(Some(owner), source.bytes) {
+            for batch in std::mem::take(&mut source.batches) {
+                (dropped, source.bytes) = (dropped + batch.lines, source.bytes - batch.text.len());
+            }
+        }
+        sources.bytes += source.bytes;
+        *sources.by_owner.entry(Some(owner)).or_default() += source.bytes;
+        sources.all.insert(bucket.clone(), Source { owner: Some(owner), ..source });
+        dropped
     }
 
     /// Takes all lines of a bucket to be stored. If there are none, the storing task is done.
@@ -116,8 +138,10 @@ impl Waiting {
     pub(super) fn done(&self, bucket: &BucketName, batch: &Batch, stored: bool) {
         let sources = &mut *self.sources();
         if let Some(source) = sources.all.get_mut(bucket) {
-            (source.bytes, sources.bytes) = (source.bytes - batch.text.len(), sources.bytes - batch.text.len());
+            source.bytes -= batch.text.len();
             source.lost &= !stored;
+            let owner = source.owner;
+            sources.free(owner, batch.text.len());
         }
     }
 
@@ -138,8 +162,23 @@ impl Waiting {
 }
 
 impl Sources {
-    fn remove(&mut self, bucket: &BucketName) {
-        self.bytes -= self.all.remove(bucket).map_or(0, |source| source.bytes);
+    fn is_over_share(&self, owner: Option<TenantId>, more: usize) -> bool {
+        self.by_owner.get(&owner).unwrap_or(&0) + more > LOG_BYTES_MAX.saturating_sub(self.bytes + more)
+    }
+
+    fn remove(&mut self, bucket: &BucketName) -> Option<Source> {
+        let source = self.all.remove(bucket)?;
+        self.free(source.owner, source.bytes);
+        Some(source)
+    }
+
+    fn free(&mut self, owner: Option<TenantId>, bytes: usize) {
+        self.bytes -= bytes;
+        let own = self.by_owner.entry(owner).or_default();
+        *own -= bytes;
+        if *own == 0 {
+            self.by_owner.remove(&owner);
+        }
     }
 }
 
@@ -169,6 +208,23 @@ mod tests {
         waiting.forget(&two);
         assert_eq!(waiting.sources().bytes, 0);
         assert!(matches!(waiting.add(&one, 2, "d"), Noted::First(_)), "somebody has to store it again");
+    }
+
+    #[test]
+    fn the_buckets_of_one_tenant_leave_room_for_those_of_another() {
+        let waiting = Waiting::default();
+        for (number, length) in (0..2000).zip([100_000, 1_000, 1].into_iter().cycle()) {
+            let (bucket, line) = (name(&format!("theirs-{number}")), "x".repeat(length));
+            waiting.add(&bucket, 1, &line);
+            waiting.set_owner(&bucket, TenantId(2));
+            for _ in 0..20 {
+                waiting.add(&bucket, 1, &line);
+            }
+        }
+        let (ours, line) = (name("ours"), "x".repeat(LOG_OBJECT_BYTES));
+        assert!(matches!(waiting.add(&ours, 1, &line), Noted::First(_)));
+        assert_eq!(waiting.set_owner(&ours, TenantId(1)), 0);
+        assert!(matches!(waiting.add(&ours, 1, &line), Noted::Waits));
     }
 
     #[test]

@@ -44,9 +44,14 @@ pub(super) fn begin(logs: &Arc<BucketLogs>, source: &BucketName, hurry: Arc<Noti
 async fn run(logs: Arc<BucketLogs>, source: BucketName, hurry: Arc<Notify>) {
     let mut task = LogTask::new(&logs, &source, &hurry);
     while task.look().await.is_err() && task.goes_on().await {}
-    if task.logged.is_none() {
+    let Some(logged) = &task.logged else {
         // It has no log, or that cannot be determined.
         return logs.waiting.forget(&source);
+    };
+    let dropped = logs.waiting.set_owner(&source, logged.owner);
+    if dropped > 0 {
+        // The bucket that fills the owner's share has been named in the log.
+        lose(&source, dropped, true);
     }
     loop {
         if !logs.is_ending.load(Ordering::Relaxed) {
