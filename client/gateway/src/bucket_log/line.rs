@@ -29,6 +29,8 @@ const SECRETS: [&str; 6] = [
     "x-amz-signature",
     "x-signature",
 ];
+/// How often a URL inside a parameter may have been percent-encoded.
+const ENCODINGS_MAX: usize = 4;
 
 const MONTHS: [&str; 12] = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
 
@@ -158,15 +160,38 @@ fn without_secrets(url: &[u8]) -> Vec<u8> {
     let (path, query) = url.split_at(mark + 1);
     let shown = query.split(|byte| *byte == b'&').map(|pair| {
         let name = pair.split(|byte| *byte == b'=').next().unwrap_or(pair);
-        let decoded = percent_decode(name).decode_utf8_lossy().to_ascii_lowercase();
-        if SECRETS.contains(&decoded.as_str()) { [name, b"=-"].concat() } else { pair.to_vec() }
+        if has_secret(pair) { [name, b"=-"].concat() } else { pair.to_vec() }
     });
     [path, &shown.collect::<Vec<_>>().join(&b'&')].concat()
+}
+
+/// Whether a parameter is secret, or has a URL with such a parameter as its value, as pages that redirect have.
+fn has_secret(pair: &[u8]) -> bool {
+    let mut text = pair.to_vec();
+    for _ in 0..ENCODINGS_MAX {
+        text = percent_decode(&text).collect();
+    }
+    let is_secret = |name: &[u8]| SECRETS.iter().any(|secret| name.eq_ignore_ascii_case(secret.as_bytes()));
+    text.split(|byte| b"?&#".contains(byte)).any(|pair| pair.split(|byte| *byte == b'=').next().is_some_and(is_secret))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_signed_url_inside_a_parameter_is_left_out() {
+        for inner in [
+            "https%3A%2F%2Fs3%2Fk%3FExpires%3D1%26Signature%3Dabc",
+            "/k%253FX-Amz-Signature%253Dabc",
+            "/k?Signature=abc",
+        ] {
+            assert_eq!(
+                without_secrets(format!("/?a=signature&next={inner}&b=2").as_bytes()),
+                b"/?a=signature&next=-&b=2"
+            );
+        }
+    }
 
     fn line<'a>(uri: &'a Uri, method: &'a Method) -> Line<'a> {
         Line {
