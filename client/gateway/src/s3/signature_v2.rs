@@ -196,7 +196,7 @@ fn path(parts: &Parts, domains: &BaseDomains) -> String {
 fn subresources(query: &[(String, String)]) -> S3Result<String> {
     let mut signed: Vec<_> = query.iter().filter(|(name, _)| is_subresource(name)).collect();
     // Values are signed without escapes, so the holder of a URL could drop a parameter by making it the end of the value before.
-    let is_parameter = |piece: &str| piece.split_once('=').is_some_and(|(name, _)| is_subresource(name));
+    let is_parameter = |piece: &str| is_subresource(piece.split_once('=').map_or(piece, |(name, _)| name));
     if let Some((name, _)) = signed.iter().find(|(_, value)| value.split('&').skip(1).any(is_parameter)) {
         let message = format!("The value of {name} looks like further parameters; sign it with Signature Version 4");
         return Err(error(S3ErrorCode::InvalidArgument, message));
