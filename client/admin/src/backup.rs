@@ -6,6 +6,7 @@ use crate::{AdminError, Operation};
 use bytes::Bytes;
 use cairn_client::{Client, Error};
 use cairn_common::ids::Stamp;
+use cairn_common::limits::HOLD_MAX_MS;
 use futures::{StreamExt as _, stream};
 use http::{HeaderValue, header};
 use schemars::JsonSchema;
@@ -30,6 +31,10 @@ impl Operation for Backup {
     type Output = BegunBackup;
 
     async fn run(self, client: &Client) -> Result<BegunBackup, AdminError> {
+        if self.hold > Duration::from_millis(HOLD_MAX_MS) {
+            let days = HOLD_MAX_MS / (24 * 60 * 60_000);
+            return Err(AdminError::invalid(format!("the data of a backup is held for at most {days} days")));
+        }
         let backup = client.begin_backup().await.map_err(AdminError::blocked)?;
         let hold = PendingHold { client: client.clone(), stamp: backup.header().stamp, time: self.hold };
         Ok(BegunBackup { backup, hold })
