@@ -5,10 +5,11 @@ use crate::error::Error;
 use cairn_common::ids::{NodeId, TenantId, VolumeId};
 use cairn_common::membership::Roles;
 use cairn_common::name::WebhookName;
+use cairn_common::wire::Extensible;
 use cairn_common::wire::command::{CertificateName, Command, Grant};
 use cairn_common::wire::master::{
-    AuditCursor, AuditPage, ClusterKeyStatus, ClusterStatus, Credential, KeyInfo, MastersStatus, Status, StatusDetails,
-    UpgradeOrder, UpgradeStatus, WebhookInfo, call,
+    AuditCursor, AuditPage, ClusterKeyStatus, ClusterStatus, Credential, KeyCursor, KeyInfo, MastersStatus, Status,
+    StatusDetails, UpgradeOrder, UpgradeStatus, WebhookInfo, call,
 };
 use std::time::Duration;
 
@@ -106,7 +107,25 @@ impl Client {
 
     /// All access keys, without secrets.
     pub async fn keys(&self) -> Result<Vec<KeyInfo>, Error> {
-        Ok(self.call(call::Keys).await?)
+        self.keys_after(None, usize::MAX).await
+    }
+
+    /// The first `limit` of them whose id is above `after`, ordered by id. They are fetched in pages, so keys that are made or removed meanwhile
+    /// may be among them or not.
+    pub async fn keys_after(&self, mut after: Option<String>, limit: usize) -> Result<Vec<KeyInfo>, Error> {
+        let mut keys = Vec::new();
+        loop {
+            let (page, next) = match self.call(call::KeysPage(Extensible(KeyCursor { after: after.clone() }))).await {
+                Err(error) if error.is_unknown_request() => (self.call(call::Keys).await?, None),
+                page => page?,
+            };
+            keys.extend(page.into_iter().filter(|key| after.as_ref().is_none_or(|after| key.access > *after)));
+            after = next;
+            if after.is_none() || keys.len() >= limit {
+                keys.truncate(limit);
+                return Ok(keys);
+            }
+        }
     }
 
     /// An access key with its secret. Gateways only.

@@ -12,9 +12,11 @@ use arc_swap::ArcSwap;
 use cairn_common::error::ErrorKind;
 use cairn_common::ids::{NodeId, Stamp};
 use cairn_common::limits;
+use cairn_common::name::FilePath;
 use cairn_common::net::RemoteMaster;
 use cairn_common::net::handshake::{PeerCredential, key_secret};
 use cairn_common::seam::{Clock, HttpTransport, OsRandom, Pool, Random, SystemClock, Transport};
+use cairn_common::system_attributes::SystemAttributes;
 use cairn_common::version::VersionSelector;
 use cairn_common::wire::chunk::ChunkService;
 use cairn_common::wire::command::{Command, CommandOutput, Origin, Refusal};
@@ -71,6 +73,8 @@ pub(crate) struct Asker {
     by_acl: Option<Arc<AtomicBool>>,
     /// Where the details of the last listing are noted.
     details: Option<NotedDetails>,
+    /// Who is told of files that were made private.
+    made_private: Option<Arc<dyn Fn(FilePath) + Send + Sync>>,
 }
 
 /// Owners and storage classes of the last page that a client has listed ([`Client::noting_details`]).
@@ -215,7 +219,7 @@ impl Client {
     pub fn acting_as(&self, actor: Actor) -> Client {
         let mut context = CallContext::from(Some(actor));
         context.level = feature_level();
-        Client { asker: Asker { context, by_acl: None, details: None }, ..self.clone() }
+        Client { asker: Asker { context, ..Asker::default() }, ..self.clone() }
     }
 
     /// The same client, which sets `noted` as soon as the masters allow something only because of an access control list. For gateways, after
@@ -240,6 +244,22 @@ impl Client {
         let mut asker = self.asker.clone();
         asker.context.options.unseen_object = true;
         Client { asker, ..self.clone() }
+    }
+
+    /// The same client, which gives these system attributes to each file that it stores, each upload that it begins, and each copy that gets
+    /// attributes of its own. Their ACL needs a bucket that allows ACLs, and is authorized like one that comes over S3.
+    pub fn with_system_attributes(&self, system: SystemAttributes) -> Client {
+        let mut client = self.clone();
+        client.asker.context.options.system = (!system.is_empty()).then(|| Box::new(system));
+        client
+    }
+
+    /// The same client, which calls `tell` for each file that it has renamed or restored without its ACL, because the bucket forbids that ACL
+    /// there. The call is missing if the masters' answer was lost and had to be asked for again.
+    pub fn noting_private(&self, tell: impl Fn(FilePath) + Send + Sync + 'static) -> Client {
+        let mut client = self.clone();
+        client.asker.made_private = Some(Arc::new(tell));
+        client
     }
 
     /// The same client as of a stamp: it reads, lists and copies the state after all changes up to that stamp, and none later.
@@ -326,6 +346,15 @@ impl Client {
         }
     }
 
+    /// As [`Client::call`], of a request for one version: its reply, and its system attributes if they came apart from it.
+    pub(crate) async fn call_apart<C: Call>(
+        &self,
+        call: C,
+    ) -> Result<(C::Reply, Option<SystemAttributes>), MasterError> {
+        let (reply, notes) = self.inner.send_with_retries(&self.asker, call.into()).await?.without_notes();
+        Ok((C::reply(reply)?, notes.and_then(|notes| notes.system)))
+    }
+
     /// Changes the state, exactly once; repeated for a while under the same number if the answer is lost.
     pub(crate) async fn write(&self, command: Command) -> Result<CommandOutput, MasterError> {
         if self.at.is_some() && !matches!(command, Command::CopyFile(_)) {
@@ -359,6 +388,9 @@ impl ClientInner {
         let (reply, by_acl) = self.master.call(&self.caller, call).await?.without_acl_note()?;
         if let Some(noted) = asker.by_acl.as_ref().filter(|_| by_acl) {
             noted.store(true, Ordering::Relaxed);
+        }
+        if let (MasterReply::Noted(noted), Some(tell)) = (&reply, &asker.made_private) {
+            noted.1.made_private.iter().for_each(|path| tell(path.clone()));
         }
         let MasterReply::Detailed(detailed) = reply else { return Ok(reply) };
         let (page, details) = *detailed;

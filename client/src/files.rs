@@ -8,6 +8,7 @@ use cairn_common::file::{Attributes, Condition, FileInfo};
 use cairn_common::ids::{NodeId, Stamp};
 use cairn_common::manifest::Extent;
 use cairn_common::name::{BucketName, FilePath, Key};
+use cairn_common::system_attributes::ObjectInfo;
 use cairn_common::version::{VersionId, VersionSelector};
 use cairn_common::wire::chunk::{ChunkError, ChunkStat, StatChunk};
 use cairn_common::wire::command::{BatchItem, Command, CommandOutput, Committed, CopyFile, DeleteOutcome};
@@ -31,6 +32,30 @@ impl Client {
     ) -> Result<ReadOutcome<FileInfo>, Error> {
         let version = self.wanted(which.into());
         Ok(self.call(call::Stat { path: path.clone(), version, condition }).await?)
+    }
+
+    /// As [`Client::stat_version`], with the ACL, the storage class and the redirect apart. The other calls show them among the user metadata.
+    pub async fn describe(
+        &self,
+        path: &FilePath,
+        which: impl Into<VersionSelector>,
+        condition: Condition,
+    ) -> Result<ReadOutcome<ObjectInfo>, Error> {
+        let version = self.wanted(which.into());
+        Ok(match self.call_apart(call::Stat { path: path.clone(), version, condition }).await? {
+            (ReadOutcome::Here(file), system) => ReadOutcome::Here(ObjectInfo::new(file, system)),
+            (ReadOutcome::NotModified(file), system) => {
+                ReadOutcome::NotModified(Box::new(ObjectInfo::new(*file, system).file))
+            }
+        })
+    }
+
+    /// The same without a condition.
+    pub async fn object(&self, path: &FilePath, which: impl Into<VersionSelector>) -> Result<ObjectInfo, Error> {
+        match self.describe(path, which, Condition::default()).await? {
+            ReadOutcome::Here(object) => Ok(object),
+            ReadOutcome::NotModified(_) => Err(MasterError::wrong_reply().into()),
+        }
     }
 
     /// Lengths of the parts that a version of a file (`None`: the current one) was made of, after number `after`, at most `limit`

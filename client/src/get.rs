@@ -11,6 +11,7 @@ use cairn_common::file::FileInfo;
 use cairn_common::ids::NodeId;
 use cairn_common::manifest::{Extent, ManifestHead};
 use cairn_common::name::FilePath;
+use cairn_common::system_attributes::{ObjectInfo, SystemAttributes};
 use cairn_common::wire::master::{
     FileContent, ManifestPage, MasterError, Opened, PartsInRange, PlacedEntry, ReadOutcome, call,
 };
@@ -53,7 +54,10 @@ impl GetOutcome {
 /// The bytes of one version, in order: a stream of pieces. Ends after the last byte of the range; an error before that means
 /// that the rest is missing. Never mixes two versions. Dropping it stops reading.
 pub struct FileReader {
+    /// In the released form.
     info: FileInfo,
+    /// The same, if its system attributes came apart from it.
+    apart: Option<Box<ObjectInfo>>,
     head: Option<ManifestHead>,
     range: (u64, u64),
     parts: PartsInRange,
@@ -70,6 +74,11 @@ impl FileReader {
     /// The version.
     pub fn info(&self) -> &FileInfo {
         &self.info
+    }
+
+    /// The version with its ACL, its storage class and its redirect apart. [`FileReader::info`] shows them among the user metadata.
+    pub fn object(&self) -> ObjectInfo {
+        self.apart.as_deref().cloned().unwrap_or_else(|| ObjectInfo::new(self.info.clone(), None))
     }
 
     /// First byte that will be read, and one past the last.
@@ -103,10 +112,15 @@ impl Client {
         let GetOptions { range, version, condition, sealed } = options;
         let version = self.wanted(version);
         let request = call::Open { path: path.clone(), version, condition, range };
-        let Opened { info, range, parts, content } = match *self.call(request).await? {
-            ReadOutcome::NotModified(info) => return Ok(GetOutcome::NotModified(*info)),
+        let (opened, system) = self.call_apart(request).await?;
+        let Opened { mut info, range, parts, content } = match *opened {
+            ReadOutcome::NotModified(mut info) => {
+                keep_apart(&mut info, system);
+                return Ok(GetOutcome::NotModified(*info));
+            }
             ReadOutcome::Here(opened) => opened,
         };
+        let apart = keep_apart(&mut info, system);
         if info.attributes.encryption.is_some() && !sealed {
             return Err(GetError::Encrypted { path: path.clone() });
         }
@@ -119,8 +133,15 @@ impl Client {
                 (Some(head), reading.stream())
             }
         };
-        Ok(GetOutcome::File(FileReader { info, head, range, parts, pieces }))
+        Ok(GetOutcome::File(FileReader { info, apart, head, range, parts, pieces }))
     }
+}
+
+/// Brings a version into the released form, and returns it as it came if that was another one.
+fn keep_apart(info: &mut FileInfo, system: Option<SystemAttributes>) -> Option<Box<ObjectInfo>> {
+    let object = ObjectInfo { system: system?, file: info.clone() };
+    object.system.put_released(&mut info.attributes);
+    Some(Box::new(object))
 }
 
 /// P3 holds for inline objects as well.

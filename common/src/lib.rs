@@ -38,6 +38,7 @@ pub mod ring;
 pub mod seam;
 #[cfg(any(test, feature = "sim"))]
 pub mod sim;
+pub mod system_attributes;
 pub mod telemetry;
 pub mod text;
 pub mod version;

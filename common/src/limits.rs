@@ -25,6 +25,8 @@ pub const SEGMENT_ENTRIES: usize = 1024;
 pub const KEY_MAX_BYTES: usize = 1024;
 /// Sum of a file's user metadata names and values, as S3.
 pub const USER_METADATA_MAX_BYTES: usize = 2 << 10;
+/// The redirect of an object, as S3.
+pub const REDIRECT_MAX_BYTES: usize = 2 << 10;
 /// Sum of all attributes of a file.
 pub const ATTRIBUTES_MAX_BYTES: usize = 16 << 10;
 /// Names and values of the checksums of one part: those of all algorithms of S3 have 98. An answer or a row may have those of all
@@ -125,6 +127,8 @@ pub const ACL_GRANTS_MAX: usize = 100;
 pub const PUBLIC_PREFIXES_MAX: usize = 100;
 /// Access keys of a cluster.
 pub const ACCESS_KEYS_MAX: u64 = 10_000;
+/// An access key with its name and its grants, as it is stored. A page of keys ends when it has as many bytes.
+pub const ACCESS_KEY_MAX_BYTES: usize = 1 << 20;
 /// Join tokens that are neither used nor expired.
 pub const JOIN_TOKENS_MAX: usize = 1000;
 /// Secrets that one command seals under another key.

@@ -114,7 +114,7 @@ pub struct Webhook {
     pub sealed_token: Option<Vec<u8>>,
 }
 
-/// Precedes the tenants in the address of a webhook. What follows a `#` is never sent.
+/// Precedes the tenants in the address of a webhook, in messages and in rows of 0.2.0. What follows a `#` is never sent.
 const TENANTS: &str = "#tenants=";
 
 /// The address of a webhook that is for these tenants too.
@@ -127,6 +127,11 @@ pub fn with_tenants(url: &str, tenants: &[TenantId]) -> String {
 pub fn tenants_of(url: &str) -> Vec<TenantId> {
     let numbers = url.split_once(TENANTS).map_or("", |(_, numbers)| numbers);
     numbers.split(',').filter_map(|number| number.parse().ok()).map(TenantId).collect()
+}
+
+/// The address of a webhook without its tenants.
+pub fn without_tenants(url: &str) -> &str {
+    url.split_once(TENANTS).map_or(url, |(address, _)| address)
 }
 
 /// Whether the address of a webhook names a tenant.

@@ -34,7 +34,7 @@ fn main() -> Result<(), Box<dyn Error>> {
 /// Applies a history to a new cluster of this feature level, without the entries that its leader would not propose.
 fn record(history: &[Vec<u8>], level: u16) -> Result<Vec<Step>, Box<dyn Error>> {
     let mut entries: Vec<Batch> = history.iter().filter_map(|entry| Batch::decode(entry).ok()).collect();
-    entries.retain(|entry| entry.commands.iter().all(|envelope| envelope.command.level() <= level));
+    entries.retain(|entry| entry.commands.iter().all(|envelope| envelope.level() <= level));
     // As in a real cluster, the level is set after the first command. That one moves back, so that all others keep their stamps.
     let set_level = Envelope { session: None, command: Command::SetLevel { level }, judged: None };
     entries.insert(1, Batch::new(entries[0].base, vec![set_level]));

@@ -158,6 +158,9 @@ async fn every_key_may_do_what_it_was_granted_on_every_route_and_no_more() {
             restore_files(&gateway).await;
             let answer = gateway.api_as(&signer, request(route)).await;
             let shown = reaches || !target.starts_with("/v1/buckets/bucket");
+            // Their names are for keys that could see something in one.
+            let is_blind = matches!(meets, ["Write" | "Delete"]);
+            let shown = shown && !(is_blind && target.ends_with("/snapshots"));
             let may = needs.iter().any(|needs| (needs == "AnyKey" && shown) || meets.contains(&needs.as_str()));
             // Here files are named in the request's metadata or its body, and judged then.
             let unnamed = ["/v1/uploads/bucket", "/v1/buckets/bucket/commit"].contains(&target.as_str());

@@ -98,6 +98,13 @@ impl Form {
     }
 }
 
+/// Stores a file by a form with these fields, signed by a key.
+pub(crate) async fn post_fields(gateway: &TestGateway, signer: &Signer, key: &str, fields: &[(&str, &str)]) -> Answer {
+    let form = Form { signer: signer.clone(), conditions: vec![json!({"bucket": "bucket"})], ..Form::new(b"data") };
+    let form = fields.iter().fold(form.allowing("key", key), |form, (name, value)| form.allowing(name, value));
+    form.signed().post(gateway).await
+}
+
 async fn post(gateway: &TestGateway, body: Vec<u8>) -> Answer {
     let kind = format!("multipart/form-data; boundary={BOUNDARY}");
     let length = body.len().to_string();

@@ -3,6 +3,7 @@
 // Helpers of tests are tests: what fails in them fails the test.
 #![allow(clippy::unwrap_used)]
 
+mod acl_ways;
 mod acls;
 mod authorisation;
 mod bounds;
@@ -11,7 +12,9 @@ mod commit;
 mod encryption;
 mod forms;
 mod hostile;
+mod limits;
 mod links;
+mod metadata;
 mod native;
 mod old_store;
 mod readers;

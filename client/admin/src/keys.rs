@@ -30,9 +30,7 @@ impl Operation for ListKeys {
     type Output = Keys;
 
     async fn run(self, client: &Client) -> Result<Keys, AdminError> {
-        let mut keys = client.keys().await?;
-        keys.retain(|key| self.cursor.as_ref().is_none_or(|cursor| key.access > *cursor));
-        keys.sort_by(|one, other| one.access.cmp(&other.access));
+        let mut keys = client.keys_after(self.cursor, self.limit.0.saturating_add(1)).await?;
         let has_more = keys.len() > self.limit.0;
         keys.truncate(self.limit.0);
         let cursor = keys.last().filter(|_| has_more).map(|last| last.access.clone());

@@ -5,7 +5,7 @@ use crate::{AdminError, Missing, Operation};
 use cairn_client::Client;
 use cairn_common::ids::TenantId;
 use cairn_common::name::WebhookName;
-use cairn_common::notify::{check_webhook, tenants_of, with_tenants};
+use cairn_common::notify::{check_webhook, tenants_of, with_tenants, without_tenants};
 use cairn_common::wire::master::WebhookInfo;
 use schemars::JsonSchema;
 use serde::de::Error as _;
@@ -68,6 +68,9 @@ impl PutWebhook {
     pub fn check(&self) -> Result<(), AdminError> {
         if self.tenants.iter().flatten().any(|tenant| *tenant == 0) {
             return Err(AdminError::invalid("tenants are numbered from 1"));
+        }
+        if without_tenants(&self.url) != self.url {
+            return Err(AdminError::invalid("the tenants of a webhook are given apart: end its address before the #"));
         }
         check_webhook(&self.url, self.token.as_ref().and_then(Option::as_deref)).map_err(AdminError::invalid)
     }

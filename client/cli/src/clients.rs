@@ -4,6 +4,7 @@ use crate::address::Remote;
 use crate::failure::{Exit, Failure};
 use crate::probe::Probe;
 use crate::profile::{ConfigFile, ConnectionArgs, ConnectionSettings, variable};
+use crate::units::printable;
 use cairn_client::Client;
 use futures::future::join_all;
 use std::collections::BTreeMap;
@@ -48,6 +49,11 @@ impl Clients {
         }
         let client = connect(&self.settings(profile.as_deref())?).await?;
         let client = if self.dry_run { client.dry_run() } else { client };
+        let is = if self.dry_run { "would be" } else { "is" };
+        // Also with --quiet and --json: those who read it so far now get 403.
+        let client = client.noting_private(move |path| {
+            eprintln!("warning: {} {is} private: the bucket forbids the ACL that it had", printable(&path.to_string()));
+        });
         connected.insert(profile, client.clone());
         Ok(client)
     }

@@ -2,19 +2,20 @@
 //! checksum that was not computed yet, under another key, or for another tenant.
 
 use crate::checksum::Algorithm;
-use crate::kept;
+use crate::made_private::MadePrivate;
 use crate::sse::{
     self, CustomerKey, EncryptionRequest, KeyError, Keyring, NewObjectKey, OpenError, OpenOutcome, must_encrypt,
 };
 use crate::upload::{BodyInspector, ExpectedChecksum, ExpectedDigests};
 use cairn_client::{Client, Error, GetError, GetOptions, PutError, PutOptions, StreamSource};
-use cairn_common::bucket::Tags;
+use cairn_common::bucket::{SettingsError, Tags};
 use cairn_common::chunk::Chunking;
 use cairn_common::encryption::{Encryption, GatewayKey, KeyHolder};
 use cairn_common::error::ErrorKind;
 use cairn_common::file::{Attributes, Checksum, Condition, ConditionOutcome, ETagCondition, FileInfo};
 use cairn_common::name::FilePath;
-use cairn_common::policy::{Acl, Action};
+use cairn_common::policy::Action;
+use cairn_common::system_attributes::{ObjectInfo, SystemAttributes};
 use cairn_common::version::{Lock, VersionId, VersionSelector};
 use cairn_common::wire::command::{Committed, CopyFile, Refusal};
 use cairn_common::wire::master::{GetRange, MasterError, ReadOutcome};
@@ -36,8 +37,10 @@ pub(crate) struct ObjectCopy {
     pub(crate) lock: Lock,
     /// What the copy gets instead of what its source has, but for its tags.
     pub(crate) attributes: Option<Attributes>,
-    /// Its storage class and its redirect, instead of those of its source; `None`: what `attributes` say.
-    pub(crate) kept: Option<BTreeMap<String, String>>,
+    /// Its system attributes; `None`: what a copy inherits, or onto its own key all that the source has.
+    pub(crate) system: Option<SystemAttributes>,
+    /// Whether that lost its ACL.
+    pub(crate) made_private: MadePrivate,
     /// The tags that the copy gets instead of those of its source.
     pub(crate) tags: Option<Tags>,
     /// A checksum that the copy must have.
@@ -82,6 +85,16 @@ impl From<KeyError> for CopyError {
 }
 
 impl CopyError {
+    /// Whether the copy may have been refused for its ACL alone.
+    fn may_be_of_acl(&self) -> bool {
+        let CopyError::Put(PutError::Master(problem)) = self else { return false };
+        matches!(
+            problem,
+            MasterError::Denied
+                | MasterError::Refused(Refusal::NoAcls(_) | Refusal::BadSettings(SettingsError::PublicBlocked))
+        )
+    }
+
     /// Whether the source has changed since it was looked at, or the condition on the target does not hold.
     fn is_conflict(&self) -> bool {
         match self {
@@ -110,7 +123,8 @@ impl ObjectCopy {
             condition: Condition::default(),
             lock: Lock::default(),
             attributes: None,
-            kept: None,
+            system: None,
+            made_private: MadePrivate::default(),
             tags: None,
             algorithm: None,
             wish: EncryptionRequest::BucketDefault,
@@ -123,7 +137,7 @@ impl ObjectCopy {
     pub(crate) async fn run(&self, keyring: &Keyring, client: &Client) -> Result<CopyOutcome, CopyError> {
         let mut tries = 1;
         loop {
-            let source = match client.stat_version(&self.from, self.version, self.from_condition.clone()).await? {
+            let source = match client.describe(&self.from, self.version, self.from_condition.clone()).await? {
                 ReadOutcome::Here(info) => info,
                 ReadOutcome::NotModified(_) => return Err(CopyError::Condition),
             };
@@ -148,17 +162,17 @@ impl ObjectCopy {
         }
     }
 
-    async fn make(&self, keyring: &Keyring, client: &Client, source: &FileInfo) -> Result<CopyOutcome, CopyError> {
+    async fn make(&self, keyring: &Keyring, client: &Client, source: &ObjectInfo) -> Result<CopyOutcome, CopyError> {
         match self.bytes(keyring, source).await? {
             CopyMode::ByReference => match self.refer(client, source).await {
                 // Two tenants never share stored bytes, even if one lets the other read.
                 Err(PutError::Master(MasterError::Refused(Refusal::WrongDomain))) => {
                     let sealing = self.seal(keyring, source).await?;
-                    self.store(keyring, client, source, sealing).await
+                    self.rewrite(keyring, client, source, sealing).await
                 }
                 outcome => Ok(outcome?),
             },
-            CopyMode::Rewrite(sealing) => self.store(keyring, client, source, sealing).await,
+            CopyMode::Rewrite(sealing) => self.rewrite(keyring, client, source, sealing).await,
         }
     }
 
@@ -201,23 +215,15 @@ impl ObjectCopy {
 
     /// What is stored with the copy, but for its checksums and its encryption.
     fn attributes_of(&self, source: &FileInfo) -> Attributes {
-        let mut attributes = self.attributes.as_ref().unwrap_or(&source.attributes).clone();
-        if let Some(kept) = &self.kept {
-            kept::replace(&mut attributes, kept);
-        }
-        if self.kept.is_none() && self.from != self.to && Acl::of(&attributes).is_some() {
-            // The copy does not inherit who may read the source.
-            attributes.user.remove(Acl::KEY);
-        }
+        let attributes = self.attributes.as_ref().unwrap_or(&source.attributes).clone();
         let tags = self.tags.as_ref().unwrap_or(&source.attributes.tags).clone();
         Attributes { tags, lock: self.lock, ..attributes }
     }
 
-    async fn refer(&self, client: &Client, source: &FileInfo) -> Result<CopyOutcome, PutError> {
+    async fn refer(&self, client: &Client, source: &ObjectInfo) -> Result<CopyOutcome, PutError> {
         let Attributes { checksums, encryption, .. } = source.attributes.clone();
-        // Masters leave out of a copy what answers do not show, unless it is passed to them.
-        let (all, shown) = (kept::of(&source.attributes), kept::shown(&source.attributes));
-        let is_kept = self.kept.as_ref().is_none_or(|kept| *kept == all && all == shown);
+        let inherited = source.system.of_copy();
+        let is_kept = self.system.as_ref().is_none_or(|system| *system == inherited && source.system == inherited);
         let changed = self.attributes.is_some() || !is_kept || self.tags.is_some() || self.lock != Lock::default();
         let attributes = changed.then(|| Attributes {
             checksums: checksums.clone(),
@@ -232,9 +238,32 @@ impl ObjectCopy {
             condition: self.condition.clone(),
             attributes,
         };
+        let client = self.made_private.noting(client).with_system_attributes(self.system.clone().unwrap_or(inherited));
         let copied = client.copy_version(copy).await;
         let committed = copied.map_err(|Error::Master(problem)| PutError::Master(problem))?;
         Ok(CopyOutcome { committed, checksums, source_version: source.version, encryption })
+    }
+
+    /// Makes a copy that shares no bytes. To the masters a restore of that kind is a new file, so they refuse an ACL that they would
+    /// otherwise drop.
+    async fn rewrite(
+        &self,
+        keyring: &Keyring,
+        client: &Client,
+        source: &ObjectInfo,
+        sealing: Option<NewObjectKey>,
+    ) -> Result<CopyOutcome, CopyError> {
+        let is_restore = self.system.is_none() && self.from == self.to;
+        let inherited = || if is_restore { source.system.clone() } else { source.system.of_copy() };
+        let mut system = self.system.clone().unwrap_or_else(inherited);
+        let stored = self.store(keyring, &client.with_system_attributes(system.clone()), source, sealing).await;
+        if !(is_restore && system.grants.take().is_some() && stored.as_ref().is_err_and(CopyError::may_be_of_acl)) {
+            return stored;
+        }
+        let sealing = self.seal(keyring, source).await?;
+        let stored = self.store(keyring, &client.with_system_attributes(system), source, sealing).await?;
+        self.made_private.add(self.to.key.clone());
+        Ok(stored)
     }
 
     /// Reads the source, and stores what it reads.

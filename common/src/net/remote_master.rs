@@ -221,7 +221,11 @@ impl RemoteMaster {
                 return Ok(answer);
             }
         }
-        let body = encode(&MasterCall { actor: context.to_earlier(), request: call.request.clone() });
+        let request = match context.request_to_earlier(call.request.clone()) {
+            Ok(request) => request,
+            Err(refusal) => return Ok(Err(refusal)),
+        };
+        let body = encode(&MasterCall { actor: context.to_earlier(), request });
         let answer = self.exchange(address, &client, body.into(), patience).await?;
         // Otherwise it may be the request that this master does not know.
         if !is_unknown(&answer) {

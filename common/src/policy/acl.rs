@@ -4,8 +4,8 @@
 //! the language of policies, which [`authorize`](super::authorize()) evaluates after the grants of keys and the policy. A `Deny` overrides them.
 //! ("Access control list (ACL) overview", Amazon S3 User Guide.)
 //!
-//! An object's ACL is stored as text with its other metadata ([`Acl::KEY`]), so it follows the object: into noncurrent versions,
-//! history, snapshots and forks.
+//! An object's ACL is among its [system attributes](crate::system_attributes), so it follows the object: into noncurrent versions, history,
+//! snapshots and forks.
 
 use super::{Action, Actions, Level, Named, Policy, Principals, Resources, Statement};
 use crate::file::Attributes;
@@ -108,7 +108,7 @@ const NOTHING: &str = "none";
 const OF: &str = "of:";
 
 impl Acl {
-    /// What the list of an object is called among its user metadata. Objects without one are private.
+    /// What the list of an object is called among its user metadata, in the [released form](crate::system_attributes).
     pub const KEY: &'static str = "x-amz-acl";
 
     /// Full control for the owner, and no other grants.
@@ -122,12 +122,13 @@ impl Acl {
         Acl { owner: None, grants: grants.collect() }
     }
 
-    /// That of an object, if it came with one.
+    /// That of an object whose attributes are in the released form, if it has one.
     pub fn of(attributes: &Attributes) -> Option<Acl> {
         attributes.user.get(Acl::KEY)?.parse().ok()
     }
 
-    /// Makes it that of an object.
+    /// Writes it into attributes in the released form. Sent with a file, those are plain metadata: give an ACL by
+    /// [`SystemAttributes::set_acl`](crate::system_attributes::SystemAttributes::set_acl).
     pub fn put(&self, attributes: &mut Attributes) {
         if *self != Acl::private() {
             attributes.user.insert(Acl::KEY.to_owned(), self.to_string());

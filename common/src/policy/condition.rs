@@ -86,6 +86,11 @@ impl Context {
         self.facts.retain(|fact, _| !fact.is_of_object());
     }
 
+    /// Nothing is known of these any longer.
+    pub fn forget(&mut self, is_forgotten: impl Fn(&ConditionKey) -> bool) {
+        self.facts.retain(|fact, _| !is_forgotten(fact));
+    }
+
     /// This is known as well.
     pub fn learn(&mut self, facts: impl IntoIterator<Item = (ConditionKey, String)>) {
         self.facts.extend(facts);

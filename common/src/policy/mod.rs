@@ -14,6 +14,7 @@
 mod acl;
 mod action;
 mod authorize;
+mod canned;
 mod condition;
 mod parse;
 mod pattern;
@@ -25,6 +26,7 @@ pub use crate::old_names::policy::*;
 pub use acl::{AccessLists, Acl, AclGrant, AclPermission, Grantee, ObjectOwnership, ParseAclError};
 pub use action::{Action, Level};
 pub use authorize::{Decision, Resource, Rules, Scope, authorize};
+pub use canned::{CANNED_ACL_HEADER, CannedAcl, GRANT_HEADERS, GROUP_URIS, grant_header};
 pub use condition::{AddressBlock, ConditionKey, Context, HEADERS};
 pub use principal::Principal;
 
@@ -241,6 +243,10 @@ impl Actions {
     fn hold(&self, action: Action, scope: Scope<'_>) -> bool {
         match self {
             Actions::These(these) => these.contains(&action),
+            // The names of snapshots are for those who could read or list something in one.
+            Actions::Granted(rights) if action == Action::ListBucketVersions && scope == Scope::Any => {
+                rights.read || rights.list || rights.admin
+            }
             // A principal that may do anything with a bucket, or in it, may see it.
             Actions::Granted(rights)
                 if action.right() == Right::List && matches!(scope, Scope::Bucket | Scope::Any) =>

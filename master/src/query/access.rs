@@ -2,29 +2,50 @@
 
 use super::QueryError;
 use crate::store::key::{
-    AccessKeyKey, CertificateNamesKey, ClusterKeysKey, ClusterKeysRow, JoinSecret, JoinTokenKey, JoinTokenRow,
-    OldStoreKey, Record, WebhookKey, decode_row,
+    AccessKeyKey, CertificateNamesKey, ClusterKeysKey, ClusterKeysRow, JoinSecret, JoinTokenKey, JoinTokenRow, KeyRow,
+    OldStoreKey, Record, RowKey, WebhookKey, decode_row,
 };
 use crate::store::{KeyRange, MetaView, ScanDirection, StoreError, Table};
 use cairn_common::ids::NodeId;
+use cairn_common::limits::{ACCESS_KEY_MAX_BYTES, LIST_MAX_KEYS};
 use cairn_common::wire::command::{CertificateName, KeyRecord, SecretPlace};
 use cairn_common::wire::master::KeyInfo;
 
 /// An access key as it is stored, with its sealed secret.
 pub fn key(view: &dyn MetaView, access: &str) -> Result<Option<KeyRecord>, QueryError> {
-    Ok(view.row(&AccessKeyKey(access))?)
+    Ok(view.row(&AccessKeyKey(access))?.map(KeyRow::into_record))
 }
 
 /// All access keys, by id, without secrets. Their number is bounded.
 pub fn keys(view: &dyn MetaView) -> Result<Vec<KeyInfo>, QueryError> {
-    let mut keys = Vec::new();
-    let mut cursor = view.scan(Table::System, KeyRange::prefix(AccessKeyKey::all()), ScanDirection::Forward)?;
-    while let Some((key, value)) = cursor.row() {
-        let record = KeyRecord::from_slice(value).map_err(|reason| StoreError::row(Table::System, key, reason))?;
-        keys.push(without_secret(record));
-        cursor.advance()?;
+    let (mut keys, mut after) = keys_page(view, None)?;
+    while after.is_some() {
+        let (page, next) = keys_page(view, after.as_deref())?;
+        keys.extend(page);
+        after = next;
     }
     Ok(keys)
+}
+
+/// Those after an id, as many as a page holds, and the id of the last one if more follow.
+pub fn keys_page(view: &dyn MetaView, after: Option<&str>) -> Result<(Vec<KeyInfo>, Option<String>), QueryError> {
+    let (mut keys, mut bytes) = (Vec::<KeyInfo>::new(), 0);
+    let mut cursor = view.scan(Table::System, KeyRange::prefix(AccessKeyKey::all()), ScanDirection::Forward)?;
+    if let Some(after) = after {
+        cursor.seek(&[&AccessKeyKey(after).encode()[..], &[0]].concat())?;
+    }
+    while let Some((key, value)) = cursor.row() {
+        bytes += value.len();
+        if let Some(last) = keys.last().filter(|_| bytes > ACCESS_KEY_MAX_BYTES || keys.len() >= LIST_MAX_KEYS as usize)
+        {
+            let next = last.access.clone();
+            return Ok((keys, Some(next)));
+        }
+        let row = KeyRow::from_slice(value).map_err(|reason| StoreError::row(Table::System, key, reason))?;
+        keys.push(without_secret(row.into_record()));
+        cursor.advance()?;
+    }
+    Ok((keys, None))
 }
 
 /// The view of an access key without its secret.
@@ -43,14 +64,14 @@ pub fn sealed_secrets(view: &dyn MetaView) -> Result<Vec<(SecretPlace, Vec<u8>)>
     let mut sealed = Vec::new();
     let mut cursor = view.scan(Table::System, KeyRange::prefix(AccessKeyKey::all()), ScanDirection::Forward)?;
     while let Some((_, value)) = cursor.row() {
-        if let Ok(record) = KeyRecord::from_slice(value) {
+        if let Ok(KeyRow { record, .. }) = KeyRow::from_slice(value) {
             sealed.push((SecretPlace::AccessKey(record.access), record.sealed_secret));
         }
         cursor.advance()?;
     }
     let mut cursor = view.scan(Table::System, KeyRange::prefix(WebhookKey::all()), ScanDirection::Forward)?;
     while let Some((WebhookKey(name), webhook)) = decode_row(cursor.as_ref())? {
-        sealed.extend(webhook.sealed_token.map(|token| (SecretPlace::Webhook(name), token)));
+        sealed.extend(webhook.record.sealed_token.map(|token| (SecretPlace::Webhook(name), token)));
         cursor.advance()?;
     }
     let mut cursor = view.scan(Table::System, KeyRange::prefix(JoinTokenKey::all()), ScanDirection::Forward)?;

@@ -5,15 +5,10 @@ use crate::store::key::{
     AttributesKey, BucketRow, CurrentKey, MultipartKey, Record as _, RowKey as _, VersionAttributes,
 };
 use crate::store::{KeyRange, MetaView, ScanDirection, StoreError, Table, VersionLookup, locate};
-use cairn_common::file::Attributes;
 use cairn_common::ids::{Stamp, UploadId};
 use cairn_common::name::{BucketName, Key};
-use cairn_common::policy::Acl;
 use cairn_common::version::VersionSelector;
 use cairn_common::wire::master::{EntryDetails, ListingDetails, ListingPage};
-
-/// Longer metadata names no storage class.
-const CLASS_MAX_BYTES: usize = 32;
 
 /// The details of a page that was read from the same view, as of now. Those of parts are [`upload_details`].
 pub fn page_details(view: &dyn MetaView, name: &BucketName, page: &ListingPage) -> Result<ListingDetails, QueryError> {
@@ -71,7 +66,7 @@ impl<'a> Collector<'a> {
         let Some(((first, _), (last, _))) = files.clone().next().zip(files.clone().next_back()) else { return Ok(()) };
         let range = KeyRange { start: place(first).into_vec(), end: Some([&place(last)[..], &[0]].concat()) };
         let mut cursor = self.view.scan(Table::Attributes, range, ScanDirection::Forward)?;
-        // The names of both begin so. Attributes without it need not be decoded.
+        // In the released form the names of both begin so. Other rows without system attributes need not be decoded.
         let mark = memchr::memmem::Finder::new("x-amz-");
         for (key, stamp) in files {
             let Some((at, _)) = cursor.row() else { break };
@@ -80,9 +75,9 @@ impl<'a> Collector<'a> {
                 cursor.seek(&wanted)?;
             }
             let Some((_, row)) = cursor.row().filter(|(at, _)| *at == &wanted[..]) else { continue };
-            if mark.find(row).is_some() {
+            if VersionAttributes::has_system(row) || mark.find(row).is_some() {
                 let damaged = |reason| StoreError::row(Table::Attributes, &wanted, reason);
-                self.add(key, stamp.0, &VersionAttributes::from_slice(row).map_err(damaged)?.given);
+                self.add(key, stamp.0, VersionAttributes::from_slice(row).map_err(damaged)?);
             }
             cursor.advance()?;
         }
@@ -91,23 +86,23 @@ impl<'a> Collector<'a> {
 
     fn version(&mut self, key: &Key, stamp: Stamp, which: VersionSelector) -> Result<(), StoreError> {
         if let VersionLookup::File(found) = locate(self.view, &self.bucket, key.as_str(), which)? {
-            self.add(key, stamp.0, &found.attributes.given);
+            self.add(key, stamp.0, found.attributes);
         }
         Ok(())
     }
 
     fn upload(&mut self, key: &Key, upload: UploadId) -> Result<(), StoreError> {
         if let Some(row) = self.view.row(&MultipartKey { bucket: self.bucket.id, key: key.to_string(), upload })? {
-            self.add(key, upload.0, &row.attributes.given);
+            self.add(key, upload.0, row.attributes);
         }
         Ok(())
     }
 
-    fn add(&mut self, key: &Key, id: u64, attributes: &Attributes) {
-        let owner = self.has_acls.then(|| Acl::of(attributes)?.owner).flatten();
-        let class = attributes.user.get(EntryDetails::CLASS_KEY).filter(|class| class.len() <= CLASS_MAX_BYTES);
+    fn add(&mut self, key: &Key, id: u64, attributes: VersionAttributes) {
+        let (_, system) = attributes.split();
+        let (owner, class) = (system.owner.filter(|_| self.has_acls), system.storage_class);
         if owner.is_some() || class.is_some() {
-            self.entries.push(EntryDetails { key: key.clone(), id, owner, class: class.cloned() });
+            self.entries.push(EntryDetails { key: key.clone(), id, owner, class });
         }
     }
 

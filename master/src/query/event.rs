@@ -7,6 +7,7 @@ use crate::store::key::{
 };
 use crate::store::{KeyRange, MetaView, ScanDirection, StoreError, successor};
 use cairn_common::event::EventPosition;
+use cairn_common::ids::TenantId;
 use cairn_common::ids::{BucketId, Stamp};
 use cairn_common::limits::{DELIVERED_AT_ONCE, LIST_AT_LOOKS_MAX, LIST_MAX_KEYS};
 use cairn_common::name::{BucketName, WebhookName};
@@ -158,7 +159,8 @@ pub fn lost_events(view: &dyn MetaView, since: Stamp) -> Result<Vec<(WebhookName
 pub fn webhooks(view: &dyn MetaView) -> Result<Vec<WebhookInfo>, QueryError> {
     let mut webhooks = Vec::new();
     let mut cursor = view.scan(WebhookKey::TABLE, KeyRange::prefix(WebhookKey::all()), ScanDirection::Forward)?;
-    while let Some((_, Webhook { name, url, sealed_token })) = decode_row::<WebhookKey>(&*cursor)? {
+    while let Some((_, row)) = decode_row::<WebhookKey>(&*cursor)? {
+        let Webhook { name, url, sealed_token } = row.into_record();
         let buckets = deliveries(view, &name)?.len() as u64;
         webhooks.push(WebhookInfo { name, url, token: sealed_token.is_some(), buckets });
         cursor.advance()?;
@@ -168,7 +170,12 @@ pub fn webhooks(view: &dyn MetaView) -> Result<Vec<WebhookInfo>, QueryError> {
 
 /// A webhook as it is stored, with its sealed token.
 pub fn webhook(view: &dyn MetaView, name: &WebhookName) -> Result<Option<Webhook>, QueryError> {
-    Ok(view.row(&WebhookKey(name.clone()))?)
+    Ok(view.row(&WebhookKey(name.clone()))?.map(|row| row.record))
+}
+
+/// The tenants that a webhook names; none, if it does not exist.
+pub fn webhook_tenants(view: &dyn MetaView, name: &WebhookName) -> Result<Vec<TenantId>, QueryError> {
+    Ok(view.row(&WebhookKey(name.clone()))?.map(|row| row.tenants()).unwrap_or_default())
 }
 
 /// A webhook's delivery position in each bucket that has notifications for it.

@@ -5,7 +5,7 @@ use super::parts;
 use super::replica_order::ReplicaLocator;
 use super::{QueryError, bucket};
 use crate::state::MembershipIndex;
-use crate::store::key::{BodyLocation, CurrentRow, InlineKey, LostKey, ManifestKey};
+use crate::store::key::{BodyLocation, CurrentRow, InlineKey, LostKey, ManifestKey, VersionAttributes};
 use crate::store::{LocatedFile, MetaView, StoreError, locate};
 use bytes::Bytes;
 use cairn_common::chunk::ChunkAddress;
@@ -66,6 +66,21 @@ pub fn stat(
         ReadOutcome::Here((info, row)) => ReadOutcome::Here(FileInfo { damaged: is_damaged(view, &row)?, ..info }),
         ReadOutcome::NotModified(info) => ReadOutcome::NotModified(info),
     })
+}
+
+/// All that is stored with a version of a file; `None`: it does not exist.
+pub fn attributes(
+    view: &dyn MetaView,
+    path: &FilePath,
+    which: VersionSelector,
+) -> Result<Option<VersionAttributes>, QueryError> {
+    let found = bucket::find(view, &path.bucket)
+        .and_then(|bucket| Ok(locate(view, &bucket, path.key.as_str(), which)?.file(path, which)?));
+    match found {
+        Ok(found) => Ok(Some(found.attributes)),
+        Err(QueryError::Refused(_)) => Ok(None),
+        Err(problem) => Err(problem),
+    }
 }
 
 /// Chunks without a good replica. While there are any, [`stat`] scans whole manifests for them.

@@ -29,7 +29,8 @@ mod walk;
 mod website;
 
 pub use access::{
-    certificate_names, certificate_names_of, cluster_keys, join_token, key, keys, sealed_secrets, without_secret,
+    certificate_names, certificate_names_of, cluster_keys, join_token, key, keys, keys_page, sealed_secrets,
+    without_secret,
 };
 pub use bucket::{
     BucketRules, bucket, bucket_access, buckets, encrypts, is_any_logged, is_public, logging, policies, policy, rules,
@@ -38,8 +39,10 @@ pub use bucket::{
 pub use changes::{changes, snapshots};
 pub use cluster::{BucketSizes, Counts, bucket_sizes, counts, holds, left_silent, release_due, replaced_nodes};
 pub use details::{page_details, upload_details};
-pub use event::{Undelivered, deliveries, deliveries_of, events, lost_events, undelivered, webhook, webhooks};
-pub use file::{ExtentLocation, FileBytes, FileLocations, OpenedFile, chunk_locations, lost, open, stat};
+pub use event::{
+    Undelivered, deliveries, deliveries_of, events, lost_events, undelivered, webhook, webhook_tenants, webhooks,
+};
+pub use file::{ExtentLocation, FileBytes, FileLocations, OpenedFile, attributes, chunk_locations, lost, open, stat};
 pub use lifecycle::{LifecycleWork, lifecycle_buckets, lifecycle_work};
 pub use list::list;
 pub use names::{Names, Shown};
@@ -50,8 +53,8 @@ pub use repair::{ChunkOwners, CollectHorizon, collection, compare, misplaced, pl
 pub use room::{
     HeldByBucket, held_by_buckets, history_to_give_up, holds_back, kept_history, released, released_before,
 };
-pub use session::{SessionInfo, oldest_window, session, sessions_due, window_end};
-pub use upload::{StagingInfo, parts, staging, uploads};
+pub use session::{SessionInfo, oldest_window, session, sessions_by_tenant, sessions_due, window_end};
+pub use upload::{StagingInfo, parts, staging, upload_attributes, uploads};
 pub use versions::versions;
 pub use website::{displaced, hidden_websites, website};
 

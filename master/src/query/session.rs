@@ -1,11 +1,12 @@
 //! Sessions and windows.
 
 use super::QueryError;
-use crate::store::key::{SessionKey, WindowKey, WindowStartKey, decode_row};
+use crate::store::key::{AccessKeyKey, SessionKey, WindowKey, WindowStartKey, decode_row};
 use crate::store::{KeyRange, MetaView, ScanDirection, Table};
-use cairn_common::ids::{SessionId, Stamp, WindowId};
+use cairn_common::ids::{SessionId, Stamp, TenantId, WindowId};
 use cairn_common::limits::WINDOW_MAX_MS;
 use cairn_common::wire::master::Caller;
+use std::collections::BTreeMap;
 
 /// An open session.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,6 +36,25 @@ pub fn sessions_due(view: &dyn MetaView, now: Stamp, limit: usize) -> Result<Vec
         cursor.advance()?;
     }
     Ok(due)
+}
+
+/// How many sessions the keys of each tenant have open. Walks over all sessions, which are bounded.
+pub fn sessions_by_tenant(view: &dyn MetaView) -> Result<BTreeMap<TenantId, u64>, QueryError> {
+    let mut by_key: BTreeMap<String, u64> = BTreeMap::new();
+    let mut cursor = view.scan(Table::Sessions, KeyRange::prefix(SessionKey::all()), ScanDirection::Forward)?;
+    while let Some((SessionKey(_), row)) = decode_row(&*cursor)? {
+        if let Caller::Key(access) = row.owner {
+            *by_key.entry(access).or_default() += 1;
+        }
+        cursor.advance()?;
+    }
+    let mut by_tenant = BTreeMap::new();
+    for (access, count) in by_key {
+        if let Some(key) = view.row(&AccessKeyKey(&access))? {
+            *by_tenant.entry(key.record.tenant).or_default() += count;
+        }
+    }
+    Ok(by_tenant)
 }
 
 /// When an open window of a session ends; `None`: it is not or no longer open.

@@ -3,7 +3,7 @@
 use super::common_prefix::CommonPrefixes;
 use super::names::{Names, Shown};
 use super::{QueryError, bucket};
-use crate::store::key::{MultipartKey, PartKey, PartRow, RowKey, StagingKey, decode_row};
+use crate::store::key::{BucketKey, MultipartKey, PartKey, PartRow, RowKey, StagingKey, VersionAttributes, decode_row};
 use crate::store::{KeyRange, MetaView, ScanDirection, StoreError, Table, successor};
 use cairn_common::chunk::Chunking;
 use cairn_common::ids::{BucketId, Stamp, UploadId};
@@ -40,6 +40,17 @@ pub fn staging(view: &dyn MetaView, upload: UploadId) -> Result<Option<StagingIn
     }))
 }
 
+/// What an open multipart upload was begun with; `None`: there is no such upload.
+pub fn upload_attributes(
+    view: &dyn MetaView,
+    path: &FilePath,
+    upload: UploadId,
+) -> Result<Option<VersionAttributes>, QueryError> {
+    let Some(bucket) = view.row(&BucketKey(&path.bucket))? else { return Ok(None) };
+    let key = MultipartKey { bucket: bucket.id, key: path.key.as_str().to_owned(), upload };
+    Ok(view.row(&key)?.map(|row| row.attributes))
+}
+
 /// Parts of a multipart upload with numbers above `after`, at most `limit` (0: all).
 pub fn parts(
     view: &dyn MetaView,
@@ -53,7 +64,7 @@ pub fn parts(
     let row = view.row(&key)?.ok_or(Refusal::NoSuchUpload(upload))?;
     let limit = if limit == 0 { PARTS_MAX } else { limit.min(PARTS_MAX) } as usize;
     let encryption = row.attributes.given.encryption.clone();
-    let appended = row.length.map(|length| (length, row.attributes.into_reply()));
+    let appended = row.length.map(|length| (length, row.attributes.split().0));
     let mut page = PartsPage { parts: Vec::new(), more: false, checksum: row.checksum, appended, encryption };
     let Some(number) = after.checked_add(1) else { return Ok(page) };
     let range =

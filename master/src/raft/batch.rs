@@ -37,7 +37,7 @@ pub enum BatchError {
 impl Batch {
     /// A batch of the level that its commands need: the release before can take part as long as nothing new is used.
     pub fn new(base: Stamp, commands: Vec<Envelope>) -> Batch {
-        let level = commands.iter().map(|envelope| envelope.command.level()).max().unwrap_or(1);
+        let level = commands.iter().map(Envelope::level).max().unwrap_or(1);
         Batch { level, base, commands }
     }
 

@@ -234,6 +234,8 @@ pub struct MasterServer {
     pub(crate) website_domain: Option<String>,
     /// Owners of sessions, which never change; looked up for every command.
     pub(crate) owners: Mutex<BTreeMap<SessionId, Caller>>,
+    /// How many sessions each tenant has, once they are scarce.
+    pub(crate) session_counts: api::SessionCounts,
     /// Policies of buckets, read.
     pub(crate) policies: Policies,
     /// Metrics of the cluster, made while this master leads.
@@ -334,6 +336,7 @@ impl MasterServer {
             lifecycle_day,
             website_domain,
             owners: Mutex::default(),
+            session_counts: api::SessionCounts::default(),
             policies: Policies::default(),
             metrics: KeptMetrics::default(),
             reports: NodeReports::default(),

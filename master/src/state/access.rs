@@ -2,7 +2,9 @@
 
 use super::authorization;
 use super::tx::{ApplyResult, Tx};
-use crate::store::key::{AccessKeyKey, JoinSecret, JoinTokenKey, JoinTokenRow, Record as _, RowKey as _, TotalsKey};
+use crate::store::key::{
+    AccessKeyKey, JoinSecret, JoinTokenKey, JoinTokenRow, KeyRow, Record as _, RowKey as _, TotalsKey,
+};
 use crate::store::{KeyRange, ScanDirection, StoreError};
 use cairn_common::ids::{NodeId, Stamp};
 use cairn_common::limits::{ACCESS_KEYS_MAX, JOIN_TOKENS_MAX, TEXT_MAX_BYTES};
@@ -17,7 +19,7 @@ pub(super) fn create_key(tx: &mut Tx<'_>, record: &KeyRecord) -> ApplyResult<Com
     if tx.get(&TotalsKey)?.unwrap_or_default().keys >= ACCESS_KEYS_MAX {
         return Err(Refusal::Invalid(format!("a cluster has at most {ACCESS_KEYS_MAX} access keys")).into());
     }
-    tx.put(&key, record);
+    tx.put(&key, &KeyRow::new(record.clone(), tx.all_have_level(KeyRow::LEVEL)?));
     tx.totals(|totals| totals.keys += 1)?;
     Ok(CommandOutput::Nothing)
 }
@@ -44,7 +46,7 @@ pub(super) fn delete_key(tx: &mut Tx<'_>, access: &str) -> ApplyResult<CommandOu
 /// Whether a key is the only cluster admin key. Expired keys and keys with unreadable records do not count.
 fn is_last_administrators(tx: &Tx<'_>, access: &str) -> Result<bool, StoreError> {
     let administers = |record: &[u8]| {
-        let key = KeyRecord::from_slice(record);
+        let key = KeyRow::from_slice(record).map(|row| row.record);
         key.is_ok_and(|key| key.cluster_admin && key.expires.is_none_or(|expires| tx.stamp() < expires))
     };
     let (own, mut is_one) = (AccessKeyKey(access).encode(), false);

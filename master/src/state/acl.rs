@@ -4,14 +4,14 @@ use super::bucket::{self, set_row};
 use super::noncurrent;
 use super::tx::{ApplyResult, Tx};
 use crate::store::StoreError;
-use crate::store::key::{BucketAclKey, BucketAclRow, BucketRow, SharingKey};
+use crate::store::key::{BucketAclKey, BucketAclRow, BucketRow, SharingKey, VersionAttributes};
 use cairn_common::bucket::PublicAccess;
 use cairn_common::file::{Attributes, Condition};
 use cairn_common::limits::ACL_GRANTS_MAX;
 use cairn_common::name::{BucketName, FilePath, Key};
 use cairn_common::policy::{Acl, AclGrant, ObjectOwnership};
 use cairn_common::version::{Lock, VersionId};
-use cairn_common::wire::command::{AclChange, CommandOutput, Refusal};
+use cairn_common::wire::command::{AclChange, CommandOutput, Refusal, Ruling};
 
 /// Since this level every master knows what lists and locks say among user metadata. Before, they leave it alone as any other.
 pub(super) const LEVEL: u16 = 3;
@@ -50,10 +50,14 @@ fn set_object(
     check(grants)?;
     let path = FilePath { bucket: bucket.clone(), key: key.clone() };
     let (bucket, found) = noncurrent::find(tx, &path, version, &Condition::default())?;
-    let owner = Acl::of(&found.attributes.given).and_then(|acl| acl.owner);
-    let mut attributes = found.attributes.clone();
-    Acl { owner, grants: grants.to_vec() }.put(&mut attributes.given);
-    attributes.given.check()?;
+    let (mut attributes, grants) = (found.attributes.clone(), grants.to_vec());
+    if tx.all_have_level(Ruling::LEVEL)? {
+        attributes = attributes.changed(|system| system.set_acl(Acl { owner: system.owner, grants }));
+    } else {
+        let owner = Acl::of(&attributes.given).and_then(|acl| acl.owner);
+        Acl { owner, grants }.put(&mut attributes.given);
+        attributes.given.check()?;
+    }
     Ok(noncurrent::amend(tx, &bucket, key, &found, attributes)?)
 }
 
@@ -70,12 +74,30 @@ pub(super) fn switch_off(tx: &mut Tx<'_>, bucket: &BucketRow) -> Result<(), Stor
     Ok(())
 }
 
-/// The attributes that a copy inherits from its source. The ACL and a lifted legal hold are not inherited.
-pub(super) fn of_copy(tx: &Tx<'_>, mut attributes: Attributes) -> Result<Attributes, StoreError> {
+/// The attributes of a version or upload for which the command brings some.
+pub(super) fn of_new(tx: &Tx<'_>, given: &Attributes) -> VersionAttributes {
+    VersionAttributes { given: given.clone(), system: tx.ruling().system.clone() }
+}
+
+/// The attributes of a version that is renamed to a key, or restored there.
+pub(super) fn carried(tx: &Tx<'_>, to: &Key, attributes: VersionAttributes) -> VersionAttributes {
+    if tx.ruling().made_private.contains(to) { attributes.changed(|system| system.grants = None) } else { attributes }
+}
+
+/// The attributes that a copy inherits from its source. The ACL, the owner and a lifted legal hold are not inherited.
+pub(super) fn of_copy(tx: &Tx<'_>, source: VersionAttributes) -> Result<VersionAttributes, StoreError> {
+    if tx.all_have_level(Ruling::LEVEL)? {
+        let owner = tx.ruling().system.as_ref().and_then(|system| system.owner);
+        return Ok(source.changed(|system| {
+            *system = system.of_copy();
+            system.owner = owner;
+        }));
+    }
+    let mut attributes = source.given;
     let was_held = attributes.user.get(Lock::HOLD_KEY).is_some_and(|value| value == Lock::HOLD_OFF);
     if (was_held || Acl::of(&attributes).is_some()) && tx.all_have_level(LEVEL)? {
         attributes.user.remove(Acl::KEY);
         attributes.user.remove(Lock::HOLD_KEY);
     }
-    Ok(attributes)
+    Ok(attributes.into())
 }

@@ -42,16 +42,16 @@ pub(super) fn reseal(tx: &mut Tx<'_>, secrets: &[ResealedSecret]) -> ApplyResult
         match place {
             SecretPlace::AccessKey(access) => {
                 let key = AccessKeyKey(access);
-                if let Some(mut record) = tx.get(&key)?.filter(|record| record.sealed_secret == *before) {
-                    record.sealed_secret.clone_from(after);
-                    tx.put(&key, &record);
+                if let Some(mut row) = tx.get(&key)?.filter(|row| row.record.sealed_secret == *before) {
+                    row.record.sealed_secret.clone_from(after);
+                    tx.put(&key, &row);
                 }
             }
             SecretPlace::Webhook(name) => {
                 let key = WebhookKey(name.clone());
-                if let Some(mut webhook) = tx.get(&key)?.filter(|row| row.sealed_token.as_ref() == Some(before)) {
-                    webhook.sealed_token = Some(after.clone());
-                    tx.put(&key, &webhook);
+                if let Some(mut row) = tx.get(&key)?.filter(|row| row.record.sealed_token.as_ref() == Some(before)) {
+                    row.record.sealed_token = Some(after.clone());
+                    tx.put(&key, &row);
                 }
             }
             SecretPlace::OldStore(bucket) => {

@@ -17,7 +17,9 @@ use cairn_common::limits::{LIST_MAX_KEYS, PURGED_MAX};
 use cairn_common::name::{BucketName, FilePath, Key};
 use cairn_common::seam::seeded_bug;
 use cairn_common::version::{Lock, VersionId, Versioning};
-use cairn_common::wire::command::{CommandOutput, CommitFile, Committed, CopyFile, DeleteOutcome, NewContent, Refusal};
+use cairn_common::wire::command::{
+    CommandOutput, CommitFile, Committed, CopyFile, DeleteOutcome, NewContent, Refusal, Ruling,
+};
 
 pub(super) fn commit(tx: &mut Tx<'_>, commit: &CommitFile) -> ApplyResult<CommandOutput> {
     let bucket = bucket::find(tx, &commit.path.bucket)?;
@@ -41,7 +43,7 @@ pub(super) fn commit(tx: &mut Tx<'_>, commit: &CommitFile) -> ApplyResult<Comman
         NewContent::Chunks(chunks) => staging::close(tx, &bucket, chunks, commit.root, commit.length)?,
     };
     let cause = if commit.posted { EventKind::Post } else { EventKind::Put };
-    let committed = place.put(tx, &stored, commit.tag, commit.attributes.clone().into(), cause)?;
+    let committed = place.put(tx, &stored, commit.tag, acl::of_new(tx, &commit.attributes), cause)?;
     if without_bytes {
         // Checked last: a client refused only for this stores the bytes through a gateway.
         check_encryption()?;
@@ -65,11 +67,11 @@ pub(super) fn copy(tx: &mut Tx<'_>, copy: &CopyFile) -> ApplyResult<CommandOutpu
             if attributes.encryption != source.attributes.given.encryption {
                 return Err(Refusal::Encrypted(copy.from.clone()).into());
             }
-            attributes.clone().into()
+            acl::of_new(tx, attributes)
         }
         // A file restored onto its own key keeps its ACL.
-        None if copy.from == copy.to => source.attributes.with_lock(Lock::default()),
-        None => acl::of_copy(tx, source.attributes.with_lock(Lock::default()).given)?.into(),
+        None if copy.from == copy.to => acl::carried(tx, &copy.to.key, source.attributes.with_lock(Lock::default())),
+        None => acl::of_copy(tx, source.attributes.with_lock(Lock::default()))?,
     };
     bucket::check_encryption(&to_bucket, &copy.to.bucket, &attributes.given)?;
     let stored = hold(tx, &source.row)?;
@@ -101,7 +103,7 @@ pub(super) fn rename(
             replaced: false,
         }));
     }
-    let attributes = found.attributes.with_lock(Lock::default());
+    let attributes = acl::carried(tx, &to.key, found.attributes.with_lock(Lock::default()));
     // Reference the body at the new key before dropping the old one, so the count never reaches zero.
     let stored = hold(tx, &source)?;
     // Delete before counting the new key: a move within a full bucket needs no extra quota.
@@ -160,6 +162,10 @@ pub(super) fn set_tags(
 ) -> ApplyResult<CommandOutput> {
     let (bucket, found) = noncurrent::find(tx, path, version, &Condition::default())?;
     let mut attributes = found.attributes.clone();
+    if tx.all_have_level(Ruling::LEVEL)? {
+        // What 0.2.0 added to the user metadata may have taken it over its limit.
+        attributes = attributes.changed(|_| {});
+    }
     attributes.given.tags = tags.clone();
     attributes.given.check()?;
     noncurrent::amend(tx, &bucket, &path.key, &found, attributes)?;

@@ -10,10 +10,7 @@ use crate::store::key::BucketRow;
 use cairn_common::file::{Attributes, Condition};
 use cairn_common::name::{BucketName, FilePath};
 use cairn_common::version::{Lock, LockChange, VersionId};
-use cairn_common::wire::command::{CommandOutput, Refusal};
-
-/// From this level on a lifted legal hold is a system attribute, and takes no room of the user metadata.
-const HOLD_LIFTED_LEVEL: u16 = 4;
+use cairn_common::wire::command::{CommandOutput, Refusal, Ruling};
 
 /// Changes the lock of a version.
 pub(super) fn set(
@@ -42,7 +39,9 @@ pub(super) fn set(
     }
     let mut attributes = found.attributes.clone().with_lock(lock);
     match change {
-        LockChange::LegalHold(false) if tx.all_have_level(HOLD_LIFTED_LEVEL)? => attributes.system.hold_lifted = true,
+        LockChange::LegalHold(false) if tx.all_have_level(Ruling::LEVEL)? => {
+            attributes = attributes.changed(|system| system.hold_lifted = true);
+        }
         LockChange::LegalHold(false) if tx.all_have_level(acl::LEVEL)? => {
             attributes.given.user.insert(Lock::HOLD_KEY.to_owned(), Lock::HOLD_OFF.to_owned());
         }

@@ -6,7 +6,7 @@
 
 use super::tx::{ApplyResult, Tx};
 use super::{bucket, past};
-use crate::store::key::{BucketRow, DeliveryKey, DeliveryRow, UsageKey, WebhookKey};
+use crate::store::key::{BucketRow, DeliveryKey, DeliveryRow, UsageKey, WebhookKey, WebhookRow};
 use crate::store::{KeyRange, StoreError};
 use cairn_common::event::EventPosition;
 use cairn_common::ids::{BucketId, Stamp};
@@ -22,7 +22,7 @@ pub(super) fn set_webhook(tx: &mut Tx<'_>, webhook: &Webhook) -> ApplyResult<Com
     if others.len() >= WEBHOOKS_MAX && tx.get(&key)?.is_none() {
         return Err(Refusal::Invalid(format!("a cluster has at most {WEBHOOKS_MAX} webhooks")).into());
     }
-    tx.put(&key, webhook);
+    tx.put(&key, &WebhookRow::new(webhook.clone(), tx.all_have_level(WebhookRow::LEVEL)?));
     Ok(CommandOutput::Nothing)
 }
 

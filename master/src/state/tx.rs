@@ -10,7 +10,7 @@ use cairn_common::ids::{SessionId, Stamp};
 use cairn_common::manifest::ManifestError;
 use cairn_common::policy::PolicyError;
 use cairn_common::seam::seeded_bug;
-use cairn_common::wire::command::{Command, Envelope, Origin, Refusal};
+use cairn_common::wire::command::{Command, Envelope, Origin, Refusal, Ruling};
 use std::sync::Arc;
 
 /// Why a command was aborted.
@@ -58,6 +58,8 @@ pub(super) struct Tx<'a> {
     back_to: Option<Stamp>,
     /// If the command is an import: what its version was.
     origin: Option<Origin>,
+    /// What the authorizing master decided about the versions that the command makes.
+    ruling: Ruling,
     /// Whether the changes are thrown away.
     dry_run: bool,
     /// Buffer for encoding values.
@@ -75,6 +77,7 @@ impl<'a> Tx<'a> {
             members,
             back_to: None,
             origin: None,
+            ruling: Ruling::default(),
             dry_run: false,
             scratch: Vec::new(),
         }
@@ -95,6 +98,7 @@ impl<'a> Tx<'a> {
         self.stamp = stamp;
         self.session = envelope.session.map(|place| place.session);
         self.judged = envelope.judged.as_ref().map(|judged| judged.at);
+        self.ruling = envelope.judged.as_ref().map(|judged| judged.ruling.clone()).unwrap_or_default();
         self.back_to = match &envelope.command {
             Command::TakeBack(back) => Some(back.to),
             _ => None,
@@ -108,6 +112,11 @@ impl<'a> Tx<'a> {
     /// What the version that the command makes was in another store, if it comes from one.
     pub(super) fn origin(&self) -> Option<Origin> {
         self.origin
+    }
+
+    /// What the authorizing master decided about the versions that the command makes.
+    pub(super) fn ruling(&self) -> &Ruling {
+        &self.ruling
     }
 
     /// The stamp of the version that the command makes: its own, or an earlier one if it is an import.

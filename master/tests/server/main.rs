@@ -12,6 +12,7 @@ mod members;
 mod policies;
 mod receipts;
 mod replace;
+mod shares;
 mod together;
 
 use cairn_common::auth::{ClusterKey, JoinToken, NodeKey, Secret};

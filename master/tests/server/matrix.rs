@@ -106,6 +106,7 @@ fn needs(request: &MasterRequest) -> Needs {
         R::CreateKey { .. }
         | R::DeleteKey { .. }
         | R::Keys
+        | R::KeysPage(_)
         | R::CreateJoinToken
         | R::CreateJoinTokenFor(_)
         | R::CertificateNames
@@ -421,6 +422,7 @@ fn requests(session: SessionId) -> Vec<MasterRequest> {
         },
         MasterRequest::DeleteKey { access: ADMIN.to_owned() },
         MasterRequest::Keys,
+        MasterRequest::KeysPage(Extensible::default()),
         MasterRequest::CreateJoinToken,
         MasterRequest::CreateJoinTokenFor(roles()),
         MasterRequest::Join { name: text(), zone: text(), weight: 1, address: text(), roles: roles() },
@@ -498,7 +500,7 @@ fn requests(session: SessionId) -> Vec<MasterRequest> {
 /// That nothing was forgotten: numbers of variants on the wire have no gaps.
 fn check_complete(requests: &[MasterRequest]) {
     let kinds: BTreeSet<u8> = requests.iter().map(|request| encode(request)[1]).collect();
-    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..72).collect::<Vec<u8>>());
+    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..73).collect::<Vec<u8>>());
     let commands = requests.iter().filter_map(|request| match request {
         MasterRequest::Write { command, .. } => Some(encode(command)[1]),
         _ => None,

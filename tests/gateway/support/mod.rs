@@ -118,6 +118,15 @@ impl TestGateway {
         }
     }
 
+    /// A client with another key that goes around the gateway.
+    pub(crate) async fn client_of(&self, key: &Signer) -> Client {
+        let (config, caller) = (ClientConfig::new(Vec::<String>::new()), Caller::Key(key.access.clone()));
+        let transport = Arc::new(HttpTransport::new(&TlsTrust::System).unwrap());
+        Client::embedded(self.master.clone(), None, caller, Some(self.chunks.local_node()), transport, &config)
+            .await
+            .unwrap()
+    }
+
     /// Moves the time of gateway, master and chunkserver.
     pub(crate) fn advance(&self, by: Duration) {
         self.cluster_clock.advance(by);

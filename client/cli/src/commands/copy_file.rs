@@ -1,7 +1,7 @@
 //! Copies one file within Cairn. Within one cluster by reference, whatever the size; between two, and where a plain file enters an
 //! encrypting bucket, streamed through this machine.
 
-use super::reading::{current, read};
+use super::reading::read;
 use super::records::ActionRecord;
 use crate::context::CommandContext;
 use crate::failure::Failure;
@@ -12,8 +12,8 @@ use bytes::Bytes;
 use cairn_client::{Client, PutError, PutOptions, StreamSource};
 use cairn_common::file::{Attributes, Condition, ETagCondition, FileInfo};
 use cairn_common::name::FilePath;
-use cairn_common::policy::Acl;
-use cairn_common::version::Lock;
+use cairn_common::system_attributes::ObjectInfo;
+use cairn_common::version::{Lock, VersionSelector};
 use cairn_common::wire::command::Committed;
 use futures::stream::{BoxStream, StreamExt as _, TryStreamExt as _};
 
@@ -80,8 +80,11 @@ pub(super) async fn copy(
     } else {
         let (info, body) = opened(session, way, from).await?;
         let (condition, length) = (way.condition(), Some(info.length));
-        let options = PutOptions { attributes: info.attributes, condition, length, ..PutOptions::default() };
-        way.target.put(to, StreamSource(body.map_err(|failure| failure.message)), options).await
+        let options = PutOptions { attributes: info.file.attributes, condition, length, ..PutOptions::default() };
+        way.target
+            .with_system_attributes(info.system)
+            .put(to, StreamSource(body.map_err(|failure| failure.message)), options)
+            .await
     };
     match committed {
         Err(error) if must_encrypt(&error) => match session.through_gateway(way.profiles.1.as_deref())? {
@@ -100,16 +103,16 @@ async fn would_store(
     from: &FilePath,
     to: &FilePath,
 ) -> Result<CopyOutcome, Failure> {
-    let info = current(&way.source, from).await?;
+    let ObjectInfo { file: info, system } = copied(way.source.object(from, VersionSelector::Current).await?);
     let length = info.length;
     let receipt = StoredFile { etag: info.tags.native(), version: None, replicas_durable: None };
     let options = PutOptions {
-        attributes: copied(info.attributes),
+        attributes: info.attributes,
         condition: way.condition(),
         length: Some(length),
         ..PutOptions::default()
     };
-    session.would_store(&way.target, (way.profiles.1.as_deref(), to), options).await?;
+    session.would_store(&way.target.with_system_attributes(system), (way.profiles.1.as_deref(), to), options).await?;
     Ok(CopyOutcome { length, receipt })
 }
 
@@ -121,8 +124,8 @@ async fn encrypt(
     from: &FilePath,
     to: &FilePath,
 ) -> Result<CopyOutcome, Failure> {
-    let (info, body) = opened(session, way, from).await?;
-    let file = NewFile { path: to.clone(), attributes: info.attributes, only_new: way.only_new };
+    let (ObjectInfo { file: info, system }, body) = opened(session, way, from).await?;
+    let file = NewFile { path: to.clone(), attributes: info.attributes, system, only_new: way.only_new };
     Ok(CopyOutcome { length: info.length, receipt: relay.store(&file, info.length, body).await? })
 }
 
@@ -131,34 +134,40 @@ async fn opened<'a>(
     session: &'a CommandContext,
     way: &CopyEndpoints,
     from: &FilePath,
-) -> Result<(FileInfo, BoxStream<'a, Result<Bytes, Failure>>), Failure> {
+) -> Result<(ObjectInfo, BoxStream<'a, Result<Bytes, Failure>>), Failure> {
     let (info, body) = read(session, &way.source, way.profiles.0.as_deref(), from).await?;
-    let attributes = copied(info.attributes);
     let body = body.and_then(async |piece| {
         session.pace.flow(piece.len()).await;
         Ok(piece)
     });
-    Ok((FileInfo { attributes, ..info }, body.boxed()))
+    Ok((copied(info), body.boxed()))
 }
 
 /// What a copy that shares no bytes with its source has beside them. Like every copy it is private, and was never held.
-fn copied(mut attributes: Attributes) -> Attributes {
-    Acl::private().put(&mut attributes);
-    attributes.user.retain(|name, value| (name.as_str(), value.as_str()) != (Lock::HOLD_KEY, Lock::HOLD_OFF));
-    Attributes { lock: Lock::default(), encryption: None, ..attributes }
+fn copied(ObjectInfo { file, system }: ObjectInfo) -> ObjectInfo {
+    let attributes = Attributes { lock: Lock::default(), encryption: None, ..file.attributes };
+    ObjectInfo { file: FileInfo { attributes, ..file }, system: system.of_copy() }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use cairn_common::policy::{AclPermission, Grantee};
+    use cairn_common::file::{ETags, S3ETag};
+    use cairn_common::ids::Stamp;
+    use cairn_common::manifest::Root;
+    use cairn_common::system_attributes::SystemAttributes;
 
     #[test]
-    fn a_copy_has_the_metadata_of_its_source_and_neither_its_acl_nor_its_hold() {
-        let plain = Attributes { user: [("by".to_owned(), "ada".to_owned())].into(), ..Attributes::default() };
+    fn a_copy_has_the_metadata_and_the_class_of_its_source_and_neither_its_acl_nor_its_hold() {
+        let attributes = Attributes { user: [("by".to_owned(), "ada".to_owned())].into(), ..Attributes::default() };
+        let tags = ETags { root: Root([1; 32]), s3: S3ETag::Root };
+        let file = FileInfo { stamp: Stamp(1), version: None, length: 3, tags, attributes, damaged: false };
+        let plain =
+            ObjectInfo { file, system: SystemAttributes::requested(Some("ONEZONE_IA".to_owned()), None).unwrap() };
         let mut source = plain.clone();
-        Acl::new([(Grantee::Everybody, AclPermission::Read)]).put(&mut source);
-        source.user.insert(Lock::HOLD_KEY.to_owned(), Lock::HOLD_OFF.to_owned());
+        source.system.set_acl("of:7 *=read".parse().unwrap());
+        source.system.hold_lifted = true;
+        source.file.attributes.lock.legal_hold = true;
         assert_eq!(copied(source), plain);
     }
 }

@@ -188,7 +188,9 @@ async fn mark_folder(
         Err(error) if must_encrypt(&error) => {
             let Some(relay) = session.through_gateway(to.profile.as_deref())? else { return Err(error.into()) };
             let (attributes, only_new) = (sending.attributes(Some(&metadata)), sending.no_clobber);
-            let receipt = relay.put(&NewFile { path: to.file()?, attributes, only_new }, Bytes::new()).await?;
+            let receipt = relay
+                .put(&NewFile { path: to.file()?, attributes, system: Default::default(), only_new }, Bytes::new())
+                .await?;
             record.stored(0, receipt)
         }
         committed => record.committed(&committed?),

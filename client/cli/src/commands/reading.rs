@@ -8,6 +8,8 @@ use bytes::Bytes;
 use cairn_client::{Client, GetError, GetOptions};
 use cairn_common::file::{Condition, FileInfo};
 use cairn_common::name::FilePath;
+use cairn_common::system_attributes::ObjectInfo;
+use cairn_common::version::VersionSelector;
 use cairn_common::wire::master::ReadOutcome;
 use futures::TryStreamExt as _;
 use futures::stream::{self, BoxStream, StreamExt as _};
@@ -39,9 +41,9 @@ pub(super) async fn read(
     client: &Client,
     profile: Option<&str>,
     path: &FilePath,
-) -> Result<(FileInfo, FileBody), Failure> {
+) -> Result<(ObjectInfo, FileBody), Failure> {
     match client.get(path, GetOptions::default()).await.and_then(|outcome| outcome.into_file()) {
-        Ok(file) => Ok((file.info().clone(), file.map_err(Failure::from).boxed())),
+        Ok(file) => Ok((file.object(), file.map_err(Failure::from).boxed())),
         Err(GetError::Encrypted { .. }) => decrypted(session, client, profile, path).await,
         Err(error) => Err(error.into()),
     }
@@ -53,11 +55,11 @@ pub(super) async fn decrypted(
     client: &Client,
     profile: Option<&str>,
     path: &FilePath,
-) -> Result<(FileInfo, FileBody), Failure> {
+) -> Result<(ObjectInfo, FileBody), Failure> {
     let Some(relay) = session.through_gateway(profile)? else {
         return Err(GetError::Encrypted { path: path.clone() }.into());
     };
-    let info = current(client, path).await?;
+    let info = client.object(path, VersionSelector::Current).await?;
     if info.length == 0 {
         return Ok((info, stream::empty().boxed()));
     }

@@ -27,6 +27,7 @@ pub(super) struct CompareOptions {
 
 /// One side.
 #[derive(Clone)]
+#[allow(clippy::large_enum_variant, reason = "a command has two")]
 pub(super) enum Tree {
     /// A directory.
     Local(PathBuf),

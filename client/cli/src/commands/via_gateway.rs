@@ -33,7 +33,12 @@ pub(super) async fn put(
     let local = |error: &io::Error| Failure::local(path, "read it", error);
     let file = File::open(path).map_err(|error| local(&error))?;
     let before = file.metadata().map_err(|error| local(&error))?;
-    let new = NewFile { path: to.file()?, attributes: sending.attributes(Some(&before)), only_new: sending.no_clobber };
+    let new = NewFile {
+        path: to.file()?,
+        attributes: sending.attributes(Some(&before)),
+        system: Default::default(),
+        only_new: sending.no_clobber,
+    };
     let length = before.len();
     let upload = Upload { session, relay, client, to, new, file: Arc::new(file), path, before };
     let (receipt, found) = match length <= PIECE_BYTES {

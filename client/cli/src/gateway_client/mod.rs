@@ -123,7 +123,7 @@ impl GatewayClient {
     /// Stores a body of at most [`PIECE_BYTES`].
     pub(crate) async fn put(&self, file: &NewFile, body: Bytes) -> Result<StoredFile, Failure> {
         let mut headers = named([("repr-digest", format!("sha-256=:{}:", sha256(&body)))]);
-        headers.extend(file.condition());
+        headers.extend(file.common_headers());
         headers.extend(file.headers()?);
         let answer = self.call(Method::PUT, &target("objects", &file.path), &headers, body).await?;
         Ok(receipt(answer.headers()))
@@ -139,7 +139,7 @@ impl GatewayClient {
         }
         let mut headers = named([tus(), ("upload-length", length.to_string())]);
         headers.extend(file.metadata()?.map(|metadata| ("upload-metadata".to_owned(), metadata)));
-        headers.extend(file.condition());
+        headers.extend(file.common_headers());
         let answer = self.call(Method::POST, &target("uploads", &file.path), &headers, Bytes::new()).await?;
         let place = answer.headers().get(http::header::LOCATION).and_then(|place| place.to_str().ok());
         let place =

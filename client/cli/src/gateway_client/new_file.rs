@@ -5,6 +5,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use cairn_common::file::Attributes;
 use cairn_common::name::FilePath;
+use cairn_common::system_attributes::SystemAttributes;
 
 /// A file that is to be stored.
 #[derive(Clone, Debug)]
@@ -13,6 +14,8 @@ pub(crate) struct NewFile {
     pub(crate) path: FilePath,
     /// What is stored with it. Checksums are computed anew, and locks and keys are not for this way.
     pub(crate) attributes: Attributes,
+    /// Its storage class and its redirect.
+    pub(crate) system: SystemAttributes,
     /// Only if there is none yet.
     pub(crate) only_new: bool,
 }
@@ -21,9 +24,14 @@ pub(crate) struct NewFile {
 pub(super) type Headers = Vec<(String, String)>;
 
 impl NewFile {
-    /// On which condition.
-    pub(super) fn condition(&self) -> Headers {
-        if self.only_new { vec![("if-none-match".to_owned(), "*".to_owned())] } else { Vec::new() }
+    /// Headers that a PUT and the beginning of a resumable upload have alike.
+    pub(super) fn common_headers(&self) -> Headers {
+        let headers = [
+            ("if-none-match", self.only_new.then(|| "*".to_owned())),
+            ("x-storage-class", self.system.storage_class.clone()),
+            ("x-redirect-location", self.system.redirect.clone()),
+        ];
+        headers.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect()
     }
 
     /// Headers of a PUT.
@@ -65,7 +73,7 @@ impl NewFile {
 
     /// Nothing that belongs to a file is left out in silence.
     fn untold(&self, what: &str) -> Failure {
-        let message = format!("its {what} cannot be sent through the HTTP API with a file of this size");
+        let message = format!("its {what} cannot be sent through the HTTP API");
         Failure::new(Exit::Unsupported, message)
             .advise("copy it over S3, for example with aws s3 cp (cairn s3-config aws)")
     }
@@ -76,7 +84,12 @@ mod tests {
     use super::*;
 
     fn new_file(attributes: Attributes) -> NewFile {
-        NewFile { path: FilePath::new("abc", "k").unwrap(), attributes, only_new: false }
+        NewFile {
+            path: FilePath::new("abc", "k").unwrap(),
+            attributes,
+            system: SystemAttributes::default(),
+            only_new: false,
+        }
     }
 
     #[test]

@@ -7,19 +7,27 @@ use super::representation::COMMIT;
 use crate::bucket_log::OtherObject;
 use crate::context::content_length;
 use crate::limits::{CHANGES_JSON_MAX_BYTES, JSON_MAX_BYTES};
+use crate::made_private::MadePrivate;
 use crate::shares::Sharer;
 use crate::upload::IncomingBody;
 use axum::response::Response;
+use cairn_client::{Error, ErrorKind};
 use cairn_common::bucket::Tags;
 use cairn_common::file::{Condition, ETagCondition};
+use cairn_common::limits::{CHANGES_MAX, FILE_TAGS_MAX};
 use cairn_common::name::{BucketName, FilePath, Key};
+use cairn_common::policy::Action;
+use cairn_common::wire::bounded::up_to_one_over;
 use cairn_common::wire::command::BatchItem;
+use cairn_common::wire::master::MasterError;
 use http::{HeaderValue, StatusCode};
-use serde::{Deserialize, Serialize};
+use serde::de::{MapAccess, Visitor};
+use serde::{Deserialize, Deserializer, Serialize};
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct CommitDocument {
+    #[serde(deserialize_with = "up_to_one_over::<_, _, CHANGES_MAX>")]
     changes: Vec<ChangeDocument>,
 }
 
@@ -66,6 +74,7 @@ struct Delete {
 #[serde(deny_unknown_fields)]
 struct Labels {
     key: Key,
+    #[serde(deserialize_with = "few_tags")]
     tags: Tags,
 }
 
@@ -81,6 +90,34 @@ struct CommittedDocument {
     /// A number beyond what JSON's readers keep exact.
     commit: String,
     time: String,
+    /// Keys whose file was renamed or restored without its ACL.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    made_private: Vec<Key>,
+}
+
+/// Keeps one tag more than a file may have, so that the masters refuse them and the excess is never held.
+fn few_tags<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Tags, D::Error> {
+    struct FewTags;
+
+    impl<'de> Visitor<'de> for FewTags {
+        type Value = Tags;
+
+        fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+            f.write_str("a map")
+        }
+
+        fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<Tags, A::Error> {
+            let mut tags = Tags::new();
+            while let Some((name, value)) = entries.next_entry()? {
+                if tags.len() <= FILE_TAGS_MAX as usize {
+                    tags.insert(name, value);
+                }
+            }
+            Ok(tags)
+        }
+    }
+
+    deserializer.deserialize_map(FewTags)
 }
 
 impl ChangeDocument {
@@ -117,6 +154,9 @@ fn on(tag: Option<String>, none: Option<Star>) -> Condition {
 pub(crate) async fn commit(call: Call, body: IncomingBody, bucket: BucketName) -> Outcome<Response> {
     // Long documents are read a few at a time.
     let is_short = content_length(&call.headers).is_some_and(|length| length <= JSON_MAX_BYTES as u64);
+    if !is_short {
+        may_change_something(&call, &bucket).await?;
+    }
     let sharer = Sharer::Key(call.identity.access().unwrap_or_default().to_owned());
     let _place = if is_short { None } else { Some(call.features.uploads.long_documents.acquire(sharer).await) };
     let missing =
@@ -128,14 +168,27 @@ pub(crate) async fn commit(call: Call, body: IncomingBody, bucket: BucketName) -
     for path in changes.iter().flat_map(|change| looked_at(&bucket, change)) {
         call.features.old_stores.settle(&path).await?;
     }
-    let (stamp, _) = call.client.apply_batch(&bucket, changes).await?;
+    let made_private = MadePrivate::default();
+    let (stamp, _) = made_private.noting(&call.client).apply_batch(&bucket, changes).await?;
     if let Some((notes, changed)) = noted {
         notes.add(changed);
     }
-    let mut response =
-        json::answer(StatusCode::OK, &CommittedDocument { commit: stamp.to_string(), time: json::time(stamp) });
+    let committed =
+        CommittedDocument { commit: stamp.to_string(), time: json::time(stamp), made_private: made_private.keys() };
+    let mut response = json::answer(StatusCode::OK, &committed);
     response.headers_mut().insert(COMMIT, HeaderValue::from(stamp.0));
     Ok(response)
+}
+
+/// Refuses a caller who could make no change at all in the bucket.
+async fn may_change_something(call: &Call, bucket: &BucketName) -> Result<(), Error> {
+    for action in [Action::PutObject, Action::DeleteObject, Action::PutObjectTagging] {
+        match call.features.context.authorize(&call.identity, action, (bucket, None)).await {
+            Err(problem) if problem.kind() == ErrorKind::Denied => {}
+            outcome => return outcome.map(drop),
+        }
+    }
+    Err(MasterError::Denied.into())
 }
 
 /// The files that a change is made of, or whose state it depends on.

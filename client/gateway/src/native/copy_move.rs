@@ -9,8 +9,9 @@ use super::snapshots::moment;
 use crate::bucket_log::OtherObject;
 use crate::conditions::ConditionHeaders;
 use crate::copy::{CopyOutcome, ObjectCopy};
+use crate::made_private::MadePrivate;
 use crate::upload::IncomingBody;
-use axum::response::Response;
+use axum::response::{IntoResponse as _, Response};
 use cairn_common::file::{Condition, ETagCondition};
 use cairn_common::name::FilePath;
 use cairn_common::policy::Action;
@@ -54,7 +55,7 @@ pub(crate) async fn copy(call: Call, body: IncomingBody, to: FilePath) -> Outcom
     let version = moment(&call, &from.bucket).await?.map_or(VersionSelector::Current, VersionSelector::AsOf);
     let copy = ObjectCopy { version, from_condition, condition, ..ObjectCopy::new(from, to) };
     let CopyOutcome { committed, .. } = copy.run(&call.features.keyring, &call.client).await?;
-    Ok(made(&copy.to, &committed, None))
+    Ok((copy.made_private.headers(), made(&copy.to, &committed, None)).into_response())
 }
 
 /// Moves a file within its bucket, in one step.
@@ -65,6 +66,7 @@ pub(crate) async fn rename(call: Call, body: IncomingBody, to: FilePath) -> Outc
         let detail = "A move is one step within a bucket. Between buckets, copy the file and then delete it.";
         return Err(bad_request(detail));
     }
-    let committed = call.client.rename(&from, from_condition, &to.key, condition).await?;
-    Ok(made(&to, &committed, None))
+    let made_private = MadePrivate::default();
+    let committed = made_private.noting(&call.client).rename(&from, from_condition, &to.key, condition).await?;
+    Ok((made_private.headers(), made(&to, &committed, None)).into_response())
 }

@@ -19,6 +19,7 @@ use cairn_common::error::ErrorKind;
 use cairn_common::file::{Checksum, Condition, ConditionOutcome, ETagCondition, FileInfo};
 use cairn_common::limits::FILE_MAX_BYTES;
 use cairn_common::name::FilePath;
+use cairn_common::system_attributes::ObjectInfo;
 use cairn_common::version::VersionId;
 use cairn_common::wire::command::{Committed, DeleteOutcome};
 use cairn_common::wire::master::{GetRange, MasterError, ReadOutcome};
@@ -33,6 +34,7 @@ pub(crate) async fn put(call: Call, body: IncomingBody, path: FilePath) -> Outco
         return Err(bad_request("A file is stored whole: PUT takes no Content-Range."));
     }
     let mut attributes = representation::attributes(&call.headers)?;
+    let system = representation::system_attributes(&call.headers)?;
     let mut expected = representation::expected(&call.headers)?;
     if digest::wants_repr(&call.headers) {
         expected.checksums.entry(Algorithm::Sha256).or_insert(ExpectedChecksum::Unstated);
@@ -69,7 +71,8 @@ pub(crate) async fn put(call: Call, body: IncomingBody, path: FilePath) -> Outco
         sealer: sealing.map(|sealing| sealing.sealer()),
         ..PutOptions::default()
     };
-    let committed = call.client.put(&path, UploadBody::plain(body), options).await;
+    let with_system = (!system.is_empty()).then(|| Box::new(call.client.with_system_attributes(system)));
+    let committed = with_system.as_deref().unwrap_or(&call.client).put(&path, UploadBody::plain(body), options).await;
     let committed = committed.inspect_err(|problem| {
         must_encrypt(&call.features.keyring, &path, problem);
     })?;
@@ -135,7 +138,7 @@ pub(crate) async fn get(call: Call, path: FilePath) -> Outcome<Response> {
         OpenOutcome::NotModified(info) => return Ok(not_modified(&info)),
     };
     let (start, end) = reader.range();
-    let mut response = representation::of_version(reader.info()).into_response();
+    let mut response = representation::of_object(reader.object()).into_response();
     show_range(&mut response, range != GetRange::All, (start, end), reader.info().length);
     let first = reader.try_next().await?;
     let whole = digest::Whole { all: end - start == reader.info().length, bytes: end - start, first: first.as_ref() };
@@ -148,14 +151,15 @@ pub(crate) async fn get(call: Call, path: FilePath) -> Outcome<Response> {
 /// As `get`, without the bytes.
 pub(crate) async fn head(call: Call, path: FilePath) -> Outcome<Response> {
     let condition = ConditionHeaders::HTTP.of_read(&call.headers)?;
-    let info = match call.client.stat_version(&path, version(&call)?, condition).await? {
+    let info = match call.client.describe(&path, version(&call)?, condition).await? {
         ReadOutcome::Here(info) => info,
         ReadOutcome::NotModified(info) => return Ok(not_modified(&info)),
     };
-    let mut response = representation::of_version(&info).into_response();
-    response.headers_mut().extend(damage(&info));
+    let (damage, length) = (damage(&info), info.length);
+    let mut response = representation::of_object(info).into_response();
+    response.headers_mut().extend(damage);
     // Ranges are defined for GET alone (RFC 9110, 14.2).
-    show_range(&mut response, false, (0, info.length), info.length);
+    show_range(&mut response, false, (0, length), length);
     Ok(response)
 }
 
@@ -215,7 +219,10 @@ fn show_range(response: &mut Response, partial: bool, (start, end): (u64, u64), 
 }
 
 fn not_modified(info: &FileInfo) -> Response {
-    let mut headers = representation::of_version(info);
+    let mut headers = representation::of_object(ObjectInfo::new(info.clone(), None));
+    // They may stem from metadata: only a whole answer has the system attributes apart.
+    headers.remove(representation::STORAGE_CLASS);
+    headers.remove(representation::REDIRECT);
     headers.remove(header::CONTENT_TYPE);
     (StatusCode::NOT_MODIFIED, headers).into_response()
 }

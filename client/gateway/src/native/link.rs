@@ -8,6 +8,7 @@
 use super::Call;
 use super::json;
 use super::problem::{Outcome, bad_request, unauthorized};
+use super::representation::{REDIRECT, STORAGE_CLASS};
 use super::resource::{self, Query, Resource, location};
 use crate::context::GatewayContext;
 use crate::credentials::{AccessKey, CredentialError};
@@ -95,6 +96,9 @@ impl Link {
         }
         if headers.keys().any(|name| name.as_str().starts_with("x-meta-")) {
             return Err(bad_request("By a link no metadata is stored: leave the X-Meta- headers away."));
+        }
+        if headers.contains_key(STORAGE_CLASS) || headers.contains_key(REDIRECT) {
+            return Err(bad_request("By a link no storage class and no redirect is stored: leave their headers away."));
         }
         Ok(self.most)
     }

@@ -9,6 +9,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use cairn_common::file::{Attributes, Checksum, FileInfo};
 use cairn_common::policy::Acl;
+use cairn_common::system_attributes::{ObjectInfo, SystemAttributes};
 use cairn_common::version::{Lock, VersionId};
 use cairn_common::wire::command::Committed;
 use http::{HeaderMap, HeaderName, HeaderValue, header};
@@ -21,16 +22,27 @@ pub(crate) const CONTENT_DIGEST: HeaderName = HeaderName::from_static("content-d
 pub(crate) const COMMIT: HeaderName = HeaderName::from_static("x-commit");
 const VERSION: HeaderName = HeaderName::from_static("x-version");
 const REPLICAS: HeaderName = HeaderName::from_static("x-replicas-durable");
+pub(crate) const STORAGE_CLASS: HeaderName = HeaderName::from_static("x-storage-class");
+pub(crate) const REDIRECT: HeaderName = HeaderName::from_static("x-redirect-location");
+
+/// The value of a header that may come once.
+fn text_of(headers: &HeaderMap, name: HeaderName) -> Outcome<Option<String>> {
+    let mut values = headers.get_all(&name).iter();
+    let Some(value) = values.next() else { return Ok(None) };
+    let text = std::str::from_utf8(value.as_bytes()).ok().filter(|_| values.next().is_none());
+    let text = text.ok_or_else(|| bad_request(format!("{name} must come once, in UTF-8.")))?;
+    Ok((!text.is_empty()).then(|| text.to_owned()))
+}
+
+/// The storage class and the redirect that a PUT, or the beginning of an upload, gives its file.
+pub(crate) fn system_attributes(headers: &HeaderMap) -> Outcome<SystemAttributes> {
+    SystemAttributes::requested(text_of(headers, STORAGE_CLASS)?, text_of(headers, REDIRECT)?)
+        .map_err(|problem| bad_request(format!("X-Storage-Class or X-Redirect-Location is wrong: {problem}.")))
+}
 
 /// What a PUT stores with its file.
 pub(crate) fn attributes(headers: &HeaderMap) -> Outcome<Attributes> {
-    let text = |name: HeaderName| -> Outcome<Option<String>> {
-        let mut values = headers.get_all(&name).iter();
-        let Some(value) = values.next() else { return Ok(None) };
-        let text = std::str::from_utf8(value.as_bytes()).ok().filter(|_| values.next().is_none());
-        let text = text.ok_or_else(|| bad_request(format!("{name} must come once, in UTF-8.")))?;
-        Ok((!text.is_empty()).then(|| text.to_owned()))
-    };
+    let text = |name| text_of(headers, name);
     let mut user = BTreeMap::new();
     for (name, value) in headers {
         let Some(short) = name.as_str().strip_prefix(META) else { continue };
@@ -89,8 +101,21 @@ pub(crate) fn expected(headers: &HeaderMap) -> Outcome<ExpectedDigests> {
     Ok(expected)
 }
 
-/// Headers that show a version: of GET, HEAD and 304.
-pub(crate) fn of_version(info: &FileInfo) -> HeaderMap {
+/// Headers that show a version: of GET and HEAD.
+pub(crate) fn of_object(ObjectInfo { mut file, mut system }: ObjectInfo) -> HeaderMap {
+    // Being able to read a file does not allow seeing who else can.
+    system.set_acl(Acl::private());
+    // Programs written for 0.2.0 look for the others among the metadata.
+    system.put_released(&mut file.attributes);
+    let mut headers = of_version(&file);
+    for (name, value) in [(STORAGE_CLASS, system.storage_class), (REDIRECT, system.redirect)] {
+        headers
+            .extend(value.and_then(|value| HeaderValue::from_bytes(value.as_bytes()).ok()).map(|value| (name, value)));
+    }
+    headers
+}
+
+fn of_version(info: &FileInfo) -> HeaderMap {
     let attributes = &info.attributes;
     let mut headers = reading::stored_headers(info, "application/octet-stream");
     let mut put = |name: HeaderName, value: Option<HeaderValue>| {
@@ -104,9 +129,7 @@ pub(crate) fn of_version(info: &FileInfo) -> HeaderMap {
     // What users store must not act as a page of this origin, where they sign in.
     put(header::X_CONTENT_TYPE_OPTIONS, Some(HeaderValue::from_static("nosniff")));
     put(header::CONTENT_SECURITY_POLICY, Some(HeaderValue::from_static("sandbox; default-src 'none'")));
-    // Being able to read a file does not allow seeing who else can.
-    let is_shown = |(name, value): &(&String, &String)| *name != Acl::KEY || value.parse::<Acl>().is_err();
-    for (name, value) in attributes.user.iter().filter(is_shown) {
+    for (name, value) in &attributes.user {
         let name = HeaderName::from_bytes(format!("{META}{name}").as_bytes());
         if let (Ok(name), Ok(value)) = (name, HeaderValue::from_bytes(value.as_bytes())) {
             put(name, Some(value));

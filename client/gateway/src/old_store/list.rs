@@ -6,7 +6,6 @@
 use super::{OldBucket, OldStoreError, OldStores, is_newer};
 use crate::context::{GatewayContext, RequestIdentity};
 use crate::import::StoredVersion;
-use crate::kept;
 use crate::limits::OLD_STORE_PAGES_MAX;
 use crate::s3_client::{Element, S3Failure, parse_etag};
 use cairn_client::Client;
@@ -16,6 +15,7 @@ use cairn_common::ids::Stamp;
 use cairn_common::limits::LIST_MAX_KEYS;
 use cairn_common::manifest::Root;
 use cairn_common::name::Key;
+use cairn_common::system_attributes::storage_class;
 use cairn_common::wire::master::{EntryDetails, FilesPage, ListAfter, ListRequest, ListedFile};
 use std::cmp::Ordering;
 
@@ -194,7 +194,7 @@ pub(crate) async fn list(
 /// Of the objects of a page, those that have a storage class of their own.
 fn classes(page: &Element) -> Vec<EntryDetails> {
     let of = |object: &Element| {
-        let class = object.text_of("StorageClass").filter(|class| kept::is_kept(kept::CLASS, class))?;
+        let class = object.text_of("StorageClass").and_then(storage_class)?;
         let key = Key::new(page.listed_name(object.text_of("Key")?)).ok()?;
         Some(EntryDetails {
             key,

@@ -19,6 +19,7 @@ use cairn_client::Error;
 use cairn_common::error::ErrorKind;
 use cairn_common::file::{Attributes, Condition, FileInfo};
 use cairn_common::name::{BucketName, FilePath};
+use cairn_common::system_attributes::SystemAttributes;
 use cairn_common::wire::command::Origin;
 use cairn_common::wire::master::{MasterError, Subject};
 use fetch::Running;
@@ -45,7 +46,7 @@ pub(crate) enum OldStoreError {
 }
 
 /// The attributes that a PUT with these headers would store. The S3 API, a layer above, knows them.
-pub(crate) type AttributeReader = fn(&HeaderMap) -> Attributes;
+pub(crate) type AttributeReader = fn(&HeaderMap) -> (Attributes, SystemAttributes);
 
 /// What is known of old stores.
 pub(crate) struct OldStores {

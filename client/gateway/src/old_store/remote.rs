@@ -12,6 +12,7 @@ use cairn_common::ids::Stamp;
 use cairn_common::name::FilePath;
 use cairn_common::old_store::OldStore;
 use cairn_common::seam::BodyStream;
+use cairn_common::system_attributes::ObjectInfo;
 use futures::StreamExt as _;
 use http::{HeaderMap, HeaderName, HeaderValue, header};
 use std::sync::Arc;
@@ -35,7 +36,7 @@ pub(crate) struct OldObject {
     pub(super) old: Arc<OldBucket>,
     pub(super) path: FilePath,
     /// What is known of it. Its native tag is not.
-    pub(crate) info: FileInfo,
+    pub(crate) info: ObjectInfo,
     /// Its tag as the old store writes it, without quotes.
     pub(super) etag: String,
 }
@@ -123,9 +124,9 @@ impl OldBucket {
         let length = length_of(answer).map_err(|failure| self.away(&failure))?;
         let headers = kept(answer, now_ms);
         let tags = if is_tagged(answer) { self.xml(key, &[("tagging", "")]).await?.tags() } else { Tags::default() };
-        let mut attributes = attributes_of(&as_map(&headers));
+        let (mut attributes, system) = attributes_of(&as_map(&headers));
         attributes.tags = tags;
-        let info = FileInfo {
+        let file = FileInfo {
             stamp: Stamp::from_ms(modified_ms),
             version: None,
             length,
@@ -133,7 +134,7 @@ impl OldBucket {
             attributes,
             damaged: false,
         };
-        Ok(Some(OldObject { old: Arc::clone(self), path: path.clone(), info, etag }))
+        Ok(Some(OldObject { old: Arc::clone(self), path: path.clone(), info: ObjectInfo { file, system }, etag }))
     }
 }
 

@@ -9,11 +9,13 @@ use super::dto;
 use super::error::{self, denied, error};
 use super::service::{Answer, Caller};
 use crate::ownership::{Ownerships, owner_id};
-use cairn_common::file::Condition;
 use cairn_common::ids::TenantId;
 use cairn_common::limits::ACL_GRANTS_MAX;
 use cairn_common::name::BucketName;
-use cairn_common::policy::{Acl, AclGrant, AclPermission, Action, Grantee, ObjectOwnership};
+use cairn_common::policy::{
+    Acl, AclGrant, AclPermission, Action, CANNED_ACL_HEADER, CannedAcl, GRANT_HEADERS, GROUP_URIS, Grantee,
+    ObjectOwnership,
+};
 use cairn_common::wire::command::AclChange;
 use cairn_common::wire::master::{BucketAccess, MasterError};
 use http::HeaderMap;
@@ -23,50 +25,12 @@ use s3s::dto::{
 };
 use s3s::{S3Error, S3ErrorCode, S3Response, S3Result};
 
-/// The header with a canned list.
-const CANNED: &str = "x-amz-acl";
-/// Headers that give a permission to those that they name.
-const GRANTS: [(&str, AclPermission); 5] = [
-    ("x-amz-grant-read", AclPermission::Read),
-    ("x-amz-grant-write", AclPermission::Write),
-    ("x-amz-grant-read-acp", AclPermission::ReadAcp),
-    ("x-amz-grant-write-acp", AclPermission::WriteAcp),
-    ("x-amz-grant-full-control", AclPermission::FullControl),
-];
 const PERMISSIONS: [(&str, AclPermission); 5] = [
     (Permission::READ, AclPermission::Read),
     (Permission::WRITE, AclPermission::Write),
     (Permission::READ_ACP, AclPermission::ReadAcp),
     (Permission::WRITE_ACP, AclPermission::WriteAcp),
     (Permission::FULL_CONTROL, AclPermission::FullControl),
-];
-/// Groups of S3, by their names.
-const GROUPS: [(&str, Grantee); 3] = [
-    ("http://acs.amazonaws.com/groups/global/AllUsers", Grantee::Everybody),
-    ("http://acs.amazonaws.com/groups/global/AuthenticatedUsers", Grantee::Authenticated),
-    ("http://acs.amazonaws.com/groups/s3/LogDelivery", Grantee::LogDelivery),
-];
-
-/// Lists that have a name.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum CannedAcl {
-    Private,
-    PublicRead,
-    PublicReadWrite,
-    AuthenticatedRead,
-    BucketOwnerRead,
-    BucketOwnerFullControl,
-    LogDeliveryWrite,
-}
-
-const CANNED_NAMES: [(&str, CannedAcl); 7] = [
-    ("private", CannedAcl::Private),
-    ("public-read", CannedAcl::PublicRead),
-    ("public-read-write", CannedAcl::PublicReadWrite),
-    ("authenticated-read", CannedAcl::AuthenticatedRead),
-    ("bucket-owner-read", CannedAcl::BucketOwnerRead),
-    ("bucket-owner-full-control", CannedAcl::BucketOwnerFullControl),
-    ("log-delivery-write", CannedAcl::LogDeliveryWrite),
 ];
 
 /// What the headers of a request say of access control lists.
@@ -77,29 +41,11 @@ enum RequestedAcl {
     Grants(Vec<AclGrant>),
 }
 
-impl CannedAcl {
-    /// `bucket_owner`: who owns the bucket of the object that it is for.
-    fn grants(self, bucket_owner: TenantId) -> Vec<AclGrant> {
-        use AclPermission::{FullControl, Read, ReadAcp, Write};
-        let owner = Grantee::Tenant(bucket_owner);
-        let more: &[(Grantee, AclPermission)] = match self {
-            CannedAcl::Private => &[],
-            CannedAcl::PublicRead => &[(Grantee::Everybody, Read)],
-            CannedAcl::PublicReadWrite => &[(Grantee::Everybody, Read), (Grantee::Everybody, Write)],
-            CannedAcl::AuthenticatedRead => &[(Grantee::Authenticated, Read)],
-            CannedAcl::BucketOwnerRead => &[(owner, Read)],
-            CannedAcl::BucketOwnerFullControl => &[(owner, FullControl)],
-            CannedAcl::LogDeliveryWrite => &[(Grantee::LogDelivery, Write), (Grantee::LogDelivery, ReadAcp)],
-        };
-        Acl::new([(Grantee::Owner, FullControl)].into_iter().chain(more.iter().copied())).grants
-    }
-}
-
 impl RequestedAcl {
     fn of(headers: &HeaderMap) -> S3Result<RequestedAcl> {
         let mut grants = Vec::new();
         let mut is_granted = false;
-        for (name, permission) in GRANTS {
+        for (name, permission) in GRANT_HEADERS {
             for value in headers.get_all(name).iter().filter(|value| !value.is_empty()) {
                 is_granted = true;
                 let grantees = value.to_str().map_err(|_| invalid_grant(name))?;
@@ -120,16 +66,15 @@ impl RequestedAcl {
             let message = format!("An access control list has at most {ACL_GRANTS_MAX} grants");
             return Err(error(S3ErrorCode::InvalidArgument, message));
         }
-        let canned = headers.get(CANNED).filter(|acl| !acl.is_empty());
+        let canned = headers.get(CANNED_ACL_HEADER).filter(|acl| !acl.is_empty());
         match canned {
             Some(_) if is_granted => {
                 let message = "Specifying both Canned ACLs and Header Grants is not allowed";
                 Err(error(S3ErrorCode::InvalidRequest, message))
             }
             Some(acl) => {
-                let known = CANNED_NAMES.iter().find(|(name, _)| name.as_bytes() == acl.as_bytes());
                 let unknown = || error(S3ErrorCode::InvalidArgument, "There is no such canned ACL");
-                known.map(|(_, canned)| RequestedAcl::Canned(*canned)).ok_or_else(unknown)
+                CannedAcl::named(acl.as_bytes()).map(RequestedAcl::Canned).ok_or_else(unknown)
             }
             None if is_granted => Ok(RequestedAcl::Grants(grants)),
             None => Ok(RequestedAcl::Nothing),
@@ -155,7 +100,7 @@ impl RequestedAcl {
 }
 
 /// The access control list that an object gets which is about to be stored, refused where its bucket has none. `writer`: whose key the request was
-/// signed with; `None`: anonymous.
+/// signed with; `None`: anonymous. The masters decide again, and exactly; those of 0.2.0 take the owner from here.
 pub(crate) async fn of_new(
     ownerships: &Ownerships,
     headers: &HeaderMap,
@@ -197,7 +142,7 @@ pub(crate) async fn get_object(caller: &Caller, input: GetObjectAclInput) -> Ans
     let path = dto::path(&input.bucket, &input.key)?;
     let info = caller.stat_version(&path, dto::version(input.version_id.as_deref())?).await?;
     let access = access_now(caller, &path.bucket).await?;
-    let acl = Acl::of(&info.attributes).filter(|_| access.has_acls()).unwrap_or_else(Acl::private);
+    let acl = info.system.acl().filter(|_| access.has_acls()).unwrap_or_else(Acl::private);
     let owner = acl.owner.unwrap_or(access.tenant);
     let (grants, owner) = (Some(shown(&acl, owner)), Some(dto::owner(owner)));
     Ok(S3Response::new(GetObjectAclOutput { grants, owner, ..GetObjectAclOutput::default() }))
@@ -223,8 +168,8 @@ pub(crate) async fn put_object(caller: &Caller, input: PutObjectAclInput) -> Ans
     let path = dto::path(&input.bucket, &input.key)?;
     let version = dto::version(input.version_id.as_deref())?;
     let access = access_now(caller, &path.bucket).await?;
-    let owner = match caller.client.stat_version(&path, version, Condition::default()).await {
-        Ok(found) => Acl::of(&found.into_info().attributes).filter(|_| access.has_acls()).and_then(|acl| acl.owner),
+    let owner = match caller.client.object(&path, version).await {
+        Ok(found) => found.system.owner.filter(|_| access.has_acls()),
         // It may change the list and not read the object.
         Err(cairn_client::Error::Master(MasterError::Denied)) => None,
         Err(problem) => return Err(error::operation(problem)),
@@ -296,7 +241,7 @@ fn named(id: Option<&str>, uri: Option<&str>, email: Option<&str>) -> S3Result<G
         return Err(error(S3ErrorCode::UnresolvableGrantByEmailAddress, message));
     }
     if let Some(uri) = uri {
-        let group = GROUPS.iter().find(|(name, _)| *name == uri).map(|(_, group)| *group);
+        let group = GROUP_URIS.iter().find(|(name, _)| *name == uri).map(|(_, group)| *group);
         return group.ok_or_else(|| error(S3ErrorCode::InvalidArgument, "Invalid group uri"));
     }
     let tenant = id.map(dto::tenant_of).filter(|tenant| id == Some(owner_id(*tenant).as_str()));
@@ -343,7 +288,7 @@ fn shown(acl: &Acl, owner: TenantId) -> Vec<s3::Grant> {
             Grantee::Tenant(tenant) => Some(tenant),
             _ => None,
         };
-        let group = GROUPS.iter().find(|(_, group)| *group == grant.grantee);
+        let group = GROUP_URIS.iter().find(|(_, group)| *group == grant.grantee);
         let person = tenant.map(dto::owner).unwrap_or_default();
         let grantee = s3::Grantee {
             display_name: person.display_name,
@@ -358,7 +303,7 @@ fn shown(acl: &Acl, owner: TenantId) -> Vec<s3::Grant> {
     };
     // Groups come first, as in Ceph: programs that look for the public grant look at the beginning.
     let (groups, accounts): (Vec<_>, Vec<_>) =
-        acl.grants.iter().partition(|grant| GROUPS.iter().any(|(_, group)| *group == grant.grantee));
+        acl.grants.iter().partition(|grant| GROUP_URIS.iter().any(|(_, group)| *group == grant.grantee));
     groups.into_iter().chain(accounts).map(grant).collect()
 }
 
@@ -398,7 +343,7 @@ mod tests {
 
     #[test]
     fn a_list_is_shown_as_it_was_given() {
-        let everybody = GROUPS[0].0;
+        let everybody = GROUP_URIS[0].0;
         let eight = owner_id(TenantId(8));
         let value = format!("uri=\"{everybody}\", id=\"{eight}\"");
         let RequestedAcl::Grants(grants) = RequestedAcl::of(&headers("x-amz-grant-read", &value)).unwrap() else {

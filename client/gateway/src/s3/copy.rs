@@ -12,11 +12,9 @@ use super::unsupported;
 use crate::checksum::Algorithm;
 use crate::conditions::ConditionHeaders;
 use crate::copy::{CopyError, CopyOutcome, ObjectCopy};
-use crate::kept::REDIRECT;
 use crate::sse::EncryptionRequest;
 use cairn_common::bucket::Tags;
 use cairn_common::file::Attributes;
-use cairn_common::policy::Acl;
 use http::HeaderMap;
 use s3s::dto::{CopyObjectInput, CopyObjectOutput, CopyObjectResult, MetadataDirective, TaggingDirective};
 use s3s::{S3Error, S3ErrorCode, S3Response, S3Result};
@@ -26,16 +24,12 @@ pub(crate) async fn copy_object(caller: &Caller, input: CopyObjectInput) -> Answ
     let to = dto::path(&input.bucket, &input.key)?;
     let (from, version) = dto::source(&input.copy_source)?;
     caller.must_read(&from, version).await?;
-    let ((wish, acl), source_key) = (unsupported::wishes(caller, &to).await?, encryption::source_key(caller)?);
+    let ((wish, system), source_key) = (unsupported::wishes(caller, &to).await?, encryption::source_key(caller)?);
     let attributes = replaced(&input, &caller.headers)?;
     let tags = replaced_tags(&input, &caller.headers)?;
     let lock = lock::of_headers(&caller.headers)?;
-    let mut kept = unsupported::kept(&caller.headers)?;
-    if acl != Acl::private() {
-        kept.insert(Acl::KEY.to_owned(), acl.to_string());
-    }
     let same = attributes.is_none() && tags.is_none() && matches!(wish, EncryptionRequest::BucketDefault);
-    let same = same && !kept.contains_key(REDIRECT);
+    let same = same && system.redirect.is_none();
     if from == to && version.is_none() && same && input.storage_class.is_none() {
         let message = "This copy request is illegal because it is trying to copy an object to itself without changing the \
                        object's metadata, storage class, website redirect location or encryption attributes";
@@ -48,7 +42,7 @@ pub(crate) async fn copy_object(caller: &Caller, input: CopyObjectInput) -> Answ
         from_condition: ConditionHeaders::COPY_SOURCE.of_read(&caller.headers).map_err(error::tags)?,
         condition: ConditionHeaders::S3.of_write(&caller.headers).map_err(error::tags)?,
         attributes,
-        kept: Some(kept),
+        system: Some(system),
         tags,
         algorithm,
         wish,

@@ -3,11 +3,11 @@
 use super::error::{self, denied, error, unsupported};
 use super::{lock, tagging, unsupported};
 use crate::checksum::{Algorithm, encode};
-use crate::kept;
 use crate::ownership::owner_id;
 use cairn_common::file::{Attributes, Checksum, ETags, FileInfo, PartChecksums};
 use cairn_common::ids::{Stamp, TenantId};
 use cairn_common::name::{BucketName, FilePath};
+use cairn_common::system_attributes::{STANDARD_CLASS, SystemAttributes, storage_class};
 use cairn_common::version::VersionId;
 use http::{HeaderMap, header};
 use s3s::dto::{ChecksumType, CopySource, ETag, Metadata, Owner, Timestamp};
@@ -115,7 +115,6 @@ pub(crate) fn attributes(headers: &HeaderMap, metadata: Option<Metadata>) -> S3R
         std::str::from_utf8(value.as_bytes()).ok().filter(|value| !value.is_empty()).map(str::to_owned)
     };
     let lower = |(name, value): (String, String)| (name.to_ascii_lowercase(), value);
-    let kept = unsupported::kept(headers)?;
     Ok(Attributes {
         content_type: text(header::CONTENT_TYPE),
         content_encoding: text(header::CONTENT_ENCODING).and_then(|encoding| without_framing(&encoding)),
@@ -123,7 +122,7 @@ pub(crate) fn attributes(headers: &HeaderMap, metadata: Option<Metadata>) -> S3R
         content_disposition: text(header::CONTENT_DISPOSITION),
         cache_control: text(header::CACHE_CONTROL),
         expires: text(header::EXPIRES),
-        user: metadata.unwrap_or_default().into_iter().map(lower).chain(kept).collect(),
+        user: metadata.unwrap_or_default().into_iter().map(lower).collect(),
         checksums: BTreeMap::new(),
         tags: tagging::of_headers(headers)?,
         lock: lock::of_headers(headers)?,
@@ -132,12 +131,18 @@ pub(crate) fn attributes(headers: &HeaderMap, metadata: Option<Metadata>) -> S3R
 }
 
 /// The same of an object of another store, by the headers that it is answered with. What cannot be kept here is left out.
-pub(crate) fn stored_attributes(headers: &HeaderMap) -> Attributes {
+pub(crate) fn stored_attributes(headers: &HeaderMap) -> (Attributes, SystemAttributes) {
     let metadata = headers.iter().filter_map(|(name, value)| {
         let name = name.as_str().strip_prefix("x-amz-meta-")?;
         Some((name.to_owned(), String::from_utf8_lossy(value.as_bytes()).into_owned()))
     });
-    attributes(headers, Some(metadata.collect())).unwrap_or_default()
+    let system = unsupported::system_attributes(headers).unwrap_or_default();
+    (attributes(headers, Some(metadata.collect())).unwrap_or_default(), system)
+}
+
+/// The name of a storage class in answers.
+pub(crate) fn class(name: Option<&str>) -> &'static str {
+    name.and_then(storage_class).unwrap_or(STANDARD_CLASS)
 }
 
 /// The codings of a representation, without `aws-chunked`, which is one of the transfer.
@@ -149,10 +154,18 @@ fn without_framing(encoding: &str) -> Option<String> {
 
 /// User metadata as `s3s` wants it. A form or the command line can store a name that no header can have: that one is left out.
 pub(crate) fn metadata(attributes: &Attributes) -> Option<Metadata> {
-    let shown = attributes.user.iter().filter(|(name, value)| !kept::is_kept(name, value));
-    let shown = shown.filter(|(name, _)| name.is_empty() || header::HeaderName::from_bytes(name.as_bytes()).is_ok());
+    let shown = attributes.user.iter().filter(|(name, _)| fits_header(name));
     let shown: Metadata = shown.map(|(name, value)| (name.clone(), value.clone())).collect();
     (!shown.is_empty()).then_some(shown)
+}
+
+/// How many entries [`metadata`] leaves out, if any.
+pub(crate) fn missing_metadata(attributes: &Attributes) -> Option<usize> {
+    Some(attributes.user.keys().filter(|name| !fits_header(name)).count()).filter(|count| *count > 0)
+}
+
+fn fits_header(name: &str) -> bool {
+    name.is_empty() || header::HeaderName::from_bytes(name.as_bytes()).is_ok()
 }
 
 /// Checksums as the fields of many answers have them.

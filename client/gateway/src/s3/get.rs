@@ -11,7 +11,6 @@ use super::service::{Answer, Caller};
 use super::tagging;
 use crate::conditions::{self, ConditionHeaders, if_range_holds, quoted};
 use crate::context::damage;
-use crate::kept;
 use crate::limits::OLD_STORE_FIRST_BYTES;
 use crate::old_store::OldObject;
 use crate::reading::{self, http_date};
@@ -21,6 +20,7 @@ use cairn_common::file::{Condition, ConditionOutcome, FileInfo, S3ETag};
 use cairn_common::limits::LIST_MAX_KEYS;
 use cairn_common::name::FilePath;
 use cairn_common::policy::Action;
+use cairn_common::system_attributes::{ObjectInfo, REDIRECT_HEADER, STORAGE_CLASS_HEADER};
 use cairn_common::version::VersionId;
 use cairn_common::wire::master::{FilePartsPage, GetRange, ListVersions, PartsInRange, ReadOutcome, Right};
 use futures::TryStreamExt as _;
@@ -53,7 +53,7 @@ pub(crate) async fn get_object(caller: &Caller, input: GetObjectInput) -> Answer
         OpenOutcome::File(reader) => reader,
         OpenOutcome::NotModified(info) => return Err(asked.not_modified(&info)),
     };
-    let info = reader.info().clone();
+    let info = reader.object();
     encryption::check_signed(caller, &info)?;
     let (start, end) = reader.range();
     let first = reader.try_next().await.map_err(error::get)?;
@@ -195,14 +195,14 @@ impl<'a> ReadRequest<'a> {
     async fn shown(
         &self,
         caller: &Caller,
-        info: &FileInfo,
+        info: &ObjectInfo,
         range: GetRange,
         (start, end): (u64, u64),
         sums: Sums,
     ) -> HeaderMap {
         let mut headers = self.stored(info);
         let mut show = |name: &'static str, value: Option<String>| {
-            let value = value.and_then(|value| HeaderValue::from_str(&value).ok());
+            let value = value.and_then(|value| HeaderValue::from_bytes(value.as_bytes()).ok());
             headers.extend(value.map(|value| (HeaderName::from_static(name), value)));
         };
         show("accept-ranges", Some("bytes".to_owned()));
@@ -215,6 +215,9 @@ impl<'a> ReadRequest<'a> {
         show("x-amz-checksum-sha1", sums.sha1);
         show("x-amz-checksum-sha256", sums.sha256);
         show("x-amz-checksum-type", sums.kind.map(|kind| kind.as_str().to_owned()));
+        show("x-amz-missing-meta", dto::missing_metadata(&info.attributes).map(|count| count.to_string()));
+        show(STORAGE_CLASS_HEADER, info.system.storage_class.clone());
+        show(REDIRECT_HEADER, info.system.redirect.clone());
         show("x-amz-mp-parts-count", parts_count(info, range).map(|count| count.to_string()));
         show("x-amz-tagging-count", tagging::count(&info.attributes.tags).map(|count| count.to_string()));
         if self.version.is_none() {
@@ -287,10 +290,6 @@ fn stored(info: &FileInfo) -> HeaderMap {
     headers.extend(quoted(&info.tags.s3()).map(|tag| (header::ETAG, tag)));
     let version = dto::version_id(info.version).and_then(|version| HeaderValue::from_str(&version).ok());
     headers.extend(version.map(|version| (HeaderName::from_static("x-amz-version-id"), version)));
-    for (name, value) in kept::shown(&info.attributes) {
-        let header = HeaderName::from_bytes(name.as_bytes()).ok().zip(HeaderValue::from_bytes(value.as_bytes()).ok());
-        headers.extend(header);
-    }
     headers
 }
 
@@ -302,7 +301,7 @@ fn not_modified(headers: HeaderMap) -> S3Error {
 }
 
 /// A version, which of its bytes are asked for, where they begin and end, and what is known of their part, without reading them.
-async fn look(caller: &Caller, asked: &ReadRequest<'_>) -> S3Result<(FileInfo, GetRange, (u64, u64), PartsInRange)> {
+async fn look(caller: &Caller, asked: &ReadRequest<'_>) -> S3Result<(ObjectInfo, GetRange, (u64, u64), PartsInRange)> {
     if let Some(OldObject { info, .. }) = old_object(caller, asked, false).await? {
         let (range, bytes) = asked.wanted_of(&info)?;
         return Ok((info, range, bytes, PartsInRange::default()));
@@ -312,13 +311,11 @@ async fn look(caller: &Caller, asked: &ReadRequest<'_>) -> S3Result<(FileInfo, G
     if let GetRange::Part(_) = asked.range {
         let opened = caller.client.get(&asked.path, options).await;
         return match opened.map_err(|problem| unread(problem, asked.range))? {
-            GetOutcome::File(reader) => {
-                Ok((reader.info().clone(), asked.range, reader.range(), reader.parts().clone()))
-            }
+            GetOutcome::File(reader) => Ok((reader.object(), asked.range, reader.range(), reader.parts().clone())),
             GetOutcome::NotModified(info) => Err(asked.not_modified(&info)),
         };
     }
-    let found = caller.client.stat_version(&asked.path, options.version, options.condition).await;
+    let found = caller.client.describe(&asked.path, options.version, options.condition).await;
     match found.map_err(error::operation)? {
         ReadOutcome::Here(info) => {
             let range = if if_range_holds(asked.headers, &info) { asked.range } else { GetRange::All };
@@ -356,10 +353,11 @@ pub(crate) async fn get_object_attributes(
     // `s3s` takes each header for one name; clients put all names into one header.
     let names = || input.object_attributes.iter().flat_map(|names| names.as_str().split(','));
     let wants = |name: &str| names().any(|wanted| wanted.trim() == name);
+    let ObjectInfo { file, system } = caller.stat_version(&path, version).await?;
     let (info, object_parts) = if wants(ObjectAttributes::OBJECT_PARTS) {
         parts(caller, &path, version, input.part_number_marker, input.max_parts).await?
     } else {
-        (caller.stat_version(&path, version).await?, None)
+        (file, None)
     };
     match condition.evaluate(Some(info.facts())) {
         ConditionOutcome::Holds => {}
@@ -378,7 +376,7 @@ pub(crate) async fn get_object_attributes(
         object_parts,
         object_size: if wants(ObjectAttributes::OBJECT_SIZE) { Some(signed(info.length)?) } else { None },
         storage_class: wants(ObjectAttributes::STORAGE_CLASS)
-            .then(|| StorageClass::from(kept::class(&info.attributes).to_owned())),
+            .then(|| StorageClass::from_static(dto::class(system.storage_class.as_deref()))),
         ..GetObjectAttributesOutput::default()
     };
     Ok(S3Response::new(output))

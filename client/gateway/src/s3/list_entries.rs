@@ -4,7 +4,6 @@
 use super::dto;
 use super::list::Encoding;
 use crate::import::origin;
-use crate::kept;
 use cairn_common::file::ETags;
 use cairn_common::ids::{Stamp, TenantId};
 use cairn_common::name::Key;
@@ -80,7 +79,7 @@ impl ListEntries {
     fn content(&mut self, length: u64, tags: &ETags, class: Option<&str>) {
         self.0.extend(["<ETag>\"", &tags.s3(), "\"</ETag><Size>"]);
         write!(self.0, "{length}").expect("a string takes everything");
-        self.0.extend(["</Size><StorageClass>", kept::class_named(class), "</StorageClass>"]);
+        self.0.extend(["</Size><StorageClass>", super::dto::class(class), "</StorageClass>"]);
     }
 
     /// The answer that has them in the document of `output`.

@@ -4,7 +4,6 @@ use super::buckets::{look, set};
 use super::dto;
 use super::error::{self, custom, error};
 use super::service::{Answer, Caller};
-use crate::kept;
 use cairn_common::bucket::BucketChange;
 use cairn_common::version::{DefaultRetention, Lock, LockChange, ObjectLock, Period, Retention, RetentionMode};
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
@@ -163,7 +162,7 @@ pub(crate) async fn legal_hold(caller: &Caller, input: GetObjectLegalHoldInput) 
     let info = caller.stat_version(&path, dto::version(input.version_id.as_deref())?).await?;
     let status = match info.attributes.lock.legal_hold {
         true => ObjectLockLegalHoldStatus::ON,
-        false if kept::of(&info.attributes).contains_key(Lock::HOLD_KEY) => ObjectLockLegalHoldStatus::OFF,
+        false if info.system.hold_lifted => ObjectLockLegalHoldStatus::OFF,
         false => return Err(no_lock()),
     };
     let legal_hold = ObjectLockLegalHold { status: Some(ObjectLockLegalHoldStatus::from_static(status)) };

@@ -30,9 +30,8 @@ pub(crate) async fn put_object(caller: &Caller, input: PutObjectInput) -> Answer
         return rename::rename_object(caller, input).await;
     }
     let path = dto::path(&input.bucket, &input.key)?;
-    let (wish, acl) = unsupported::wishes(caller, &path).await?;
-    let mut attributes = dto::attributes(&caller.headers, input.metadata)?;
-    acl.put(&mut attributes);
+    let (wish, system) = unsupported::wishes(caller, &path).await?;
+    let attributes = dto::attributes(&caller.headers, input.metadata)?;
     attributes.check().map_err(error::attributes)?;
     let condition = ConditionHeaders::S3.of_write(&caller.headers).map_err(error::tags)?;
     let arrival = caller.arrival()?;
@@ -43,8 +42,9 @@ pub(crate) async fn put_object(caller: &Caller, input: PutObjectInput) -> Answer
     let (tags, length) = (attributes.tags.clone(), upload.length);
     let options = PutOptions { attributes, condition, length: Some(length), ..PutOptions::default() };
     let content = (upload.body, upload.inspector);
-    let (committed, headers) =
-        store((&caller.features.keyring, &caller.client), &path, &wish, content, options).await?;
+    let with_system = (!system.is_empty()).then(|| Box::new(caller.client.with_system_attributes(system)));
+    let client = with_system.as_deref().unwrap_or(&caller.client);
+    let (committed, headers) = store((&caller.features.keyring, client), &path, &wish, content, options).await?;
     let sums = Sums::of(&computed.get().cloned().unwrap_or_default());
     let output = with_sums!(PutObjectOutput {
         sums,

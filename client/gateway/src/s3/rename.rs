@@ -8,6 +8,7 @@ use super::error::{self, error};
 use super::service::{Answer, Caller};
 use crate::bucket_log::OtherObject;
 use crate::conditions::ConditionHeaders;
+use crate::made_private::MadePrivate;
 use cairn_common::name::FilePath;
 use percent_encoding::percent_decode;
 use s3s::dto::{PutObjectInput, PutObjectOutput};
@@ -29,6 +30,8 @@ pub(crate) async fn rename_object(caller: &Caller, input: PutObjectInput) -> Ans
     let from_condition = ConditionHeaders::RENAME_SOURCE.of_read(headers).map_err(error::tags)?;
     let condition = ConditionHeaders::S3.of_read(headers).map_err(error::tags)?;
     caller.settle(&from).await?;
-    caller.client.rename(&from, from_condition, &to.key, condition).await.map_err(error::operation)?;
-    Ok(S3Response::new(PutObjectOutput::default()))
+    let made_private = MadePrivate::default();
+    let client = made_private.noting(&caller.client);
+    client.rename(&from, from_condition, &to.key, condition).await.map_err(error::operation)?;
+    Ok(S3Response::with_headers(PutObjectOutput::default(), made_private.headers()))
 }

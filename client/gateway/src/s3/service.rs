@@ -20,12 +20,12 @@ use async_trait::async_trait;
 use cairn_client::Client;
 use cairn_common::bucket::{BucketChange, Tags};
 use cairn_common::cors::CorsRule;
-use cairn_common::file::{Condition, FileInfo};
 use cairn_common::ids::TenantId;
 use cairn_common::lifecycle::LifecycleRule;
 use cairn_common::listen::Peer;
 use cairn_common::name::{BucketName, FilePath};
 use cairn_common::policy::Action;
+use cairn_common::system_attributes::ObjectInfo;
 use cairn_common::version::VersionId;
 use cairn_common::website::Website;
 use cairn_common::wire::master::{FilesPage, ListRequest, ListingDetails, MasterError};
@@ -159,9 +159,8 @@ impl Caller {
     }
 
     /// A version of a file; `None`: the current one.
-    pub(crate) async fn stat_version(&self, path: &FilePath, version: Option<VersionId>) -> S3Result<FileInfo> {
-        let found = self.client.stat_version(path, version, Condition::default()).await;
-        Ok(found.map_err(error::operation)?.into_info())
+    pub(crate) async fn stat_version(&self, path: &FilePath, version: Option<VersionId>) -> S3Result<ObjectInfo> {
+        self.client.object(path, version).await.map_err(error::operation)
     }
 }
 

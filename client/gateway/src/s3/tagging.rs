@@ -55,7 +55,7 @@ pub(crate) async fn object(caller: &Caller, input: GetObjectTaggingInput) -> Ans
     let version = dto::version(input.version_id.as_deref())?;
     let info = caller.stat_version(&dto::path(&input.bucket, &input.key)?, version).await?;
     let version_id = dto::version_id(info.version);
-    Ok(S3Response::new(GetObjectTaggingOutput { tag_set: set(info.attributes.tags), version_id }))
+    Ok(S3Response::new(GetObjectTaggingOutput { tag_set: set(info.file.attributes.tags), version_id }))
 }
 
 /// Gives an object other tags.

@@ -5,19 +5,18 @@ use super::acl;
 use super::encryption;
 use super::error::{custom, denied, error};
 use super::service::Caller;
-use crate::kept;
 use crate::sse::EncryptionRequest;
 use cairn_common::name::FilePath;
-use cairn_common::policy::{Acl, Action};
+use cairn_common::policy::Action;
+use cairn_common::system_attributes::{REDIRECT_HEADER, STORAGE_CLASS_HEADER, SystemAttributes, SystemAttributesError};
 use cairn_common::version::Lock;
 use cairn_common::wire::master::{MasterError, Right};
 use http::{HeaderMap, StatusCode};
 use s3s::{S3ErrorCode, S3Result};
-use std::collections::BTreeMap;
 
-/// The encryption and the ACL that a write requests for its object, if all that it asks for is supported. What is not is reported
+/// The encryption and the system attributes that a write requests for its object, if all that it asks for is supported. What is not is reported
 /// only to a caller who may write: any other is denied, whatever it asks for.
-pub(crate) async fn wishes(caller: &Caller, path: &FilePath) -> S3Result<(EncryptionRequest, Acl)> {
+pub(crate) async fn wishes(caller: &Caller, path: &FilePath) -> S3Result<(EncryptionRequest, SystemAttributes)> {
     let refusal = match asked(caller, path).await {
         Ok(wishes) => return Ok(wishes),
         Err(refusal) => refusal,
@@ -29,34 +28,33 @@ pub(crate) async fn wishes(caller: &Caller, path: &FilePath) -> S3Result<(Encryp
     }
 }
 
-async fn asked(caller: &Caller, path: &FilePath) -> S3Result<(EncryptionRequest, Acl)> {
-    kept(&caller.headers)?;
-    let acl = acl::of_new(&caller.features.ownerships, &caller.headers, caller.signer(), &path.bucket).await?;
-    Ok((encryption::wish(caller)?, acl))
+async fn asked(caller: &Caller, path: &FilePath) -> S3Result<(EncryptionRequest, SystemAttributes)> {
+    let mut system = system_attributes(&caller.headers)?;
+    system.set_acl(acl::of_new(&caller.features.ownerships, &caller.headers, caller.signer(), &path.bucket).await?);
+    Ok((encryption::wish(caller)?, system))
 }
 
-/// The storage class and the redirect that a write gives its object, by their headers.
-pub(crate) fn kept(headers: &HeaderMap) -> S3Result<BTreeMap<String, String>> {
+/// The system attributes that a write gives its object by its headers, but for the ACL.
+pub(crate) fn system_attributes(headers: &HeaderMap) -> S3Result<SystemAttributes> {
     let text = |name: &str| {
         let value = headers.get(name).map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned());
         value.filter(|value| !value.is_empty())
     };
-    let (class, location) = (text(kept::CLASS), text(kept::REDIRECT));
-    if let Some(class) = class.as_deref().filter(|class| !kept::is_class(class)) {
-        let message = match class {
-            "GLACIER" | "DEEP_ARCHIVE" => {
-                "Objects of an archive must be restored before they can be read, and there is no archive here; GLACIER_IR needs none"
-            }
-            _ => "The storage class you specified is not valid",
-        };
-        return Err(error(S3ErrorCode::InvalidStorageClass, message));
-    }
-    if location.as_deref().is_some_and(|location| !kept::is_location(location)) {
-        let message = "The website redirect location must begin with 'http://', 'https://' or '/'";
-        return Err(custom("InvalidRedirectLocation", StatusCode::BAD_REQUEST, message));
-    }
-    let class = class.filter(|class| class != kept::STANDARD);
-    let released = text(Lock::HOLD_KEY).filter(|hold| hold == Lock::HOLD_OFF);
-    let kept = [(kept::CLASS, class), (kept::REDIRECT, location), (Lock::HOLD_KEY, released)];
-    Ok(kept.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect())
+    let refused = |problem| match (problem, text(STORAGE_CLASS_HEADER).as_deref()) {
+        (SystemAttributesError::StorageClass, Some("GLACIER" | "DEEP_ARCHIVE")) => error(
+            S3ErrorCode::InvalidStorageClass,
+            "Objects of an archive must be restored before they can be read, and there is no archive here; GLACIER_IR needs none",
+        ),
+        (SystemAttributesError::StorageClass, _) => {
+            error(S3ErrorCode::InvalidStorageClass, "The storage class you specified is not valid")
+        }
+        _ => {
+            let message =
+                "The website redirect location must begin with 'http://', 'https://' or '/', and has at most 2 KB";
+            custom("InvalidRedirectLocation", StatusCode::BAD_REQUEST, message)
+        }
+    };
+    let mut system = SystemAttributes::requested(text(STORAGE_CLASS_HEADER), text(REDIRECT_HEADER)).map_err(refused)?;
+    system.hold_lifted = text(Lock::HOLD_KEY).is_some_and(|hold| hold == Lock::HOLD_OFF);
+    Ok(system)
 }

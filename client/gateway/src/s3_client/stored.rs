@@ -4,6 +4,7 @@ use super::S3Failure;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use cairn_common::file::S3ETag;
+use cairn_common::system_attributes::{STORAGE_CLASS_HEADER, storage_class};
 use http::HeaderMap;
 use ring::digest::{SHA256, digest};
 use time::OffsetDateTime;
@@ -100,7 +101,7 @@ pub(crate) fn kept(answer: &HeaderMap, now_ms: u64) -> Headers {
         let text = text.unwrap_or_else(|_| value.as_bytes().iter().map(|byte| char::from(*byte)).collect());
         if KEPT_HEADERS.contains(&name) || name.starts_with("x-amz-meta-") || name == "x-amz-object-lock-legal-hold" {
             headers.push((name.to_owned(), text));
-        } else if name == crate::kept::CLASS && crate::kept::is_class(&text) {
+        } else if name == STORAGE_CLASS_HEADER && storage_class(&text).is_some() {
             // Others are tiers of the old store, or archives that the object was restored from.
             headers.push((name.to_owned(), text));
         } else if name == "content-encoding" {

@@ -8,6 +8,7 @@ use cairn_client::{Client, FileReader, GetError, GetOptions, GetOutcome};
 use cairn_common::encryption::{Encryption, StreamSalt};
 use cairn_common::file::{FileInfo, S3ETag};
 use cairn_common::name::FilePath;
+use cairn_common::system_attributes::ObjectInfo;
 use cairn_common::wire::master::PartsInRange;
 use futures::{Stream, StreamExt as _};
 use std::pin::Pin;
@@ -116,6 +117,11 @@ impl DecryptedReader {
     /// The version.
     pub(crate) fn info(&self) -> &FileInfo {
         self.reader.info()
+    }
+
+    /// The same with its system attributes apart.
+    pub(crate) fn object(&self) -> ObjectInfo {
+        self.reader.object()
     }
 
     /// What is known of the parts that are read.

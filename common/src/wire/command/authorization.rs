@@ -1,5 +1,6 @@
 //! The state on which a command's authorization was based.
 
+use super::Ruling;
 use crate::bucket::Tags;
 use crate::ids::Stamp;
 use crate::name::FilePath;
@@ -8,12 +9,14 @@ use serde::{Deserialize, Serialize};
 
 /// The state that a master used to authorize a command. If any of it has changed when the command is
 /// applied, the command is refused with [`Refusal::RulesChanged`](super::Refusal::RulesChanged), and authorized again.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AuthorizationSnapshot {
     /// The last command whose changes were known: of policies, keys and nodes that were changed by a later one nothing was.
     pub at: Stamp,
     /// Tags of files that a policy has conditions on.
     pub tags: Vec<TagsDigest>,
+    /// What was decided about the versions that the command makes.
+    pub ruling: Ruling,
 }
 
 /// A digest of a file's tags. Not the tags themselves: a command may delete a thousand files, each with some KiB of them.

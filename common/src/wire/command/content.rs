@@ -5,9 +5,11 @@ use crate::chunk::{ChunkAddress, Chunking};
 use crate::encryption::StreamSalt;
 use crate::file::{Attributes, Checksum, Condition, S3ETag};
 use crate::ids::{Stamp, TenantId, UploadId};
+use crate::limits::PARTS_MAX;
 use crate::manifest::{Entry, Root};
 use crate::name::{BucketName, FilePath};
 use crate::version::VersionSelector;
+use crate::wire::bounded::up_to_one_over;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -118,6 +120,7 @@ pub struct CompleteMultipart {
     /// Which.
     pub upload: MultipartRef,
     /// Parts of the file in order: number and the ETag that the client was given, without quotes.
+    #[serde(deserialize_with = "up_to_one_over::<_, _, { PARTS_MAX as usize }>")]
     pub parts: Vec<(u32, String)>,
     /// On the version it replaces.
     pub condition: Condition,
@@ -140,8 +143,8 @@ pub struct Grant {
 const MONITORING: &str = "cairn:monitoring";
 
 impl Grant {
-    /// Lets a key see the cluster's status, and read metrics. It is a grant of no right, on a name that no one gives a file: to programs
-    /// that know no other grants than those on files it says nothing, and they can read it.
+    /// Lets a key see the cluster's status, and read metrics. Messages have no other place for that, so there it is a grant of no right, on a
+    /// name that no one gives a file. The masters store it as a field of the key.
     pub fn monitoring() -> Grant {
         Grant { bucket: None, prefix: MONITORING.to_owned(), rights: Rights::default() }
     }

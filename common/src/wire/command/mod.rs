@@ -6,6 +6,7 @@ mod batch;
 mod content;
 mod file_import;
 mod outcome;
+mod ruling;
 mod secret;
 mod take_back;
 
@@ -18,6 +19,7 @@ pub use content::{
 };
 pub use file_import::{FileImport, ImportedChange, Origin};
 pub use outcome::{CommandOutput, CommandResult, Committed, DeleteOutcome, Refusal};
+pub use ruling::{Ruling, SystemDigest};
 pub use secret::{CertificateName, ResealedSecret, SealedClusterKeys, SecretChange, SecretPlace};
 pub use take_back::{TakeBack, TakeBackStep};
 
@@ -28,6 +30,7 @@ use crate::file::{Attributes, Condition};
 use crate::ids::{BootCount, BucketId, Epoch, NodeId, SessionId, Stamp, TenantId, UploadId, VolumeId, WindowId};
 use crate::import::ImportJob;
 use crate::lifecycle::DayLength;
+use crate::limits::CHANGES_MAX;
 use crate::logging::BucketLogging;
 use crate::manifest::Entry;
 use crate::membership::Roles;
@@ -37,6 +40,7 @@ pub use crate::old_names::wire_command::*;
 use crate::old_store::OldStore;
 use crate::version::{LockChange, VersionId};
 use crate::wire::Extensible;
+use crate::wire::bounded::up_to_one_over;
 use crate::wire::bucket_setting::SetSetting;
 use serde::{Deserialize, Serialize};
 
@@ -49,6 +53,7 @@ pub struct Envelope {
     pub command: Command,
     /// What its authorization was based on; `None` for commands from the leader itself. Set by the authorizing master, never
     /// taken from outside.
+    #[serde(with = "ruling")]
     pub judged: Option<AuthorizationSnapshot>,
 }
 
@@ -120,6 +125,7 @@ pub enum Command {
         /// Where.
         bucket: BucketName,
         /// Which, at most 1,000, each with the condition for its removal.
+        #[serde(deserialize_with = "up_to_one_over::<_, _, CHANGES_MAX>")]
         files: Vec<(Key, Condition)>,
     },
     /// Makes a new version of `to` with the bytes of `from`, by reference. Answer: [`CommandOutput::Committed`].
@@ -366,6 +372,7 @@ pub enum Command {
         /// Where.
         bucket: BucketName,
         /// Which, at most 1,000, each with the condition for its removal.
+        #[serde(deserialize_with = "up_to_one_over::<_, _, CHANGES_MAX>")]
         versions: Vec<(Key, VersionId, Condition)>,
         /// Also those that are locked in governance mode.
         bypass: bool,
@@ -475,8 +482,9 @@ pub enum Command {
     AtomicBatch {
         /// Whose files are changed.
         bucket: BucketName,
-        /// What, at most [`CHANGES_MAX`](crate::limits::CHANGES_MAX), in this order. What one of them writes no later one names, so that each
+        /// What, at most [`CHANGES_MAX`], in this order. What one of them writes no later one names, so that each
         /// finds what was there before.
+        #[serde(deserialize_with = "up_to_one_over::<_, _, CHANGES_MAX>")]
         changes: Vec<BatchItem>,
     },
     /// Changes a secret or certificate that masters answer for. Answer: [`CommandOutput::Nothing`].
@@ -503,6 +511,7 @@ pub enum Command {
         /// Where.
         bucket: BucketName,
         /// Which, at most 1,000.
+        #[serde(deserialize_with = "up_to_one_over::<_, _, CHANGES_MAX>")]
         keys: Vec<Key>,
     },
     /// Leader: drops the history of a bucket up to a stamp, to free space. Answer: [`CommandOutput::Nothing`].

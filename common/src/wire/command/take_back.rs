@@ -3,8 +3,10 @@
 use super::{Command, CopyFile};
 use crate::file::Condition;
 use crate::ids::Stamp;
+use crate::limits::CHANGES_MAX;
 use crate::name::{BucketName, FilePath, Key};
 use crate::version::VersionSelector;
+use crate::wire::bounded::up_to_one_over;
 use serde::{Deserialize, Serialize};
 
 /// Files that become what they were at a moment.
@@ -31,6 +33,7 @@ pub enum TakeBackStep {
         /// Where.
         bucket: BucketName,
         /// Which, at most 1,000, each with the condition for its removal.
+        #[serde(deserialize_with = "up_to_one_over::<_, _, CHANGES_MAX>")]
         files: Vec<(Key, Condition)>,
     },
 }

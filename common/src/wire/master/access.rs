@@ -39,6 +39,15 @@ pub struct KeyInfo {
     pub expires: Option<Stamp>,
 }
 
+/// A place in the list of access keys, which is ordered by id.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct KeyCursor {
+    /// The id of the key before it. `None`: in a request the start, in a reply the end.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub after: Option<String>,
+}
+
 /// Identity of a new node.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JoinResponse {

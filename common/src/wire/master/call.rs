@@ -50,7 +50,7 @@ macro_rules! requests {
                 type Reply = $reply;
 
                 fn reply(reply: MasterReply) -> Result<$reply, MasterError> {
-                    match reply {
+                    match reply.into_released() {
                         $pattern => Ok($taken),
                         #[allow(unreachable_patterns, reason = "a dry run can get any reply")]
                         _ => Err(MasterError::wrong_reply()),
@@ -232,7 +232,7 @@ requests! {
         access: String,
     } -> CommandOutput { R::Done(output) => output }
 
-    /// All access keys of all tenants, without secrets.
+    /// All access keys of all tenants, without secrets, if they fit into one frame. [`KeysPage`] has no such limit.
     Keys -> Vec<KeyInfo> { R::Keys(keys) => keys }
 
     /// Makes a join token.
@@ -590,5 +590,10 @@ requests! {
     /// The cluster's status with its details. Masters of 0.2.0 refuse it as one that they cannot read, and answer [`Status`].
     ClusterStatus -> super::ClusterStatus {
         R::ClusterStatus(status, details) => super::ClusterStatus { status: *status, details: details.0 }
+    }
+
+    /// A page of all access keys, without secrets. Masters of 0.2.0 refuse it as one that they cannot read, and answer [`Keys`].
+    KeysPage(Extensible<super::KeyCursor>) -> (Vec<KeyInfo>, Option<String>) {
+        R::KeysPage(keys, next) => (keys, next.0.after)
     }
 }

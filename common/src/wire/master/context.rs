@@ -4,6 +4,7 @@
 //! byte and no MessagePack while all of its fields have their defaults.
 
 use super::RequestContext;
+use crate::system_attributes::SystemAttributes;
 use crate::wire::{Extensible, feature_level};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::sync::Arc;
@@ -62,6 +63,9 @@ pub struct CallOptions {
     /// what they cannot change.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub unseen_object: bool,
+    /// The system attributes that go with the attributes of a command. The masters authorize them like the headers that stand for them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub system: Option<Box<SystemAttributes>>,
 }
 
 impl CallContext {

@@ -81,6 +81,7 @@ impl MasterRequest {
             | MasterRequest::Uploads { .. }
             | MasterRequest::Credential { .. }
             | MasterRequest::Keys
+            | MasterRequest::KeysPage(_)
             | MasterRequest::Join { .. }
             | MasterRequest::Heartbeat(_)
             | MasterRequest::LocateChunks { .. }

@@ -2,8 +2,11 @@
 //!
 //! Only this file knows those names, and it gets no more of them. Among the facts of a [`CallContext`] they mean nothing.
 
-use super::{Actor, CallContext, CallOptions, RequestContext, ServedRequest, Subject};
+use super::{Actor, CallContext, CallOptions, MasterError, MasterRequest, RequestContext, ServedRequest, Subject};
+use crate::file::Attributes;
 use crate::policy::ConditionKey;
+use crate::system_attributes::{SystemAttributes, released_fact};
+use crate::wire::command::Refusal;
 use std::sync::Arc;
 
 const ACL_NOTE: &str = "x-amz-acl-required";
@@ -38,7 +41,8 @@ impl CallContext {
     pub fn to_earlier(&self) -> Option<Actor> {
         // A new option does not compile here. If leaving it out could allow more than was asked, the call must fail instead.
         // `unseen_object` is the exception: under a leader of 0.2.0 a switched bucket goes on as in that release.
-        let CallOptions { acl_note, listing_details, unseen_object: _ } = self.options;
+        // `system` goes into the command: see `request_to_earlier`.
+        let CallOptions { acl_note, listing_details, unseen_object: _, system: _ } = self.options;
         let context = |served: &ServedRequest| {
             let mut context = served.context.clone();
             context.facts.retain(|(fact, _)| !INVENTED.iter().any(|name| is_header(fact, name)));
@@ -55,6 +59,31 @@ impl CallContext {
             Subject::Client(served) => Some(Actor::Asking(context(served))),
             Subject::LogDelivery(served) => Some(Actor::LogDelivery(context(served))),
         }
+    }
+
+    /// The request of this call for masters of 0.2.0. Fails as [`CallContext::put_released`] does.
+    pub fn request_to_earlier(&self, mut request: MasterRequest) -> Result<MasterRequest, MasterError> {
+        if let MasterRequest::Write { command, .. } = &mut request
+            && let Some(attributes) = command.attributes_mut()
+        {
+            CallContext::put_released(self.options.system.as_deref(), attributes)?;
+        }
+        Ok(request)
+    }
+
+    /// Brings the attributes of a write into the released form, as long as a master of 0.2.0 may have to apply it. Refuses user metadata
+    /// that such a master would take for a system attribute.
+    pub fn put_released(system: Option<&SystemAttributes>, attributes: &mut Attributes) -> Result<(), Refusal> {
+        if let Some(name) = released_fact(&attributes.user) {
+            return Err(Refusal::Unsupported(format!(
+                "release 0.2.0 takes the user metadata {name} for the header of that name. Give it another name, or finish the upgrade \
+                 first: `cairn admin upgrade status` says when it will be"
+            )));
+        }
+        if let Some(system) = system {
+            system.put_released(attributes);
+        }
+        Ok(())
     }
 }
 
@@ -100,6 +129,23 @@ fn is_header(fact: &ConditionKey, name: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::name::FilePath;
+    use crate::wire::command::Command;
+
+    #[test]
+    fn an_earlier_master_gets_system_attributes_as_metadata_and_no_metadata_that_it_would_take_for_them() {
+        let begin = |user: &[(&str, &str)]| {
+            let user = user.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
+            let (path, attributes) = (FilePath::new("abc", "k").unwrap(), Attributes { user, ..Attributes::default() });
+            let command =
+                Command::BeginMultipart { path, attributes, checksum: None, length: None, condition: Box::default() };
+            MasterRequest::Write { session: None, command }
+        };
+        let mut context = CallContext::default();
+        assert!(context.request_to_earlier(begin(&[("x-amz-acl", "*=read")])).is_err());
+        context.options.system.get_or_insert_default().set_acl("*=read".parse().unwrap());
+        assert_eq!(context.request_to_earlier(begin(&[("a", "b")])), Ok(begin(&[("a", "b"), ("x-amz-acl", "*=read")])));
+    }
     use crate::policy::HEADERS;
 
     fn with_headers(headers: &[(&str, &str)]) -> RequestContext {
@@ -119,7 +165,7 @@ mod tests {
         let context = CallContext::from(Some(Actor::Asking(Box::new(sent.clone()))));
         let (id, region) = (Some("17".to_owned()), Some("eu".to_owned()));
         let served = ServedRequest { context: with_headers(&[("x-amz-acl", "private")]), id, region };
-        let options = CallOptions { acl_note: true, listing_details: true, unseen_object: false };
+        let options = CallOptions { acl_note: true, listing_details: true, ..CallOptions::default() };
         assert_eq!(context, CallContext { level: 0, subject: Subject::Client(Arc::new(served)), options });
         assert_eq!(context.to_earlier(), Some(Actor::Asking(Box::new(sent))));
         let delivery = Actor::LogDelivery(Box::new(with_headers(&[])));

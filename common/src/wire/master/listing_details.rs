@@ -39,13 +39,13 @@ pub struct EntryDetails {
     pub id: u64,
     /// Its owner, if that is not the bucket's.
     pub owner: Option<TenantId>,
-    /// Its metadata [`EntryDetails::CLASS_KEY`].
+    /// Its storage class, if that is not the standard one.
     pub class: Option<String>,
 }
 
 impl EntryDetails {
-    /// The user metadata that holds the storage class of an object.
-    pub const CLASS_KEY: &str = "x-amz-storage-class";
+    /// The user metadata that holds the storage class in the [released form](crate::system_attributes).
+    pub const CLASS_KEY: &str = crate::system_attributes::STORAGE_CLASS_HEADER;
 }
 
 impl ListingDetails {

@@ -8,6 +8,7 @@ mod dry_run;
 mod earlier_context;
 mod error;
 mod listing_details;
+mod notes;
 mod reply;
 mod report;
 mod sealed;
@@ -24,11 +25,12 @@ use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 
 pub use crate::old_names::wire_master::*;
-pub use access::{ClusterKeyStatus, Credential, JoinResponse, KeyInfo, NodeKeys};
+pub use access::{ClusterKeyStatus, Credential, JoinResponse, KeyCursor, KeyInfo, NodeKeys};
 pub use call::MasterRequest;
 pub use context::{CallContext, CallOptions, ServedRequest, Subject};
 pub use error::MasterError;
 pub use listing_details::{EntryDetails, ListingDetails, ListingPage};
+pub use notes::{NotedReply, ReplyNotes};
 pub use reply::{
     BackupPage, BucketAccess, BucketInfo, BucketsPage, ChangesPage, ChunkLocation, ChunkLocationsPage, EventsPage,
     FileContent, FileEvent, FilePartsPage, FilesPage, GatewayEncryption, KeptHistory, ListedFile, ManifestPage,

@@ -183,6 +183,10 @@ pub enum MasterReply {
     BucketSetting(Extensible<SettingReply>),
     /// The status of the cluster, and its details.
     ClusterStatus(Box<Status>, Extensible<super::StatusDetails>),
+    /// Another reply, with what its type has no place for.
+    Noted(Box<(super::NotedReply, Extensible<super::ReplyNotes>)>),
+    /// Access keys, and where the next page begins.
+    KeysPage(Vec<KeyInfo>, Extensible<super::KeyCursor>),
 }
 
 /// How far the history of a bucket goes back.

@@ -49,6 +49,8 @@ impl MasterReply {
             | MasterReply::Parts(_)
             | MasterReply::Uploads(_)
             | MasterReply::Keys(_)
+            | MasterReply::KeysPage(..)
+            | MasterReply::Noted(_)
             | MasterReply::Joined(_)
             | MasterReply::HeartbeatAck { .. }
             | MasterReply::ChunkLocations(_)

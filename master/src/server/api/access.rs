@@ -10,7 +10,7 @@ use cairn_common::file::{Attributes, Condition};
 use cairn_common::ids::NodeId;
 use cairn_common::limits::CHANGES_MAX;
 use cairn_common::name::{BucketName, FilePath, Key};
-use cairn_common::policy::{Acl, Action, Principal, Scope};
+use cairn_common::policy::{Action, Principal, Scope};
 use cairn_common::version::{LockChange, VersionSelector};
 use cairn_common::wire::command::{AclChange, Command, CopyFile};
 use cairn_common::wire::master::{Caller, MasterRequest, Right, UpgradeOrder};
@@ -49,6 +49,10 @@ pub(super) enum Instead<'a> {
     Unlabelled(&'a FilePath, VersionSelector),
     /// Only that nothing denies it: the writer of a file decides who may see it.
     Undenied,
+    /// To be allowed to store the file, through a gateway: it looks at the parts of an upload that it adds to or completes.
+    Uploader,
+    /// To be allowed to store something in the bucket: a client asks how, before it sends chunks.
+    Writer,
 }
 
 /// What a request needs.
@@ -161,10 +165,16 @@ impl<'a> Demand<'a> {
         write
     }
 
-    /// To store an access control list with a file, if there is one among its attributes.
-    fn list_acl(path: &'a FilePath, attributes: Option<&Attributes>) -> Option<Demand<'a>> {
-        attributes.and_then(Acl::of)?;
-        Some(Demand { instead: Instead::Undenied, ..Demand::file(path, &[Action::PutObjectAcl]) })
+    /// To give a new version of a file an access control list.
+    pub(super) fn give_acl(path: &'a FilePath) -> Demand<'a> {
+        Demand { instead: Instead::Undenied, ..Demand::file(path, &[Action::PutObjectAcl]) }
+    }
+
+    /// To read the access control list of a version of a file.
+    pub(super) fn read_acl(path: &'a FilePath, version: VersionSelector) -> Demand<'a> {
+        let action =
+            if version == VersionSelector::Current { Action::GetObjectAcl } else { Action::GetObjectVersionAcl };
+        Demand::file(path, &[action]).of(version)
     }
 
     /// To take the labels of a version of a file along to another key.
@@ -183,6 +193,12 @@ impl<'a> Demand<'a> {
         let labelled = |demand: Demand<'a>| Demand { instead: Instead::Unlabelled(from, version), ..demand };
         let get = Demand::file(from, actions).of(version);
         [get, Demand::key(bucket, to, &[Action::PutObjectTagging])].map(labelled)
+    }
+
+    /// To store the same file, or any in the same bucket.
+    pub(super) fn stored(&self) -> Demand<'a> {
+        let scope = if let Scope::Key(_) = self.scope { self.scope } else { Scope::Any };
+        Demand::new(self.bucket, scope, &[Action::PutObject])
     }
 
     /// To list the same file.
@@ -216,7 +232,8 @@ pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Requireme
         MasterRequest::Bucket { name } => {
             let action = stated.unwrap_or(Action::ListBucket);
             let scope = if action.shows_names() { Scope::Bucket } else { Scope::Any };
-            Demand::new(name, scope, &[action])
+            let instead = if stated.is_none() { Instead::Writer } else { Instead::Nothing };
+            Demand { instead, ..Demand::new(name, scope, &[action]) }
         }
         MasterRequest::BucketSetting(get) => return settings::need_to_get(get),
         MasterRequest::Stat { path, version, .. } => {
@@ -243,16 +260,22 @@ pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Requireme
         MasterRequest::ListVersions(list) => {
             Demand::list(&list.bucket, &list.prefix, list.delimiter.as_deref(), &[Action::ListBucketVersions])
         }
-        MasterRequest::Snapshots { bucket } | MasterRequest::KeptHistory { bucket } => {
-            Demand::new(bucket, Scope::Any, LIST_PAST)
-        }
+        MasterRequest::Snapshots { bucket } => Demand::new(bucket, Scope::Any, LIST_PAST),
+        MasterRequest::KeptHistory { bucket } => Demand::new(bucket, Scope::Any, &[Action::ListBucket]),
         MasterRequest::Changes { bucket, prefix, .. }
         | MasterRequest::UndoHistory { bucket, prefix, .. }
         | MasterRequest::Events { bucket, prefix, .. } => Demand::list(bucket, prefix, None, LIST_PAST),
         MasterRequest::Uploads { bucket, prefix, delimiter, .. } => {
             Demand::list(bucket, prefix, delimiter.as_deref(), &[Action::ListBucketMultipartUploads])
         }
-        MasterRequest::Parts { path, .. } => Demand::file(path, &[Action::ListMultipartUploadParts]),
+        MasterRequest::Parts { path, .. } => {
+            let instead = if stated.is_none_or(|action| action == Action::PutObject) {
+                Instead::Uploader
+            } else {
+                Instead::Nothing
+            };
+            Demand { instead, ..Demand::file(path, &[Action::ListMultipartUploadParts]) }
+        }
         MasterRequest::Policy { bucket } => {
             let status = stated.filter(|action| *action == Action::GetBucketPolicyStatus);
             Demand::configure(bucket, &[status.unwrap_or(Action::GetBucketPolicy)])
@@ -283,6 +306,7 @@ pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Requireme
         MasterRequest::CreateKey { .. }
         | MasterRequest::DeleteKey { .. }
         | MasterRequest::Keys
+        | MasterRequest::KeysPage(_)
         | MasterRequest::CreateJoinToken
         | MasterRequest::CreateJoinTokenFor(_)
         | MasterRequest::CertificateNames
@@ -321,7 +345,8 @@ pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Requireme
     }])
 }
 
-/// What a command needs. One that has a condition on what it replaces or removes needs [`Demand::test`] as well.
+/// What a command needs. One that has a condition on what it replaces or removes needs [`Demand::test`] as well. What the ACL of a
+/// new version needs is added in [`super::acl`].
 #[deny(clippy::wildcard_enum_match_arm)]
 fn need_of_command(command: &Command, stated: Option<Action>) -> Requirement<'_> {
     Requirement::Rights(match command {
@@ -358,8 +383,7 @@ fn need_of_command(command: &Command, stated: Option<Action>) -> Requirement<'_>
         }],
         Command::CommitFile(commit) => {
             let write = Demand::write(&commit.path, Some(&commit.attributes));
-            let acl = Demand::list_acl(&commit.path, Some(&commit.attributes));
-            [write].into_iter().chain(acl).chain(Demand::test_current(&commit.path, &commit.condition)).collect()
+            [write].into_iter().chain(Demand::test_current(&commit.path, &commit.condition)).collect()
         }
         Command::SetTags { path, version, .. } => {
             let deletes = matches!(stated, Some(Action::DeleteObjectTagging | Action::DeleteObjectVersionTagging));
@@ -406,12 +430,7 @@ fn need_of_command(command: &Command, stated: Option<Action>) -> Requirement<'_>
             let CopyFile { from, from_version, to, attributes, condition, .. } = &**copy;
             let carry = attributes.is_none().then(|| Demand::carry(from, *from_version, &to.bucket, &to.key));
             let both = [Demand::read(from, *from_version), Demand::write(to, attributes.as_ref())];
-            let list = Demand::list_acl(to, attributes.as_ref());
-            both.into_iter()
-                .chain(carry.into_iter().flatten())
-                .chain(list)
-                .chain(Demand::test_current(to, condition))
-                .collect()
+            both.into_iter().chain(carry.into_iter().flatten()).chain(Demand::test_current(to, condition)).collect()
         }
         Command::RenameFile { from, to, condition, .. } => {
             let [get, put] = Demand::carry(from, VersionSelector::Current, &from.bucket, to);
@@ -444,8 +463,7 @@ fn need_of_command(command: &Command, stated: Option<Action>) -> Requirement<'_>
         Command::AppendSegment { .. } | Command::AbortStaging { .. } => return Requirement::Session,
         Command::BeginMultipart { path, attributes, condition, .. } => {
             let write = Demand::write(path, Some(attributes));
-            let acl = Demand::list_acl(path, Some(attributes));
-            [write].into_iter().chain(acl).chain(Demand::test_current(path, condition)).collect()
+            [write].into_iter().chain(Demand::test_current(path, condition)).collect()
         }
         Command::CommitPart(part) => vec![Demand::write(&part.upload.path, None)],
         Command::CopyPart { upload, from, from_version, .. } => {

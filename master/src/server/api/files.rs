@@ -1,7 +1,8 @@
 //! Answers about files: the state's answer, and tokens to read with.
 
+use super::described::Described;
 use super::request::Request;
-use crate::query::{self, ExtentPage, FileBytes, FileExtent, OpenedFile, PageLimits};
+use crate::query::{self, ExtentPage, FileBytes, FileExtent, FileLocations, OpenedFile, PageLimits};
 use crate::server::MasterServer;
 use crate::store::MetaView;
 use cairn_common::auth::{OpenTicket, ReadToken};
@@ -11,7 +12,7 @@ use cairn_common::limits::{OPEN_TICKET_TTL_MS, PAGE_ENTRIES_MAX, PAGE_NODES_MAX,
 use cairn_common::manifest::Extent;
 use cairn_common::name::{BucketName, FilePath};
 use cairn_common::policy::{Action, Context, Resource, Scope, authorize};
-use cairn_common::version::VersionSelector;
+use cairn_common::version::{VersionId, VersionSelector};
 use cairn_common::wire::master::{
     BucketInfo, BucketsPage, ChunkLocation, ChunkLocationsPage, FileContent, GatewayEncryption, GetRange, ManifestPage,
     MasterError, MasterReply, Opened, PlacedEntry, ReadOutcome,
@@ -24,25 +25,55 @@ const PAGE: PageLimits = PageLimits { entries: PAGE_ENTRIES_MAX, nodes: PAGE_NOD
 impl MasterServer {
     pub(super) async fn stat(
         &self,
-        path: FilePath,
-        version: VersionSelector,
+        request: &Request<'_>,
+        file: (&FilePath, VersionSelector),
         condition: Condition,
     ) -> Result<MasterReply, MasterError> {
-        let stat = move |view: &dyn MetaView| query::stat(view, &path, version, &condition);
+        let stat = move |view: &dyn MetaView, (path, version): (&FilePath, VersionSelector)| {
+            let reply = MasterReply::File(Box::new(query::stat(view, path, version, &condition)?));
+            Described::new(view, (path, version), reply)
+        };
         // Looking for lost chunks takes its time, and there are seldom any.
-        let found = if self.read(query::lost)?.is_empty() { self.read(stat)? } else { self.read_on_pool(stat).await? };
-        Ok(MasterReply::File(Box::new(found)))
+        let found = if self.read(query::lost)?.is_empty() {
+            self.read(|view| stat(view, file))?
+        } else {
+            let (path, version) = (file.0.clone(), file.1);
+            self.read_on_pool(move |view| stat(view, (&path, version))).await?
+        };
+        self.show(request, file, found)
     }
 
     pub(super) fn open(
         &self,
+        request: &Request<'_>,
         file: (&FilePath, VersionSelector),
         condition: &Condition,
         range: GetRange,
     ) -> Result<MasterReply, MasterError> {
         let members = self.members()?;
-        let opened = match self.read(|view| query::open(view, &members, file, condition, range, PAGE))? {
-            ReadOutcome::NotModified(info) => return Ok(MasterReply::Opened(Box::new(ReadOutcome::NotModified(info)))),
+        let open = |view: &dyn MetaView| query::open(view, &members, file, condition, range, PAGE);
+        let found = self.read(|view| Described::new(view, file, self.opened(open(view)?)))?;
+        self.show(request, file, found)
+    }
+
+    pub(super) fn file_parts(
+        &self,
+        request: &Request<'_>,
+        (path, version): (&FilePath, Option<VersionId>),
+        after: u32,
+        limit: u32,
+    ) -> Result<MasterReply, MasterError> {
+        let file = (path, version.into());
+        let found = self.read(|view| {
+            let page = query::file_parts(view, path, version, after, limit)?;
+            Described::new(view, file, MasterReply::FileParts(Box::new(page)))
+        })?;
+        self.show(request, file, found)
+    }
+
+    fn opened(&self, found: ReadOutcome<OpenedFile>) -> MasterReply {
+        let opened = match found {
+            ReadOutcome::NotModified(info) => return MasterReply::Opened(Box::new(ReadOutcome::NotModified(info))),
             ReadOutcome::Here(opened) => opened,
         };
         let OpenedFile { info, range, parts, bytes } = opened;
@@ -55,7 +86,7 @@ impl MasterServer {
                 FileContent::Chunks { ticket, head, page: self.with_tokens(page) }
             }
         };
-        Ok(MasterReply::Opened(Box::new(ReadOutcome::Here(Opened { info, range, parts, content }))))
+        MasterReply::Opened(Box::new(ReadOutcome::Here(Opened { info, range, parts, content })))
     }
 
     pub(super) fn page(&self, ticket: &OpenTicket, offset: u64, end: u64) -> Result<MasterReply, MasterError> {
@@ -76,12 +107,18 @@ impl MasterServer {
 
     pub(super) fn chunk_locations(
         &self,
+        request: &Request<'_>,
         file: (&FilePath, VersionSelector),
         offset: u64,
     ) -> Result<MasterReply, MasterError> {
         let members = self.members()?;
         let limits = PageLimits { entries: WHERE_ENTRIES_MAX, nodes: usize::MAX };
-        let file = self.read(|view| query::chunk_locations(view, &members, file, offset, limits))?;
+        let locate = |view: &dyn MetaView| query::chunk_locations(view, &members, file, offset, limits);
+        let found = self.read(|view| Described::new(view, file, self.located(locate(view)?)))?;
+        self.show(request, file, found)
+    }
+
+    fn located(&self, file: FileLocations) -> MasterReply {
         let expires_ms = self.clock.wall_ms() + READ_TOKEN_TTL_MS;
         let entries = file.stretches.into_iter().map(|stretch| ChunkLocation {
             offset: stretch.offset,
@@ -90,14 +127,14 @@ impl MasterServer {
             owners: stretch.owners,
             misplaced: stretch.misplaced,
         });
-        Ok(MasterReply::ChunkLocations(ChunkLocationsPage {
+        MasterReply::ChunkLocations(ChunkLocationsPage {
             info: file.info,
             replicas: file.replicas,
             entries: entries.collect(),
             more: file.more,
             inline: file.manifest.is_none(),
             manifest: file.manifest,
-        }))
+        })
     }
 
     /// Buckets of the caller's tenant in which the caller has any right.

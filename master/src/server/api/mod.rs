@@ -12,10 +12,12 @@ mod authenticate;
 mod backup;
 mod certificates;
 mod cluster_keys;
+mod described;
 mod drain;
 mod files;
 mod frames;
 mod heal;
+mod incoming;
 mod keyring;
 mod listings;
 mod masters;
@@ -39,6 +41,7 @@ pub(crate) use keyring::Keyring;
 pub(crate) use metrics::KeptMetrics;
 pub use nodes::check_key_pair;
 pub(crate) use policy::Policies;
+pub(crate) use sessions::SessionCounts;
 
 use crate::query::{self, Names, Shown};
 use crate::server::MasterServer;
@@ -121,7 +124,7 @@ impl MasterServer {
         }
         let reply = match answer? {
             MasterReply::Bucket(info) => MasterReply::Bucket(self.visible(request, info)?),
-            reply => sealed::shown(request, reply)?,
+            reply => reply,
         };
         Ok(if by_acl && call.options.acl_note { reply.with_acl_note() } else { reply })
     }
@@ -145,7 +148,7 @@ impl MasterServer {
             Decision::AllowBelow => Shown::Below,
             Decision::NoMatch | Decision::Deny => return Err(MasterError::Denied),
         };
-        let judged = AuthorizationSnapshot { at, tags: grounds.seen };
+        let judged = AuthorizationSnapshot { at, tags: grounds.seen, ruling: grounds.ruling };
         Ok(Judgement { who, judged, shown, by_acl: decision == Decision::AllowByAcl })
     }
 
@@ -173,7 +176,9 @@ impl MasterServer {
         let shown = request.shown;
         match body {
             MasterRequest::Write { session, command } => {
-                self.write(request, session, command).await.map(MasterReply::Done)
+                let notes = acl::notes(request, &command);
+                let done = MasterReply::Done(self.write(request, session, command).await?);
+                Ok(if let Some(notes) = notes { done.with_notes(notes) } else { done })
             }
             MasterRequest::Membership { revision } => self.membership(revision),
             MasterRequest::WriteTokens { window, bucket } => self.write_tokens(request, window, &bucket),
@@ -183,8 +188,10 @@ impl MasterServer {
             }
             MasterRequest::BucketSetting(get) => self.bucket_setting(&get),
             MasterRequest::Buckets { after } => self.buckets(request, after.as_ref()),
-            MasterRequest::Stat { path, version, condition } => self.stat(path, version, condition).await,
-            MasterRequest::Open { path, version, condition, range } => self.open((&path, version), &condition, range),
+            MasterRequest::Stat { path, version, condition } => self.stat(request, (&path, version), condition).await,
+            MasterRequest::Open { path, version, condition, range } => {
+                self.open(request, (&path, version), &condition, range)
+            }
             MasterRequest::Page { ticket, offset, end } => self.page(&ticket, offset, end),
             MasterRequest::ReadTokens { ticket, offset } => self.read_tokens(&ticket, offset),
             MasterRequest::List(_)
@@ -213,8 +220,7 @@ impl MasterServer {
                 Ok(MasterReply::Lifecycle(self.read(|view| query::setting_or_default(view, &bucket))?))
             }
             MasterRequest::FileParts { path, version, after, limit } => {
-                let page = self.read(|view| query::file_parts(view, &path, version, after, limit))?;
-                Ok(MasterReply::FileParts(Box::new(page)))
+                self.file_parts(request, (&path, version), after, limit)
             }
             MasterRequest::Snapshots { bucket } => {
                 let mut snapshots = self.read(|view| query::snapshots(view, &bucket))?;
@@ -261,13 +267,16 @@ impl MasterServer {
             }
             MasterRequest::DeleteKey { access } => self.delete_key(request, access).await,
             MasterRequest::Keys => self.keys(),
+            MasterRequest::KeysPage(from) => self.keys_page(&from),
             MasterRequest::CreateJoinToken => self.create_join_token(request, None, None).await,
             MasterRequest::CreateJoinTokenFor(roles) => self.create_join_token(request, Some(roles), None).await,
             MasterRequest::Join { name, zone, weight, address, roles } => {
                 self.join(request, name, zone, weight, address, roles).await
             }
             MasterRequest::Heartbeat(heartbeat) => self.heard(request, heartbeat),
-            MasterRequest::LocateChunks { path, version, offset } => self.chunk_locations((&path, version), offset),
+            MasterRequest::LocateChunks { path, version, offset } => {
+                self.chunk_locations(request, (&path, version), offset)
+            }
             MasterRequest::Status => self.cluster_status().await.map(MasterReply::Status),
             MasterRequest::ClusterStatus => {
                 Ok(MasterReply::ClusterStatus(self.cluster_status().await?, Extensible(self.status_details()?)))

@@ -5,12 +5,13 @@ use crate::query;
 use crate::server::MasterServer;
 use cairn_common::auth::JoinToken;
 use cairn_common::ids::{NodeId, Stamp, TenantId};
-use cairn_common::limits::{DOWN_AFTER_MS, JOIN_TOKEN_TTL_MS};
+use cairn_common::limits::{ACCESS_KEY_MAX_BYTES, DOWN_AFTER_MS, JOIN_TOKEN_TTL_MS};
 use cairn_common::membership::{Membership, Node, NodeState, Roles};
 use cairn_common::wire::command::{Command, CommandOutput, Grant, KeyRecord, Refusal, SecretChange};
 use cairn_common::wire::master::{
-    Caller, Credential, Heartbeat, JoinResponse, MasterError, MasterReply, NodeReport, Status, StatusDetails,
+    Caller, Credential, Heartbeat, JoinResponse, KeyCursor, MasterError, MasterReply, NodeReport, Status, StatusDetails,
 };
+use cairn_common::wire::{self, Extensible};
 use std::collections::BTreeMap;
 use std::sync::PoisonError;
 use std::time::Duration;
@@ -155,6 +156,11 @@ impl MasterServer {
             created: Stamp::from_ms(now_ms),
             expires: new.expires_ms.map(Stamp::from_ms),
         };
+        if wire::encode(&record).len() > ACCESS_KEY_MAX_BYTES {
+            return Err(MasterError::BadRequest(format!(
+                "the name and the grants of a key have at most {ACCESS_KEY_MAX_BYTES} bytes; grant a common prefix, or use several keys"
+            )));
+        }
         self.execute_for(request, Command::CreateKey(Box::new(record))).await?;
         Ok(MasterReply::NewKey { access, secret })
     }
@@ -165,6 +171,11 @@ impl MasterServer {
 
     pub(super) fn keys(&self) -> Result<MasterReply, MasterError> {
         Ok(MasterReply::Keys(self.read(query::keys)?))
+    }
+
+    pub(super) fn keys_page(&self, from: &KeyCursor) -> Result<MasterReply, MasterError> {
+        let (keys, after) = self.read(|view| query::keys_page(view, from.after.as_deref()))?;
+        Ok(MasterReply::KeysPage(keys, Extensible(KeyCursor { after })))
     }
 
     /// `roles`: what it is good for; `None`: everything. `replaces`: whose place its holder takes.

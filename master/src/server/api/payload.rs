@@ -4,15 +4,15 @@
 
 use cairn_common::bucket::Tags;
 use cairn_common::file::Attributes;
-use cairn_common::name::{BucketName, FilePath};
+use cairn_common::name::FilePath;
 use cairn_common::version::VersionSelector;
 use cairn_common::wire::command::{BatchItem, ChunkReceipts, Command, CommitFile, ImportedChange, NewContent};
 
 /// What a command brings.
 #[derive(Default)]
 pub(super) struct Payload<'a> {
-    /// Of a new version in this bucket.
-    pub(super) attributes: Option<(&'a BucketName, &'a Attributes)>,
+    /// Of a new version of this file.
+    pub(super) attributes: Option<(&'a FilePath, &'a Attributes)>,
     /// The tags that a version gets.
     pub(super) tags: Option<&'a Tags>,
     /// Chunks that it refers to, with their receipts.
@@ -124,7 +124,7 @@ impl<'a> Payload<'a> {
 
     fn of_version(path: &'a FilePath, attributes: &'a Attributes) -> Payload<'a> {
         Payload {
-            attributes: Some((&path.bucket, attributes)),
+            attributes: Some((path, attributes)),
             tags: Some(&attributes.tags),
             is_encrypted: attributes.encryption.is_some(),
             ..Payload::default()

@@ -2,20 +2,23 @@
 //! can no longer be parsed denies everything except changing it.
 
 use super::access::{Demand, Instead, Listing, Requirement, forks, makes_bucket, need};
+use super::incoming::is_derived;
 use super::policy_actions::{condition_values, facts_of};
 use super::request::Request;
-use crate::query::{self, QueryError};
+use crate::query;
 use crate::server::MasterServer;
+use crate::store::key::VersionAttributes;
 use cairn_common::bucket::{BucketSettings, Tags};
 use cairn_common::bucket_setting::SettingKind;
-use cairn_common::file::{Attributes, Condition};
+use cairn_common::file::Condition;
 use cairn_common::ids::{BucketId, Domain};
 use cairn_common::name::{BucketName, FilePath};
 use cairn_common::policy::{
     Acl, Action, ConditionKey, Context, Decision, Policy, Principal, Resource, Rules, Scope, authorize,
 };
+use cairn_common::system_attributes::SystemAttributes;
 use cairn_common::version::VersionSelector;
-use cairn_common::wire::command::{Command, TagsDigest};
+use cairn_common::wire::command::{Command, Ruling, SystemDigest, TagsDigest};
 use cairn_common::wire::master::{BucketInfo, CallContext, Caller, MasterError, MasterRequest, RequestContext, Usage};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -83,9 +86,22 @@ pub(super) struct Grounds {
     context: Option<Context>,
     /// Labels of files that were looked at, for the log to compare.
     pub(super) seen: Vec<TagsDigest>,
+    /// What is decided about the versions that a command makes.
+    pub(super) ruling: Ruling,
+    /// The condition keys that follow from the version that is being judged; `None`: it makes none, and those that are stated count.
+    pub(super) derived: Option<Vec<(ConditionKey, String)>>,
 }
 
 impl Grounds {
+    /// Has the log check that a version still has these system attributes.
+    pub(super) fn rely_on(&mut self, path: &FilePath, version: VersionSelector, system: &SystemAttributes) {
+        let digest = SystemDigest::new(path.clone(), version, system);
+        // The demands of one command follow each other, and name one or two versions.
+        if !self.ruling.seen.iter().rev().take(2).any(|known| *known == digest) {
+            self.ruling.seen.push(digest);
+        }
+    }
+
     fn context(&mut self, question: AccessQuery<'_>, listing: Option<Listing<'_>>) -> &mut Context {
         self.context.get_or_insert_with(|| Context::new(condition_values(listing, question.asking)))
     }
@@ -115,16 +131,31 @@ impl MasterServer {
             Requirement::Session if question.call.subject.served().is_some() => return Ok(Decision::Allow),
             need => return Ok(if need.is_met_by(question.who) { Decision::Allow } else { Decision::NoMatch }),
         };
+        grounds.derived = None;
+        match self.incoming(question, grounds)? {
+            Some(incoming) => self.decide_incoming(question, &demands, incoming, grounds),
+            None => self.decide_all(question, &demands, None, grounds),
+        }
+    }
+
+    /// Whether all demands are met. `known`: the rules of a bucket that were read already.
+    pub(super) fn decide_all<'a>(
+        &self,
+        question: AccessQuery<'_>,
+        demands: impl IntoIterator<Item = &'a Demand<'a>>,
+        known: Option<(&BucketName, Option<&Rules>)>,
+        grounds: &mut Grounds,
+    ) -> Result<Decision, MasterError> {
         let mut decision = Decision::Allow;
-        let mut known: Option<(&BucketName, Option<Rules>)> = None;
-        for demand in &demands {
-            let rules = match &mut known {
-                Some((name, rules)) if *name == demand.bucket => rules,
+        let mut last: Option<(&BucketName, Option<Rules>)> = None;
+        for demand in demands {
+            let rules = match (known, &mut last) {
+                (Some((name, rules)), _) if name == demand.bucket => rules,
+                (_, Some((name, rules))) if *name == demand.bucket => rules.as_ref(),
                 // The command itself reports that a new bucket's name is taken.
-                other if makes_bucket(question.request) => &mut other.insert((demand.bucket, None)).1,
-                other => &mut other.insert((demand.bucket, self.rules(demand.bucket)?)).1,
+                _ if makes_bucket(question.request) => None,
+                (_, last) => last.insert((demand.bucket, self.rules(demand.bucket)?)).1.as_ref(),
             };
-            let rules = rules.as_ref();
             if forks(question.request) && !may_fork(question, rules, grounds) {
                 return Ok(Decision::Deny);
             }
@@ -156,6 +187,11 @@ impl MasterServer {
 
     /// Whether the caller may know which files are beside `path`.
     pub(super) fn may_list(&self, request: &Request<'_>, path: &FilePath) -> Result<bool, MasterError> {
+        self.may(request, path, &Demand::read(path, VersionSelector::Current).listed())
+    }
+
+    /// Whether the caller may read something else about a file than its request is for.
+    pub(super) fn may(&self, request: &Request<'_>, path: &FilePath, demand: &Demand<'_>) -> Result<bool, MasterError> {
         let stat = MasterRequest::Stat {
             path: path.clone(),
             version: VersionSelector::Current,
@@ -163,9 +199,8 @@ impl MasterServer {
         };
         let question =
             AccessQuery { who: request.principal, asking: request.context, call: request.call, request: &stat };
-        let demand = Demand::read(path, VersionSelector::Current).listed();
         let rules = self.rules(&path.bucket)?;
-        Ok(self.evaluate(question, rules.as_ref(), &demand, &mut Grounds::default())?.is_allowed())
+        Ok(self.evaluate(question, rules.as_ref(), demand, &mut Grounds::default())?.is_allowed())
     }
 
     /// What the caller may see of a bucket. A gateway's request for one of its settings was authorized for that setting.
@@ -231,7 +266,7 @@ impl MasterServer {
     }
 
     /// A bucket's rules, if it exists.
-    fn rules(&self, bucket: &BucketName) -> Result<Option<Rules>, MasterError> {
+    pub(super) fn rules(&self, bucket: &BucketName) -> Result<Option<Rules>, MasterError> {
         let Some(rules) = self.read(|view| query::rules(view, bucket))? else { return Ok(None) };
         let policy = rules.policy.map(|text| self.policies.read(rules.id, text, bucket));
         Ok(Some(Rules { owner: rules.tenant, policy, restricted: rules.restricted, lists: rules.lists }))
@@ -264,6 +299,10 @@ impl MasterServer {
             Instead::Public => is_public()?,
             Instead::Listed => is_public()? || self.evaluate(question, rules, &demand.listed(), grounds)?.is_allowed(),
             Instead::Undenied => decision == Decision::NoMatch,
+            Instead::Uploader if question.call.subject.served().is_none() => false,
+            Instead::Uploader | Instead::Writer => {
+                self.evaluate(question, rules, &demand.stored(), grounds)?.is_allowed()
+            }
             Instead::Unlabelled(path, version) => self.labels(path, version, &mut grounds.seen)?.is_empty(),
         };
         Ok(if does_as_well { Decision::Allow } else { decision })
@@ -280,6 +319,7 @@ impl MasterServer {
         if rules.is_some_and(|rules| question.asking.owner.is_some_and(|owner| owner != rules.owner)) {
             return Ok(Decision::Deny);
         }
+        let acl = self.acl_of(question, rules, demand, grounds)?;
         let nothing = Context::new([]);
         let context: &Context = match rules.and_then(|rules| rules.policy.as_ref()) {
             None => &nothing,
@@ -295,15 +335,18 @@ impl MasterServer {
                     _ => None,
                 };
                 let labels = path.map(|path| self.labels(&path, version, &mut grounds.seen)).transpose()?;
+                let stated = || question.asking.facts.iter().filter(|(fact, _)| is_derived(fact)).cloned().collect();
+                let of_version: Vec<_> = grounds.derived.clone().unwrap_or_else(stated);
                 let context = grounds.context(question, demand.listing);
                 context.next_object();
+                context.forget(is_derived);
+                context.learn(of_version);
                 context.learn(facts_of(question.request, version));
                 let labels = labels.into_iter().flatten();
                 context.learn(labels.map(|(label, value)| (ConditionKey::ExistingTag(label), value)));
                 context
             }
         };
-        let acl = self.acl_of(question, rules, demand)?;
         let resource = Resource { bucket, scope, rules, acl: acl.as_ref() };
         let decisions = demand.actions.iter().map(|action| authorize(question.who, *action, &resource, context));
         Ok(decisions.min().unwrap_or(Decision::NoMatch))
@@ -315,6 +358,7 @@ impl MasterServer {
         question: AccessQuery<'_>,
         rules: Option<&Rules>,
         demand: &Demand<'_>,
+        grounds: &mut Grounds,
     ) -> Result<Option<Acl>, MasterError> {
         let lists = rules.and_then(|rules| rules.lists.as_ref()).filter(|_| demand.instead != Instead::Undenied);
         let Some(lists) = lists.filter(|_| !question.is_of_unseen_object()) else { return Ok(None) };
@@ -332,9 +376,12 @@ impl MasterServer {
             MasterRequest::CheckAccess { .. } => stated.unwrap_or(demand.version),
             _ => demand.version,
         };
+        let found = self.attributes(&path, version)?.map(|attributes| attributes.split().1);
+        if matches!(question.request, MasterRequest::Write { .. }) {
+            grounds.rely_on(&path, version, &found.clone().unwrap_or_default());
+        }
         // A caller that may list the bucket learns that an object does not exist.
-        let found = self.attributes(&path, version)?;
-        let acl = found.map_or_else(|| Some(lists.bucket.clone()), |attributes| Acl::of(&attributes));
+        let acl = found.map_or_else(|| Some(lists.bucket.clone()), |system| system.acl());
         // Applications withdraw a public file by deleting it, so no grant opens the past. The owner stays.
         let is_past = matches!(version, VersionSelector::AsOf(_));
         Ok(acl.map(|acl| if is_past { Acl { grants: Vec::new(), ..acl } } else { acl }))
@@ -347,18 +394,18 @@ impl MasterServer {
         version: VersionSelector,
         seen: &mut Vec<TagsDigest>,
     ) -> Result<Tags, MasterError> {
-        let found = self.attributes(path, version)?.unwrap_or_default().tags;
+        let found = self.attributes(path, version)?.unwrap_or_default().given.tags;
         seen.push(TagsDigest::new(path.clone(), version, &found));
         Ok(found)
     }
 
     /// The attributes of a version of a file; `None`: it does not exist.
-    fn attributes(&self, path: &FilePath, version: VersionSelector) -> Result<Option<Attributes>, MasterError> {
-        self.read(|view| match query::stat(view, path, version, &Condition::default()) {
-            Ok(found) => Ok(Some(found.into_info().attributes)),
-            Err(QueryError::Refused(_)) => Ok(None),
-            Err(problem) => Err(problem),
-        })
+    pub(super) fn attributes(
+        &self,
+        path: &FilePath,
+        version: VersionSelector,
+    ) -> Result<Option<VersionAttributes>, MasterError> {
+        self.read(|view| query::attributes(view, path, version))
     }
 }
 

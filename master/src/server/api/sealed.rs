@@ -13,27 +13,32 @@ use cairn_common::file::{Attributes, Condition, FileInfo, PartChecksums};
 use cairn_common::name::FilePath;
 use cairn_common::version::VersionSelector;
 use cairn_common::wire::command::Refusal;
-use cairn_common::wire::master::{Caller, MasterError, MasterReply, ReadOutcome};
+use cairn_common::wire::master::{Caller, MasterError, MasterReply, ReadOutcome, ReplyNotes};
 
-/// A reply, reduced to what the caller may see.
-pub(super) fn shown(request: &Request<'_>, mut reply: MasterReply) -> Result<MasterReply, MasterError> {
+/// Reduces a reply and its notes to what the caller may see.
+pub(super) fn reduce(
+    request: &Request<'_>,
+    reply: &mut MasterReply,
+    notes: &mut ReplyNotes,
+) -> Result<(), MasterError> {
     if request.context.action.is_some() {
-        return Ok(reply);
+        return Ok(());
     }
-    let Some((info, sums)) = version_in(&mut reply) else { return Ok(reply) };
+    let Some((info, sums)) = version_in(reply) else { return Ok(()) };
     match holder(info) {
         Some(KeyHolder::Gateways(GatewayKey::Named(_))) if request.principal.user == Caller::Anonymous => {
             return Err(MasterError::Denied);
         }
         Some(KeyHolder::Customer) => {
             info.attributes = Attributes { encryption: info.attributes.encryption.take(), ..Attributes::default() };
+            notes.system = None;
             if let Some(sums) = sums {
                 *sums = None;
             }
         }
         Some(KeyHolder::Gateways(_)) | None => {}
     }
-    Ok(reply)
+    Ok(())
 }
 
 /// The version that a reply describes, and the checksums of its parts.
@@ -64,6 +69,8 @@ fn version_in(reply: &mut MasterReply) -> Option<(&mut FileInfo, Option<&mut Opt
         | MasterReply::Credential(_)
         | MasterReply::NewKey { .. }
         | MasterReply::Keys(_)
+        | MasterReply::KeysPage(..)
+        | MasterReply::Noted(_)
         | MasterReply::JoinToken(_)
         | MasterReply::Joined(_)
         | MasterReply::HeartbeatAck { .. }

@@ -3,19 +3,50 @@
 use super::request::Request;
 use crate::query;
 use crate::server::MasterServer;
-use crate::store::key::WindowStartKey;
-use cairn_common::ids::{SessionId, Stamp, WindowId};
-use cairn_common::limits::{WINDOW_LIMIT_BYTES, WINDOW_MAX_MS};
+use crate::store::key::{TotalsKey, WindowStartKey};
+use cairn_common::ids::{SessionId, Stamp, TenantId, WindowId};
+use cairn_common::limits::{SESSIONS_MAX, WINDOW_LIMIT_BYTES, WINDOW_MAX_MS};
 use cairn_common::membership::NodeState;
 use cairn_common::name::BucketName;
 use cairn_common::wire::command::Refusal;
 use cairn_common::wire::master::{Caller, MasterError, MasterReply};
+use std::collections::BTreeMap;
 use std::sync::PoisonError;
+use std::time::Duration;
 
 /// Owners of sessions that are remembered.
 const OWNERS_MAX: usize = 10_000;
+/// How long a count of the tenants' sessions is used. Those that this master admits meanwhile are added to it.
+const COUNT_AGE_MAX: Duration = Duration::from_secs(5);
+
+/// The open sessions of each tenant, and when they were counted.
+#[derive(Debug, Default)]
+pub(crate) struct SessionCounts(tokio::sync::Mutex<Option<(Duration, BTreeMap<TenantId, u64>)>>);
 
 impl MasterServer {
+    /// Refuses a key another session if its tenant has as many as are still free: so some are left for every other tenant, and for the nodes.
+    pub(super) async fn check_session_share(&self, request: &Request<'_>) -> Result<(), MasterError> {
+        let Caller::Key(access) = request.caller else { return Ok(()) };
+        let open = self.read(|view| Ok(view.row(&TotalsKey)?.unwrap_or_default().sessions))?;
+        let free = SESSIONS_MAX.saturating_sub(open);
+        if open < free {
+            return Ok(());
+        }
+        let Some(key) = self.live_key(access)? else { return Ok(()) };
+        let mut counts = self.session_counts.0.lock().await;
+        let now = self.clock.monotonic();
+        let counts = match counts.take_if(|(counted, _)| now.saturating_sub(*counted) < COUNT_AGE_MAX) {
+            Some(fresh) => counts.insert(fresh),
+            None => counts.insert((now, self.read_on_pool(query::sessions_by_tenant).await?)),
+        };
+        let own = counts.1.entry(key.tenant).or_default();
+        if *own >= free {
+            return Err(Refusal::TooManySessions.into());
+        }
+        *own += 1;
+        Ok(())
+    }
+
     /// Whether `caller` opened the session. One that has ended has no owner, which the command itself reports.
     pub(super) fn check_owner(&self, caller: &Caller, session: SessionId) -> Result<(), MasterError> {
         let known = self.owners.lock().unwrap_or_else(PoisonError::into_inner).get(&session).cloned();

@@ -6,7 +6,6 @@ use crate::query;
 use crate::server::MasterServer;
 use cairn_common::bucket_setting::SettingValue;
 use cairn_common::name::{BucketName, WebhookName};
-use cairn_common::notify::names_tenant;
 use cairn_common::policy::Scope;
 use cairn_common::wire::Extensible;
 use cairn_common::wire::bucket_setting::{GetSetting, SettingReply};
@@ -74,8 +73,7 @@ impl MasterServer {
         }
         for name in wanted {
             let sends = info.settings.notifications.iter().any(|rule| rule.webhook == *name);
-            let webhook = self.read(|view| query::webhook(view, name))?;
-            if !sends && !webhook.is_some_and(|webhook| names_tenant(&webhook.url, info.tenant)) {
+            if !sends && !self.read(|view| query::webhook_tenants(view, name))?.contains(&info.tenant) {
                 let reason = format!(
                     "webhook {name} is not for tenant {}; an administrator can name it with `cairn admin webhook set --tenant`",
                     info.tenant.0

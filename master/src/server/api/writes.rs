@@ -53,7 +53,6 @@ impl MasterServer {
         let payload = Payload::of(&command);
         self.check_encryption(request.caller, &payload)?;
         self.check_copies(request, &payload)?;
-        self.check_acl(&command, &payload)?;
         self.check_receipts(request, payload.receipts)?;
         if let Command::AtomicBatch { .. } = &command
             && wire::encode(&command).len() > CHANGES_MAX_BYTES
@@ -65,14 +64,18 @@ impl MasterServer {
             values.iter().try_for_each(|value| self.check_setting(request, bucket, value))?;
         }
         match &mut command {
-            Command::OpenSession { owner, .. } => *owner = request.caller.clone(),
+            Command::OpenSession { owner, .. } => {
+                self.check_session_share(request).await?;
+                *owner = request.caller.clone();
+            }
             Command::CreateBucket { name, tenant, .. } | Command::ForkBucket { name, tenant, .. } => {
                 *tenant = owner_of(name, request.principal)?;
             }
             Command::Boot { node, .. } => self.check_not_running(*node).await?,
             _ => {}
         }
-        self.execute_in(request, session, command).await
+        let authorization = &*self.loggable(request, &mut command)?;
+        self.execute_in(&Request { authorization, ..*request }, session, command).await
     }
 
     /// Only gateways say that bytes are encrypted. Claimed of plaintext, that would get it past a bucket that encrypts; claimed of stolen

@@ -18,7 +18,6 @@ use crate::store::MetaView;
 use crate::store::key::{DeliveryKey, DeliveryRow};
 use backoff::WebhookBackoff;
 use cairn_common::event::EventPosition;
-use cairn_common::file::Condition;
 use cairn_common::ids::Stamp;
 use cairn_common::limits::LOST_EVENTS_TOLD_MS;
 use cairn_common::name::{BucketName, FilePath, WebhookName};
@@ -26,7 +25,7 @@ use cairn_common::notify::Webhook;
 use cairn_common::seam::Transport;
 use cairn_common::version::VersionSelector;
 use cairn_common::wire::command::Command;
-use cairn_common::wire::master::{FileEvent, MasterError, ReadOutcome};
+use cairn_common::wire::master::{FileEvent, MasterError};
 use call::{SendOutcome, WebhookClient};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
@@ -155,13 +154,9 @@ fn circumstances(
     let of = |(_, change): &(String, FileEvent)| {
         let path = FilePath { bucket: bucket.clone(), key: change.key.clone() };
         // It may be forgotten already.
-        let found = change
-            .after
-            .and_then(|_| query::stat(view, &path, VersionSelector::AsOf(change.stamp), &Condition::default()).ok());
-        let attributes = match found {
-            Some(ReadOutcome::Here(info)) => Some(info.attributes),
-            Some(ReadOutcome::NotModified(_)) | None => None,
-        };
+        let found =
+            change.after.and_then(|_| query::attributes(view, &path, VersionSelector::AsOf(change.stamp)).ok()?);
+        let attributes = found.map(|found| found.split().0);
         Circumstances { owner, attributes, ..Circumstances::default() }
     };
     Ok(events.iter().map(of).collect())

@@ -14,7 +14,7 @@ pub(super) use part::{Source, commit_part, copy_part};
 
 use super::bucket::{self, UsageChange, signed};
 use super::tx::{Abort, ApplyResult, Tx};
-use super::{body, lock};
+use super::{acl, body, lock};
 use crate::store::key::{
     AppendedKey, AppendedRow, BucketRow, Due, DueKey, FinishedKey, FinishedRow, MultipartKey, MultipartRow, PartKey,
     PartRow,
@@ -57,7 +57,7 @@ pub(super) fn begin(
         let due = tx.stamp().plus_ms(APPENDED_UPLOAD_MS);
         tx.put(&DueKey { due, what: Due::Appended(upload) }, &tx.stamp());
     }
-    let (attributes, checksum, condition) = (attributes.clone().into(), checksum.clone(), condition.clone());
+    let (attributes, checksum, condition) = (acl::of_new(tx, attributes), checksum.clone(), condition.clone());
     tx.put(&key, &MultipartRow { attributes, checksum, length, condition });
     bucket::count(tx, bucket.id, UsageChange { uploads: 1, ..UsageChange::default() })?;
     Ok(CommandOutput::Upload(upload))

@@ -148,3 +148,17 @@ fn from_level_4_a_lifted_hold_takes_no_room_of_the_user_metadata() {
         assert_eq!(world.run(Command::SetTags { path: path("k"), version: None, tags }).is_ok(), fits);
     }
 }
+
+#[test]
+fn at_level_4_a_hold_that_was_lifted_before_takes_no_room_either() {
+    let mut world = lockable(3);
+    let mut full = inline("k", b"1");
+    full.attributes.user.insert("k".to_owned(), "v".repeat(USER_METADATA_MAX_BYTES - 1));
+    world.put(full).unwrap();
+    lift_hold(&mut world, "k");
+    world.bare(Command::SetLevel { level: 4 }).unwrap();
+    world
+        .run(Command::SetTags { path: path("k"), version: None, tags: [("a".to_owned(), "b".to_owned())].into() })
+        .unwrap();
+    assert!(attributes(&world, "k", VersionSelector::Current).user.contains_key(Lock::HOLD_KEY));
+}

@@ -4,8 +4,9 @@ use super::*;
 use cairn_common::bucket::{PublicAccessBlock, Tags};
 use cairn_common::limits::HISTORY_MS;
 use cairn_common::seam::must_fail_without;
+use cairn_common::system_attributes::SystemAttributes;
 use cairn_common::version::VersionSelector;
-use cairn_common::wire::command::{AuthorizationSnapshot, BatchItem, KeyRecord, TagsDigest};
+use cairn_common::wire::command::{AuthorizationSnapshot, BatchItem, KeyRecord, Ruling, SystemDigest, TagsDigest};
 
 /// What everybody may do is denied.
 fn deny() -> Command {
@@ -20,13 +21,16 @@ fn commit(key: &str) -> Command {
 
 /// A command in the world's session, judged by all that there is now.
 fn judged_now(world: &mut World, command: Command) -> Envelope {
-    let judged = Some(AuthorizationSnapshot { at: world.now, tags: Vec::new() });
+    let judged = Some(AuthorizationSnapshot { at: world.now, tags: Vec::new(), ruling: Default::default() });
     Envelope { judged, ..world.envelope(command) }
 }
 
 /// The same command again, judged by what there is now.
 fn again(world: &World, envelope: &Envelope) -> Envelope {
-    Envelope { judged: Some(AuthorizationSnapshot { at: world.now, tags: Vec::new() }), ..envelope.clone() }
+    Envelope {
+        judged: Some(AuthorizationSnapshot { at: world.now, tags: Vec::new(), ruling: Default::default() }),
+        ..envelope.clone()
+    }
 }
 
 fn apply(world: &mut World, envelope: &Envelope) -> CommandResult {
@@ -48,6 +52,25 @@ fn a_write_that_was_judged_before_a_rule_came_is_judged_again() {
     // From now on it has its answer, whatever the rules.
     world.bare(deny()).unwrap();
     assert_eq!(apply(&mut world, &write), done);
+}
+
+#[test]
+fn a_rename_is_judged_again_if_a_public_file_took_the_place_of_its_source() {
+    let mut world = World::new();
+    world.bare(Command::SetLevel { level: Ruling::LEVEL }).unwrap();
+    world.put_inline("a", b"private");
+    let ruled = |world: &mut World, command, ruling| {
+        let judged = Some(AuthorizationSnapshot { at: world.now, tags: Vec::new(), ruling });
+        Envelope { judged, ..world.envelope(command) }
+    };
+    let (mut public, mut of_private) = (Ruling::default(), Ruling::default());
+    public.system.get_or_insert_default().set_acl("*=read".parse().unwrap());
+    of_private.seen.push(SystemDigest::new(path("a"), VersionSelector::Current, &SystemAttributes::default()));
+    let replace = ruled(&mut world, commit("a"), public);
+    let (to, from_condition, condition) = (Key::new("b").unwrap(), Condition::default(), Condition::default());
+    let rename = ruled(&mut world, Command::RenameFile { from: path("a"), to, from_condition, condition }, of_private);
+    apply(&mut world, &replace).unwrap();
+    assert_eq!(apply(&mut world, &rename), Err(Refusal::RulesChanged));
 }
 
 #[test]
@@ -133,7 +156,7 @@ fn no_command_goes_around_a_rule_of_a_bucket_that_it_names() {
     for (seen, now, is_same) in [("no", "yes", false), ("yes", "yes", true)] {
         world.run(Command::SetTags { path: from.clone(), version: None, tags: labels(now) }).unwrap();
         let tags = vec![TagsDigest::new(from.clone(), version, &labels(seen))];
-        let judged = Some(AuthorizationSnapshot { at: world.now, tags });
+        let judged = Some(AuthorizationSnapshot { at: world.now, tags, ruling: Default::default() });
         let envelope = Envelope { judged, ..world.envelope(delete.clone()) };
         assert_eq!(apply(&mut world, &envelope) != Err(Refusal::RulesChanged), is_same);
     }

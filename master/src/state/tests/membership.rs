@@ -470,7 +470,7 @@ fn collection_is_paused_approved_and_given_its_grace_by_command() {
 
 /// An administrator's command.
 fn asked(world: &mut World, command: Command) -> CommandResult {
-    let judged = Some(AuthorizationSnapshot { at: world.now, tags: Vec::new() });
+    let judged = Some(AuthorizationSnapshot { at: world.now, tags: Vec::new(), ruling: Default::default() });
     world.entry(&[Envelope { session: None, command, judged }]).pop().unwrap()
 }
 

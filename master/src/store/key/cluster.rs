@@ -152,7 +152,7 @@ pub struct AccessKeyKey<'a>(pub &'a str);
 
 impl RowKey for AccessKeyKey<'_> {
     const TABLE: Table = Table::System;
-    type Row = KeyRecord;
+    type Row = super::KeyRow;
 
     fn encode(&self) -> KeyBytes {
         KeyWriter::system(SystemKind::AccessKey).last(self.0.as_bytes()).finish()

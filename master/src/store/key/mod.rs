@@ -17,6 +17,7 @@ mod noncurrent;
 mod old_store;
 mod past;
 mod queue;
+mod rights;
 mod session;
 mod setting;
 #[cfg(test)]
@@ -24,7 +25,7 @@ mod tests;
 mod upload;
 mod webhook;
 
-pub use attributes::{SystemAttributes, VersionAttributes};
+pub use attributes::VersionAttributes;
 pub use bucket::{
     BucketAclKey, BucketAclRow, BucketKey, BucketOfTenantKey, BucketRow, EncryptionKey, HistoryPolicy, HorizonKey,
     PolicyKey, PolicyRow, PublicKey, QuotaKey, SharingKey, TenantKey, TenantRow, UsageKey,
@@ -46,6 +47,7 @@ pub use past::{
     SnapshotRow,
 };
 pub use queue::{Due, DueKey, HoldKey, HoldRow};
+pub use rights::{KeyRow, WebhookRow};
 pub use session::{AnswerKey, ProgressKey, ProgressRow, SessionKey, SessionRow, WindowKey, WindowStartKey};
 pub use setting::SettingKey;
 pub(crate) use setting::setting_rows;

@@ -21,7 +21,7 @@ impl WebhookKey {
 
 impl RowKey for WebhookKey {
     const TABLE: Table = Table::System;
-    type Row = Webhook;
+    type Row = super::WebhookRow;
 
     fn encode(&self) -> KeyBytes {
         KeyWriter::system(SystemKind::Webhook).last(self.0.as_str().as_bytes()).finish()

@@ -72,7 +72,8 @@ pub(crate) async fn create(call: Call, bucket: BucketName, key: Option<Key>) -> 
     if !condition.is_empty() {
         files::refuse_early(&call, &path, &condition).await?;
     }
-    let upload = call.client.begin_resumable(&path, attributes.clone(), length, condition).await?;
+    let client = call.client.with_system_attributes(representation::system_attributes(&call.headers)?);
+    let upload = client.begin_resumable(&path, attributes.clone(), length, condition).await?;
     let mut made = headers::of_progress(&UploadProgress { upload, offset: 0, length, attributes: Some(&attributes) });
     if length == 0 {
         // There is nothing to append: clients take such an upload for done.

@@ -8,13 +8,13 @@
 mod page;
 
 use super::problem::{Outcome, Problem};
+use super::representation::REDIRECT;
 use super::resource::decode;
 use crate::access_log::{RequestLog, observe};
 use crate::api::Api;
 use crate::context::RequestIdentity;
 use crate::cors::CrossOrigin;
 use crate::features::Features;
-use crate::kept;
 use crate::limits::URI_MAX_BYTES;
 use crate::request_facts::anonymous_context;
 use crate::website::host;
@@ -28,9 +28,6 @@ use http::request::Parts;
 use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use page::ErrorPage;
 use std::sync::Arc;
-
-/// Where a file is stored to redirect to, among its metadata.
-const REDIRECT: &str = "x-meta-x-amz-website-redirect-location";
 
 /// All websites, on a port of their own.
 pub(crate) fn router(features: Arc<Features>) -> Router {
@@ -180,7 +177,7 @@ impl WebsiteRequest {
 /// The redirect location of a file.
 fn redirected(response: &Response) -> Option<Response> {
     let location = response.headers().get(REDIRECT)?;
-    let location = location.to_str().ok().filter(|location| kept::is_location(location))?;
+    let location = location.to_str().ok()?;
     redirect(StatusCode::MOVED_PERMANENTLY, location).ok()
 }
 

@@ -91,13 +91,14 @@ pub(super) async fn post(
     PUT_OBJECT.check_headers(&headers)?;
     let writer = permission.credential.as_ref().and_then(|key| key.principal.tenant);
     let acl = acl::of_new(&door.features.ownerships, &headers, writer, &path.bucket).await?;
+    let mut system = super::unsupported::system_attributes(&headers)?;
+    system.set_acl(acl);
     let metadata =
         fields.iter().filter_map(|(name, value)| Some((name.strip_prefix("x-amz-meta-")?.to_owned(), value.clone())));
     let mut attributes = dto::attributes(&headers, Some(metadata.collect()))?;
     if let Some(document) = fields.get("tagging") {
         attributes.tags = tagging::of_document(document)?;
     }
-    acl.put(&mut attributes);
     attributes.check().map_err(error::attributes)?;
     let wish = encryption::wish_of(&headers, parts.extensions.get::<Peer>().is_some_and(|peer| peer.tls))?;
     let mut expected = expect::read(&headers, Payload::Unsigned)?;
@@ -111,7 +112,7 @@ pub(super) async fn post(
         notes.set_subject(&path.bucket, Some(path.key.as_str()));
         notes.set_requester(identity.key.principal.tenant);
     }
-    let client = context.client_of(&identity);
+    let client = context.client_of(&identity).with_system_attributes(system);
     must(context, &identity, Action::PutObject, (&path.bucket, Some(path.key.as_str())), None).await?;
     let file = file.of_length(length.0, length.1.min(PART_MAX_BYTES));
     let content = (UploadBody::form(file), BodyInspector::new(expected, Trailers::default()));

@@ -15,7 +15,6 @@ use super::list::{Encoding, common_prefix, limit, prefixes, shown_limit};
 use super::service::{Answer, Caller};
 use super::unsupported;
 use crate::checksum::Algorithm;
-use crate::kept;
 use crate::sse::{NewObjectKey, must_encrypt};
 use cairn_client::PutError;
 use cairn_common::ids::{TenantId, UploadId};
@@ -53,16 +52,15 @@ impl RequestedChecksum {
 /// Begins an upload.
 pub(crate) async fn create(caller: &Caller, input: CreateMultipartUploadInput) -> Answer<CreateMultipartUploadOutput> {
     let path = dto::path(&input.bucket, &input.key)?;
-    let (wish, acl) = unsupported::wishes(caller, &path).await?;
+    let (wish, system) = unsupported::wishes(caller, &path).await?;
     let mut attributes = dto::attributes(&caller.headers, input.metadata)?;
-    acl.put(&mut attributes);
     attributes.check().map_err(error::attributes)?;
     let wanted = wanted(input.checksum_algorithm.as_ref(), input.checksum_type.as_ref())?;
     let checksum = wanted.map(|wanted| (wanted.algorithm.name().to_owned(), wanted.full));
     let sealing = NewObjectKey::of(&caller.features.keyring, &path.bucket, &wish).await.map_err(error::key)?;
     attributes.encryption = sealing.map(|sealing| sealing.encryption);
     let headers = encryption::shown_of(attributes.encryption.as_ref(), &wish);
-    let begun = caller.client.begin_multipart(&path, attributes, checksum).await;
+    let begun = caller.client.with_system_attributes(system).begin_multipart(&path, attributes, checksum).await;
     let upload = begun.map_err(|cairn_client::Error::Master(problem)| {
         let problem = PutError::Master(problem);
         must_encrypt(&caller.features.keyring, &path, &problem);
@@ -148,7 +146,7 @@ pub(crate) async fn list_uploads(
             initiator: Some(initiator(owner)),
             key: Some(encoding.name(info.key.as_str())),
             owner: Some(dto::owner(owner)),
-            storage_class: Some(StorageClass::from_static(kept::class_named(class))),
+            storage_class: Some(StorageClass::from_static(dto::class(class))),
             upload_id: Some(upload_text(info.upload)),
             ..MultipartUpload::default()
         }

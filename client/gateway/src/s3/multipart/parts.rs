@@ -3,7 +3,6 @@
 use super::{RequestedChecksum, initiator, reference};
 use crate::checksum::Algorithm;
 use crate::conditions::ConditionHeaders;
-use crate::kept;
 use crate::s3::dto::{self, Sums, with_sums};
 use crate::s3::encryption;
 use crate::s3::error::{self, error};
@@ -187,7 +186,7 @@ pub(crate) async fn list_parts(caller: &Caller, input: ListPartsInput) -> Answer
         owner: Some(dto::owner(owner)),
         part_number_marker: Some(input.part_number_marker.unwrap_or_default()),
         parts: Some(page.parts.into_iter().map(part).collect::<S3Result<_>>()?),
-        storage_class: Some(StorageClass::from_static(kept::class_named(class))),
+        storage_class: Some(StorageClass::from_static(dto::class(class))),
         upload_id: Some(input.upload_id),
         ..ListPartsOutput::default()
     }))
