@@ -11,6 +11,9 @@ use tokio::io::{AsyncRead, AsyncWrite};
 /// The target of log lines about HTTP calls, at level trace: method, base URL and path. Never headers and queries, which may hold secrets.
 pub const HTTP_LOG: &str = "cairn_http";
 
+/// Headers of an S3 store's response: 2 KiB of metadata are at most about a thousand entries.
+const STORE_HEADERS_MAX: usize = 1_200;
+
 /// A connected byte stream.
 pub trait Io: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Io for T {}
@@ -76,14 +79,31 @@ pub struct HttpTransport {
 impl HttpTransport {
     /// A transport with its own connections. Fails if the trusted certificates cannot be read.
     pub fn new(trust: &TlsTrust) -> Result<HttpTransport, String> {
-        let builder = reqwest::Client::builder()
+        HttpTransport::of(HttpTransport::builder(trust)?)
+    }
+
+    /// The same for an S3 store, whose responses have a header for each entry of an object's metadata. `proxy`: the URL of a proxy for
+    /// HTTPS, which is used for all hosts that `NO_PROXY` does not name.
+    pub fn for_store(trust: &TlsTrust, proxy: Option<&str>) -> Result<HttpTransport, String> {
+        let builder = HttpTransport::builder(trust)?.http1_max_headers(STORE_HEADERS_MAX);
+        let Some(proxy) = proxy else { return HttpTransport::of(builder) };
+        // The URL may have a password in it.
+        let proxy = reqwest::Proxy::https(proxy).map_err(|_| "HTTPS_PROXY is no URL: write http://HOST:PORT")?;
+        HttpTransport::of(builder.proxy(proxy.no_proxy(reqwest::NoProxy::from_env())))
+    }
+
+    fn builder(trust: &TlsTrust) -> Result<reqwest::ClientBuilder, String> {
+        Ok(reqwest::Client::builder()
             .tls_backend_preconfigured(tls_config(trust)?)
             .http1_only()
             .tcp_nodelay(true)
             .no_proxy()
             .redirect(reqwest::redirect::Policy::none())
             .connect_timeout(Duration::from_millis(CONNECT_TIMEOUT_MS))
-            .pool_idle_timeout(Duration::from_secs(60));
+            .pool_idle_timeout(Duration::from_secs(60)))
+    }
+
+    fn of(builder: reqwest::ClientBuilder) -> Result<HttpTransport, String> {
         Ok(HttpTransport { client: builder.build().map_err(|error| error.to_string())? })
     }
 
