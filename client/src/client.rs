@@ -25,6 +25,7 @@ use cairn_common::wire::master::{
     Actor, Call, CallContext, Caller, ListingDetails, Master, MasterCall, MasterError, MasterReply, MasterRequest,
     Subject, call,
 };
+use cairn_common::wire::switch::UnseenObject;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -238,11 +239,15 @@ impl Client {
         (Client { asker, ..self.clone() }, noted)
     }
 
-    /// The same client, whose [`Client::check_access`] allows only what is allowed whatever tags and ACL the object has. For gateways that
-    /// would answer from an old store. Masters of 0.2.0 ignore it.
-    pub fn for_unseen_object(&self) -> Client {
+    /// The same client, whose [`Client::check_access`] assumes this of the object. For gateways that would ask an old store. Masters of
+    /// 0.2.0 ignore it.
+    pub fn for_unseen_object(&self, object: UnseenObject) -> Client {
         let mut asker = self.asker.clone();
-        asker.context.options.unseen_object = true;
+        if object == UnseenObject::BestCase {
+            // Its ACL is only assumed.
+            asker.by_acl = None;
+        }
+        asker.context.options.unseen_object = Some(Box::new(object));
         Client { asker, ..self.clone() }
     }
 

@@ -98,12 +98,19 @@ impl Sessions {
         let mut patience = Backoff::new(inner.clock.as_ref(), WRITE_PATIENCE);
         loop {
             let session = self.session(inner, &mut patience).await?;
-            let _permit = session.unanswered.acquire().await.expect("never closed");
+            let permit = session.unanswered.acquire().await.expect("never closed");
             match write_in(&session, inner, asker, &command, &mut patience).await {
                 Err(SessionEnded { maybe_executed }) => {
                     self.forget(&session).await;
                     if maybe_executed {
                         return Err(MasterError::Unknown);
+                    }
+                }
+                // It waits without a number: one that stays unanswered would soon stop all commands of the session.
+                Ok(Err(error @ MasterError::Refused(Refusal::NotFetched { failure: None, .. }))) => {
+                    drop(permit);
+                    if !patience.wait().await {
+                        return Err(error);
                     }
                 }
                 Ok(result) => return result,
@@ -261,6 +268,8 @@ async fn write_in(
         let error = match inner.call_once(asker, request).await {
             Ok(output) => return Ok(Ok(output)),
             Err(MasterError::Refused(Refusal::SessionEnded)) => return Err(SessionEnded { maybe_executed }),
+            // It is refused before the log, so it says nothing about an earlier try.
+            Err(error @ MasterError::Refused(Refusal::NotFetched { .. })) if maybe_executed => error,
             Err(error @ MasterError::Refused(_)) => return Ok(Err(error)),
             Err(error) => error,
         };

@@ -36,6 +36,10 @@ impl Client {
         if self.bucket(bucket).await?.settings.versioning == Versioning::Off {
             return self.purge_all(bucket, keys).await;
         }
+        if self.is_switched(bucket).await? {
+            // Their first change has the versions of the old store fetched, which are then listed and removed with the others.
+            self.purge(bucket, keys.clone()).await?;
+        }
         let mut outcomes = Vec::with_capacity(keys.len());
         for key in &keys {
             outcomes.push(self.delete_all_versions(bucket, key).await?);

@@ -26,6 +26,9 @@ class Request:
         self.query = dict(urllib.parse.parse_qsl(query, keep_blank_values=True))
         self.bucket, _, self.key = urllib.parse.unquote(path).lstrip("/").partition("/")
         self.method, self.headers = handler.command, handler.headers
+        self.form = dict(urllib.parse.parse_qsl(handler.rfile.read(int(self.headers.get("Content-Length", 0))).decode()))
+        # The sub-resource of an object that it asks for.
+        self.part = next((name for name in ("tagging", "acl", "retention", "legal-hold") if self.key and name in self.query), None)
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -45,7 +48,10 @@ class Handler(BaseHTTPRequestHandler):
             self.wfile.write(body)
         self.close_connection = self.close_connection or int(stated) != len(body)
 
-    do_GET = do_HEAD = handle_any
+    do_GET = do_HEAD = do_POST = handle_any
+
+    def version_string(self):
+        return self.server.product
 
     def log_message(self, *_):
         pass
@@ -63,6 +69,8 @@ class MockStore(ThreadingHTTPServer):
     def __init__(self, objects, port=0):
         super().__init__(("127.0.0.1", port), Handler)
         self.objects, self.faults, self.admin = objects, [], {}
+        # Documents of the bucket, by their sub-resources; and what the store calls itself.
+        self.settings, self.product = {}, "mock"
         # Whether keys in listings are encoded for who asks for it.
         self.encodes = True
         # Whether parts can be asked for by their numbers.
@@ -84,10 +92,13 @@ class MockStore(ThreadingHTTPServer):
                 return answered
         if request.bucket == "minio":
             return self.administration(request)
-        if request.key:
+        if request.key and not request.part:
             return self.object(request)
         if "list-type" in request.query:
             return 200, {}, self.listing(request.query)
+        for name in self.settings.keys() & request.query.keys():
+            if not request.key:
+                return 200, {}, self.settings[name].encode()
         if request.bucket:
             return refusal(404, "NoSuchConfiguration")
         return 200, {}, b"<ListAllMyBucketsResult><Buckets><Bucket><Name>odd</Name></Bucket></Buckets></ListAllMyBucketsResult>"
@@ -131,5 +142,5 @@ class MockStore(ThreadingHTTPServer):
         if answer is None or "AWS4-HMAC-SHA256" not in request.headers.get("Authorization", "") or "X-Amz-Content-Sha256" not in request.headers:
             return 403, {}, b'{"Code": "AccessDenied", "Message": "as told"}'
         body = json.dumps(answer).encode()
-        sealed = route in ("list-users", "list-service-accounts", "info-service-account")
+        sealed = route in ("list-users", "list-service-accounts", "info-service-account", "list-access-keys-bulk")
         return 200, {}, encrypt(body, "secret") if sealed else body

@@ -72,7 +72,7 @@ def test_nothing_is_stored_that_is_not_as_the_old_store_says(new):
 
     def spoil(request):
         found = objects.get(request.key)
-        if request.method != "GET" or not found:
+        if request.method != "GET" or request.part or not found:
             return None
         headers = {"ETag": f'"{found.etag}"'}
         if request.key == "ends early once" and not cut:
@@ -110,7 +110,7 @@ def test_small_objects_of_one_part_are_verified_and_need_no_upload(new):
     objects, asked = {**good, "spoilt": of_one_part(b"spoilt")}, {}
 
     def spoil(request):
-        if request.key:
+        if request.key and not request.part:
             asked.setdefault(request.key, []).append(request.method)
         if request.key == "spoilt":
             return 200, {"ETag": f'"{objects["spoilt"].etag}"'}, random.randbytes(6)
@@ -133,6 +133,8 @@ def test_what_changes_meanwhile_comes_as_it_is_then(new):
     objects = {"changed": Object(*parts[0]), "gone": Object(b"gone"), "small": Object(b"before")}
 
     def change(request):
+        if request.part:
+            return
         if request.method == "GET" and request.key == "changed":
             objects["changed"] = Object(*parts[1])
         if request.key == "gone":
@@ -166,7 +168,7 @@ def test_a_large_object_goes_on_with_the_parts_that_it_has(new, changes):
     killed, asked = threading.Event(), []
 
     def stall(request):
-        if request.method == "GET" and request.key:
+        if request.method == "GET" and request.key and not request.part:
             asked.append(request.query["partNumber"])
             if request.query["partNumber"] == "3":
                 killed.wait(60)

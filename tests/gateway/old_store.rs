@@ -2,9 +2,13 @@
 
 use crate::acls::enable_acls;
 use crate::support::http::{Answer, Request};
-use crate::support::{ACCESS, SECRET, TestGateway, bucket, eventually, noise};
+use crate::support::{ACCESS, SECRET, TestGateway, TestKey, bucket, eventually, noise};
+use cairn_client::PutOptions;
+use cairn_common::file::{Condition, ETagCondition};
 use cairn_common::import::ImportOptions;
+use cairn_common::name::{FilePath, Key};
 use cairn_common::old_store::OldStore;
+use cairn_common::wire::master::{ListVersions, MasterError};
 use cairn_gateway::limits::REMEMBERED_MS;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -28,7 +32,57 @@ impl Switched {
             assert_eq!(old.s3(stored).await.status, 200);
         }
         new.admin.set_old_store(&bucket("bucket"), Some(store(old.s3, false))).await.unwrap();
+        tokio::spawn(new.gateway.clone().run_imports());
         Switched { old, new }
+    }
+
+    /// Both buckets keep versions and have object lock.
+    async fn with_versions() -> Switched {
+        let both = Switched::with(&[]).await;
+        let versioning = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
+        let lock = "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>";
+        for gateway in [&both.old, &both.new] {
+            configure(gateway, "versioning", versioning).await;
+            configure(gateway, "object-lock", lock).await;
+        }
+        both.importing(ImportOptions { versions: true, ..ImportOptions::default() }).await
+    }
+
+    /// Both buckets allow ACLs, and they are imported.
+    async fn with_acls() -> Switched {
+        let both = Switched::with(&[]).await;
+        enable_acls(&both.old).await;
+        enable_acls(&both.new).await;
+        both.importing(ImportOptions { acls: true, ..ImportOptions::default() }).await
+    }
+
+    async fn importing(self, options: ImportOptions) -> Switched {
+        let store = OldStore { options, ..store(self.old.s3, false) };
+        self.new.admin.set_old_store(&bucket("bucket"), Some(store)).await.unwrap();
+        self.new.advance(Duration::from_millis(REMEMBERED_MS));
+        self
+    }
+
+    /// Sends a request to the old store. The clocks of both stand still, so here it is later afterwards.
+    async fn there(&self, request: Request) {
+        let answer = self.old.s3(request).await;
+        assert!(answer.status < 300, "{}", answer.text());
+        self.old.advance(Duration::from_millis(2));
+        self.new.advance(Duration::from_millis(10));
+    }
+
+    /// How many versions and delete markers a key has here.
+    async fn versions(&self, key: &str) -> usize {
+        let request =
+            ListVersions { bucket: bucket("bucket"), prefix: key.to_owned(), delimiter: None, after: None, limit: 100 };
+        self.new.admin.list_versions(request).await.unwrap().versions.len()
+    }
+
+    /// The keys that `cairn import finish` is told for a value of its header.
+    async fn pending(&self, kind: &str) -> Vec<String> {
+        let page = self.ask(Request::new("GET", "/bucket?list-type=2").with("x-cairn-pending", kind)).await;
+        assert_eq!(page.status, 200, "{}", page.text());
+        names(&page.text())
     }
 
     async fn ask(&self, request: Request) -> Answer {
@@ -45,6 +99,15 @@ impl Switched {
         assert_eq!(page.status, 200, "{}", page.text());
         names(&page.text())
     }
+}
+
+async fn configure(gateway: &TestGateway, setting: &str, document: &str) {
+    let answer = gateway.s3(Request::new("PUT", &format!("/bucket?{setting}")).body(document.to_owned())).await;
+    assert!(answer.status < 300, "{}", answer.text());
+}
+
+fn path(key: &str) -> FilePath {
+    FilePath::new("bucket", key).unwrap()
 }
 
 fn names(page: &str) -> Vec<String> {
@@ -120,6 +183,8 @@ async fn a_policy_on_tags_judges_objects_of_the_old_store_by_their_own() {
     assert_eq!(request("HEAD", "plain").send(both.new.s3).await.status, 403);
     assert_eq!(request("HEAD", "public").send(both.new.s3).await.status, 200);
     assert_eq!(both.ask(request("HEAD", "secret")).await.status, 403);
+    assert_eq!(request("GET", "plain").send(both.new.s3).await.status, 403);
+    assert!(both.new.texts("bucket").await.is_empty(), "nothing is fetched to decide");
 }
 
 #[tokio::test]
@@ -252,6 +317,10 @@ async fn without_the_old_store_only_what_is_known_is_answered() {
         assert!(said.contains("old store") && !said.contains(&address.to_string()), "{said}");
     }
     assert_eq!(new.s3(Request::new("GET", "/bucket?list-type=2")).await.status, 503);
+    for method in ["PUT", "DELETE"] {
+        assert_eq!(new.s3(request(method, "there")).await.code(), "ServiceUnavailable", "{method}");
+        assert!(new.s3(request(method, "mine")).await.status < 300, "{method}");
+    }
 }
 
 #[tokio::test]
@@ -263,4 +332,185 @@ async fn the_http_api_shows_both_stores_too() {
     let files: Vec<_> = listed["files"].as_array().unwrap().iter().map(|file| (&file["key"], &file["etag"])).collect();
     assert_eq!(files.len(), 2);
     assert!(files[0].1.as_str().unwrap().starts_with("b3-") && files[1].1 == "", "{files:?}");
+}
+
+#[tokio::test]
+async fn a_key_is_fetched_with_all_its_versions_before_any_interface_changes_it() {
+    let both = Switched::with_versions().await;
+    let keys = [
+        "s3-put",
+        "s3-delete",
+        "s3-batch",
+        "s3-copy",
+        "api-put",
+        "api-delete",
+        "api-commit",
+        "client-put",
+        "client-delete",
+    ];
+    for key in keys {
+        both.there(request("PUT", key).with("x-amz-object-lock-legal-hold", "ON").body("held")).await;
+        both.there(request("PUT", key).body("current")).await;
+    }
+    let api = |method: &str, key: &str| Request::new(method, &format!("/v1/objects/bucket/{key}"));
+    let batch = "<Delete><Object><Key>s3-batch</Key></Object></Delete>";
+    let commit = r#"{"changes": [{"delete": {"key": "api-commit"}}]}"#;
+    for answer in [
+        both.ask(request("PUT", "s3-put").body("new")).await,
+        both.ask(request("DELETE", "s3-delete")).await,
+        both.ask(Request::new("POST", "/bucket?delete").body(batch)).await,
+        both.ask(request("PUT", "s3-copy").with("x-amz-copy-source", "/bucket/s3-put")).await,
+        both.new.api(api("PUT", "api-put").body("new")).await,
+        both.new.api(api("DELETE", "api-delete")).await,
+        both.new.api(Request::new("POST", "/v1/buckets/bucket/commit").body(commit)).await,
+    ] {
+        assert!(answer.status < 300, "{}", answer.text());
+    }
+    both.new.admin.put(&path("client-put"), &b"new"[..], PutOptions::default()).await.unwrap();
+    both.new
+        .admin
+        .delete(&bucket("bucket"), vec![(Key::new("client-delete").unwrap(), Condition::default())])
+        .await
+        .unwrap();
+    for key in keys {
+        assert_eq!(both.versions(key).await, 3, "{key}");
+        // Only the version under legal hold is left.
+        both.new.admin.delete_now(&bucket("bucket"), vec![Key::new(key).unwrap()]).await.unwrap();
+        assert_eq!(both.get(key).await.text(), "held", "{key}");
+    }
+    assert!(both.pending("left-behind").await.is_empty(), "what was removed here had been fetched");
+}
+
+#[tokio::test]
+async fn versions_below_a_delete_marker_are_fetched_too() {
+    let both = Switched::with_versions().await;
+    for key in ["written", "untouched", "purged"] {
+        both.there(request("PUT", key).body("old")).await;
+        both.there(request("DELETE", key)).await;
+    }
+    assert_eq!(both.ask(request("PUT", "written").body("new")).await.status, 200);
+    both.new.admin.delete_now(&bucket("bucket"), vec![Key::new("purged").unwrap()]).await.unwrap();
+    assert_eq!((both.versions("written").await, both.versions("purged").await), (3, 0));
+    assert_eq!((both.pending("true").await.len(), both.pending("versions").await), (0, vec!["untouched".to_owned()]));
+    both.ask(request("GET", "untouched?tagging").with("x-cairn-pending", "versions")).await;
+    assert_eq!((both.versions("untouched").await, both.pending("versions").await.len()), (2, 0));
+}
+
+#[tokio::test]
+async fn what_the_old_store_gets_after_a_change_here_is_named_as_left_behind() {
+    let both = Switched::with_versions().await;
+    both.there(request("PUT", "both").body("first")).await;
+    assert_eq!(both.ask(request("PUT", "both").body("here")).await.status, 200);
+    assert!(both.pending("left-behind").await.is_empty());
+    both.there(request("PUT", "both").body("there")).await;
+    assert_eq!(both.pending("left-behind").await, ["both"]);
+    let lister = both.new.add_key(TestKey::new("AKLISTER").grant("bucket=list")).await;
+    let listing = Request::new("GET", "/bucket?list-type=2").with("x-cairn-pending", "left-behind");
+    assert_eq!(both.new.s3_as(&lister, listing).await.status, 403);
+}
+
+#[tokio::test]
+async fn a_client_without_a_gateway_does_not_clobber_what_applications_see() {
+    let both = Switched::with(&[("seen", b"old")]).await;
+    let condition = Condition { if_none_match: Some(ETagCondition::Any), ..Condition::default() };
+    let refused =
+        both.new.admin.put(&path("seen"), &b"new"[..], PutOptions { condition, ..PutOptions::default() }).await;
+    assert_eq!(refused.unwrap_err().kind(), cairn_client::ErrorKind::Conflict);
+    assert_eq!(both.get("seen").await.text(), "old");
+}
+
+#[tokio::test]
+async fn the_old_store_is_not_asked_for_a_caller_without_rights() {
+    let both = Switched::with(&[("a", b"old")]).await;
+    let stranger = both.new.add_key(TestKey::new("AKSTRANGER").tenant(2).grant("*=all")).await;
+    both.old.master.take_calls();
+    let commit = r#"{"changes": [{"rename": {"from": "a", "to": "b"}}]}"#;
+    let batch = "<Delete><Object><Key>a</Key><ETag>x</ETag></Object></Delete>";
+    for answer in [
+        request("GET", "a").send(both.new.s3).await,
+        request("HEAD", "a").send(both.new.s3).await,
+        Request::new("GET", "/v1/objects/bucket/a").send(both.new.api).await,
+        both.new.s3_as(&stranger, request("GET", "a?tagging")).await,
+        both.new.s3_as(&stranger, request("PUT", "a").with("if-none-match", "*")).await,
+        both.new.s3_as(&stranger, request("DELETE", "a")).await,
+        both.new.s3_as(&stranger, Request::new("GET", "/bucket?list-type=2")).await,
+        both.new.api_as(&stranger, Request::new("GET", "/v1/objects/bucket/a")).await,
+        both.new.api_as(&stranger, Request::new("POST", "/v1/buckets/bucket/commit").body(commit)).await,
+    ] {
+        assert!(matches!(answer.status, 401 | 403), "{} {}", answer.status, answer.text());
+    }
+    let deleted = both.new.s3_as(&stranger, Request::new("POST", "/bucket?delete").body(batch)).await;
+    assert!(deleted.text().contains("AccessDenied"), "{}", deleted.text());
+    assert_eq!(both.old.master.take_work(), Vec::<String>::new());
+}
+
+#[tokio::test]
+async fn a_public_object_is_served_by_its_own_acl_and_a_private_one_is_not_fetched() {
+    let (both, large) = (Switched::with_acls().await, noise((8 << 20) + 1));
+    both.there(request("PUT", "public").with("x-amz-acl", "public-read").body(large.clone())).await;
+    both.there(request("PUT", "private").body("secret")).await;
+    assert_eq!(request("HEAD", "public").send(both.new.s3).await.status, 200);
+    for key in ["private", "nowhere"] {
+        assert_eq!(request("GET", key).send(both.new.s3).await.status, 403, "{key}");
+        assert_eq!(
+            Request::new("GET", &format!("/v1/objects/bucket/{key}")).send(both.new.api).await.status,
+            401,
+            "{key}"
+        );
+    }
+    assert!(both.new.stored("public").await.is_none() && both.new.stored("private").await.is_none());
+    assert!(request("GET", "public").send(both.new.s3).await.body == large);
+    // Whether a name exists is not told by a failure that only it has.
+    both.old.master.refuse("Stat", MasterError::NoRoom);
+    assert_eq!(request("GET", "private").send(both.new.s3).await.status, 403);
+    assert_eq!(both.get("private").await.status, 503);
+}
+
+#[tokio::test]
+async fn a_fetch_opens_nothing_that_either_store_keeps_closed() {
+    let both = Switched::with_acls().await;
+    for key in ["ignored", "enforced"] {
+        both.there(request("PUT", key).with("x-amz-acl", "public-read").body("data")).await;
+    }
+    let block = |ignores| {
+        format!(
+            "<PublicAccessBlockConfiguration><IgnorePublicAcls>{ignores}</IgnorePublicAcls></PublicAccessBlockConfiguration>"
+        )
+    };
+    configure(&both.old, "publicAccessBlock", &block(true)).await;
+    assert_eq!(both.get("ignored").await.text(), "data");
+    configure(&both.old, "publicAccessBlock", &block(false)).await;
+    assert_eq!(request("GET", "ignored").send(both.new.s3).await.status, 403);
+    let enforced =
+        "<OwnershipControls><Rule><ObjectOwnership>BucketOwnerEnforced</ObjectOwnership></Rule></OwnershipControls>";
+    configure(&both.new, "ownershipControls", enforced).await;
+    assert_eq!(both.get("enforced").await.text(), "data");
+    assert!(both.new.stored("enforced").await.is_some());
+    assert!(both.ask(Request::new("GET", "/bucket?ownershipControls")).await.text().contains("BucketOwnerEnforced"));
+}
+
+#[tokio::test]
+async fn a_dry_run_of_a_setting_is_judged_like_it_and_sets_nothing() {
+    let gateway = TestGateway::with_bucket().await;
+    let lifecycle = |days: u32| {
+        let rule =
+            format!("<Rule><Status>Enabled</Status><Filter/><Expiration><Days>{days}</Days></Expiration></Rule>");
+        let document = format!("<LifecycleConfiguration>{rule}</LifecycleConfiguration>");
+        Request::new("PUT", "/bucket?lifecycle").with("x-amz-cairn-dry-run", "true").body(document)
+    };
+    assert_eq!((gateway.s3(lifecycle(1)).await.status, gateway.s3(lifecycle(0)).await.status), (200, 400));
+    assert_eq!(gateway.s3(Request::new("GET", "/bucket?lifecycle")).await.status, 404);
+    assert_eq!(gateway.s3(request("PUT", "k").with("x-amz-cairn-dry-run", "true")).await.status, 501);
+}
+
+#[tokio::test]
+async fn a_lifecycle_closes_no_name_to_the_old_store() {
+    let both = Switched::with(&[("fetched", b"old")]).await;
+    assert_eq!(both.get("fetched").await.text(), "old");
+    assert_eq!(both.ask(request("PUT", "mine").body("new")).await.status, 200);
+    let rule = "<Rule><Status>Enabled</Status><Filter/><Expiration><Days>1</Days></Expiration></Rule>";
+    configure(&both.new, "lifecycle", &format!("<LifecycleConfiguration>{rule}</LifecycleConfiguration>")).await;
+    both.new.advance(Duration::from_secs(3 * 86_400));
+    both.new.advance_until("the expiry", async || both.new.stored("mine").await.is_none()).await;
+    assert!(both.new.stored("fetched").await.is_some());
 }

@@ -243,6 +243,15 @@ fn advice_on(refusal: &Refusal) -> Option<String> {
         }
         Refusal::Locked { .. } => "check the current state (cairn stat), then decide",
         Refusal::QuotaBytes { .. } | Refusal::QuotaFiles { .. } => SEE_QUOTA,
+        Refusal::NotFetched { failure: None, .. } => {
+            "nothing was changed; repeat the command. It needs a gateway that runs"
+        }
+        Refusal::NotFetched { path, .. } => {
+            let bucket = &path.bucket;
+            return Some(format!(
+                "nothing was changed. Mend that, or give the old store up: cairn import finish {bucket} --force"
+            ));
+        }
         Refusal::NoSuchUpload(_) => "see which there are: cairn uploads ls",
         Refusal::BucketChanged(_) | Refusal::RulesChanged => "repeat the command",
         other if other.missing().is_some() => "list what exists: cairn ls",

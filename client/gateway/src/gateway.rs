@@ -64,10 +64,15 @@ impl Gateway {
         bucket_log::finish(&self.features.bucket_logs).await;
     }
 
-    /// Takes part in the cluster's imports until it is dropped. Dropping it is always safe: another gateway continues.
+    /// Takes part in the cluster's imports, and fetches what changes of switched buckets wait for, until it is dropped. Dropping it is always safe: another gateway continues.
     pub async fn run_imports(self) -> std::convert::Infallible {
         let context = &self.features.context;
-        import::worker::run(context, &own_s3(context, Arc::downgrade(&self.features))).await
+        let own_s3 = own_s3(context, Arc::downgrade(&self.features));
+        tokio::select! {
+            biased;
+            never = self.features.old_stores.serve_masters() => never,
+            never = import::worker::run(context, &own_s3) => never,
+        }
     }
 
     /// The native HTTP API under `/v1`, with `/livez`, `/readyz` and `/metrics`.

@@ -25,6 +25,8 @@ pub const OLD_STORE_REQUESTS_MAX: usize = 128;
 pub const OLD_STORE_FETCHES_MAX: usize = 16;
 /// The same with those that wait for their turn; more are fetched when they are asked for again.
 pub const OLD_STORE_WAITING_MAX: usize = 1_024;
+/// Names that a gateway looks up or fetches for the masters at a time.
+pub const OLD_STORE_ORDERS_MAX: usize = 256;
 /// How long a request waits for what is fetched.
 pub const OLD_STORE_WAIT_MS: u64 = 20_000;
 /// Objects above this are answered from the old store while they are fetched.

@@ -12,6 +12,7 @@ pub mod frame;
 pub mod level;
 pub mod master;
 pub mod repair;
+pub mod switch;
 
 pub use extensible::Extensible;
 pub use level::feature_level;

@@ -46,7 +46,9 @@ pub use file::{ExtentLocation, FileBytes, FileLocations, OpenedFile, attributes,
 pub use lifecycle::{LifecycleWork, lifecycle_buckets, lifecycle_work};
 pub use list::list;
 pub use names::{Names, Shown};
-pub use old_store::{changed_names, import_job, is_any_with_old_store, old_store, running_import_jobs};
+pub use old_store::{
+    changed_names, import_job, is_any_with_old_store, name_states, old_store, open_names, running_import_jobs,
+};
 pub use page::{ExtentPage, FileExtent, PageLimits, page};
 pub use parts::file_parts;
 pub use repair::{ChunkOwners, CollectHorizon, collection, compare, misplaced, place_chunks, rebalance, references};

@@ -6,8 +6,9 @@ use crate::store::{KeyRange, MetaView, ScanDirection, Table};
 use cairn_common::ids::BucketId;
 use cairn_common::import::ImportJob;
 use cairn_common::limits::IMPORT_JOBS_MAX;
-use cairn_common::name::BucketName;
+use cairn_common::name::{BucketName, Key};
 use cairn_common::old_store::OldStore;
+use cairn_common::wire::switch::NameState;
 
 /// A bucket's id and its old store, as stored; nothing if either does not exist.
 pub fn old_store(view: &dyn MetaView, name: &BucketName) -> Result<Option<(BucketId, OldStore)>, QueryError> {
@@ -37,6 +38,36 @@ pub fn changed_names(
         Ok(view.row(&ChangedNameKey { bucket: id, key: name.clone() })?.is_some())
     };
     names.iter().map(is_changed).collect::<Result<_, _>>().map(Some)
+}
+
+/// Which store counts for each key. `None`: the bucket is not switched.
+pub fn name_states(
+    view: &dyn MetaView,
+    bucket: &BucketName,
+    keys: &[Key],
+) -> Result<Option<Vec<NameState>>, QueryError> {
+    let Some((id, _)) = old_store(view, bucket)?.filter(|(_, store)| store.is_switched()) else { return Ok(None) };
+    let state = |key: &Key| -> Result<NameState, QueryError> {
+        let row = view.row(&ChangedNameKey { bucket: id, key: key.as_str().to_owned() })?;
+        Ok(row.map_or(NameState::Open, |row| NameState::Changed { fetched_until_ms: row.fetched_until_ms }))
+    };
+    keys.iter().map(state).collect::<Result<_, _>>().map(Some)
+}
+
+/// Those of the keys for which an old store counts.
+pub fn open_names<'a>(
+    view: &dyn MetaView,
+    bucket: &BucketName,
+    keys: impl IntoIterator<Item = &'a Key>,
+) -> Result<Vec<Key>, QueryError> {
+    let mut open = Vec::new();
+    let Some((id, store)) = old_store(view, bucket)?.filter(|(_, store)| store.is_switched()) else { return Ok(open) };
+    for key in keys.into_iter().filter(|key| key.as_str().starts_with(&store.prefix)) {
+        if view.row(&ChangedNameKey { bucket: id, key: key.as_str().to_owned() })?.is_none() {
+            open.push(key.clone());
+        }
+    }
+    Ok(open)
 }
 
 /// The latest import by gateways into a bucket, finished or running.

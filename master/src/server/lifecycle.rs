@@ -9,7 +9,7 @@ use cairn_common::limits::EXPIRED_AT_ONCE_MAX;
 use cairn_common::name::BucketName;
 use cairn_common::wire::command::{Command, CommandOutput};
 use cairn_common::wire::master::MasterError;
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 /// Keys of a batch.
@@ -66,7 +66,10 @@ impl LifecycleWalk {
         let (name, after) = (bucket.clone(), self.after.clone());
         let look =
             move |view: &dyn crate::store::MetaView| query::lifecycle_work(view, &name, after.as_deref(), STRETCH, at);
-        let LifecycleWork { keys, uploads, next } = server.read_on_pool(look).await?;
+        let LifecycleWork { mut keys, uploads, next } = server.read_on_pool(look).await?;
+        // To expire a name would close it to an old store, which may have later versions of it.
+        let open: BTreeSet<_> = server.read(|view| query::open_names(view, &bucket, &keys))?.into_iter().collect();
+        keys.retain(|key| !open.contains(key));
         if !keys.is_empty() || !uploads.is_empty() {
             let done = server.execute(Command::Expire { bucket, keys, uploads, day }).await?;
             // As many as one command ends: there may be more of them here.

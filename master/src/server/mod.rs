@@ -5,6 +5,7 @@
 mod api;
 mod cluster_metrics;
 mod disk_reserve;
+mod fetches;
 mod levels;
 mod lifecycle;
 mod machine;
@@ -238,6 +239,10 @@ pub struct MasterServer {
     pub(crate) session_counts: api::SessionCounts,
     /// Policies of buckets, read.
     pub(crate) policies: Policies,
+    /// The names of switched buckets that changes wait for.
+    fetches: Mutex<fetches::Fetches>,
+    /// Wakes the gateways that wait for such names.
+    fetch_wanted: tokio::sync::Notify,
     /// Metrics of the cluster, made while this master leads.
     pub(crate) metrics: KeptMetrics,
     /// What the nodes report while this master leads.
@@ -338,6 +343,8 @@ impl MasterServer {
             owners: Mutex::default(),
             session_counts: api::SessionCounts::default(),
             policies: Policies::default(),
+            fetches: Mutex::default(),
+            fetch_wanted: tokio::sync::Notify::new(),
             metrics: KeptMetrics::default(),
             reports: NodeReports::default(),
             upgrade,

@@ -62,6 +62,8 @@ use cairn_common::wire::command::{Command, CommandOutput, CommandResult, Envelop
 use std::sync::Arc;
 use tx::{Abort, ApplyResult, Tx};
 
+pub(crate) use old_store::named as names_of;
+
 /// What applying a log entry came to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Applied {
@@ -158,8 +160,11 @@ fn execute(tx: &mut Tx<'_>, envelope: &Envelope) -> Result<CommandResult, StoreE
 
 /// Executes a caller's command, and notes which names it has changed where that counts.
 fn dispatch_noted(tx: &mut Tx<'_>, command: &Command) -> ApplyResult<CommandOutput> {
+    let names = old_store::before(tx, command)?;
     let mut output = dispatch(tx, command)?;
-    old_store::note(tx, command, &mut output)?;
+    if let Some(names) = names {
+        old_store::note(tx, names, command, &mut output)?;
+    }
     Ok(output)
 }
 

@@ -5,7 +5,7 @@
 
 use super::tx::{ApplyResult, Tx};
 use super::{bucket, noncurrent};
-use crate::store::key::{BucketKey, ChangedNameKey, CurrentKey, ImportJobKey, OldStoreKey, Present};
+use crate::store::key::{BucketKey, ChangedNameKey, ChangedNameRow, CurrentKey, ImportJobKey, LevelKey, OldStoreKey};
 use crate::store::{KeyRange, StoreError};
 use cairn_common::ids::BucketId;
 use cairn_common::import::ImportJob;
@@ -13,6 +13,8 @@ use cairn_common::limits::LIST_MAX_KEYS;
 use cairn_common::name::{BucketName, Key};
 use cairn_common::old_store::OldStore;
 use cairn_common::wire::command::{AclChange, Command, CommandOutput, DeleteOutcome, FileImport, Refusal};
+use cairn_common::wire::switch::FETCH_LEVEL;
+use std::collections::BTreeMap;
 
 pub(super) fn set(tx: &mut Tx<'_>, name: &BucketName, store: &OldStore) -> ApplyResult<CommandOutput> {
     let id = bucket::find(tx, name)?.id;
@@ -95,43 +97,70 @@ fn of(tx: &Tx<'_>, id: BucketId) -> Result<Option<OldStore>, StoreError> {
     Ok(tx.get(&OldStoreKey(id))?.flatten().filter(OldStore::is_switched))
 }
 
-/// Remembers the names that a command has changed, if their bucket has an old store.
-pub(super) fn note(tx: &mut Tx<'_>, command: &Command, output: &mut CommandOutput) -> Result<(), StoreError> {
-    let Some((name, keys)) = changed(command, output) else { return Ok(()) };
-    // A bucket that was deleted by now had no old store.
-    let Some(row) = tx.get(&BucketKey(name))? else { return Ok(()) };
-    let Some(store) = of(tx, row.id)? else { return Ok(()) };
-    if let (Command::DeleteFiles { files, .. }, CommandOutput::Deleted(outcomes)) = (command, output) {
+/// The names of a command in a switched bucket, as they were before it.
+pub(super) struct SwitchedNames<'a> {
+    bucket: BucketId,
+    /// Whether masters have names fetched before they are changed.
+    are_fetched: bool,
+    /// Those below the old store's prefix, each with the row that it has once it is changed.
+    rows: BTreeMap<&'a str, ChangedNameRow>,
+}
+
+/// Looks at the names that a command may change; `None`: their bucket is not switched.
+pub(super) fn before<'a>(tx: &Tx<'_>, command: &'a Command) -> Result<Option<SwitchedNames<'a>>, StoreError> {
+    let Some((name, keys)) = named(command) else { return Ok(None) };
+    let Some(bucket) = tx.get(&BucketKey(name))? else { return Ok(None) };
+    let Some(store) = of(tx, bucket.id)? else { return Ok(None) };
+    let are_fetched = tx.get(&LevelKey)?.is_some_and(|level| level >= FETCH_LEVEL);
+    let mut rows = BTreeMap::new();
+    for key in keys.into_iter().map(Key::as_str).filter(|key| key.starts_with(&store.prefix)) {
+        let row = match tx.get(&ChangedNameKey { bucket: bucket.id, key: key.to_owned() })? {
+            Some(row) => row,
+            None if are_fetched => {
+                let newest = noncurrent::newest_stamp(tx, &bucket, key)?.filter(|stamp| stamp.is_imported());
+                ChangedNameRow { fetched_until_ms: Some(newest.map_or(0, |stamp| stamp.ms())) }
+            }
+            None => ChangedNameRow::default(),
+        };
+        rows.insert(key, row);
+    }
+    Ok(Some(SwitchedNames { bucket: bucket.id, are_fetched, rows }))
+}
+
+/// Remembers the names that a command has changed.
+pub(super) fn note(
+    tx: &mut Tx<'_>,
+    SwitchedNames { bucket, are_fetched, rows }: SwitchedNames<'_>,
+    command: &Command,
+    output: &mut CommandOutput,
+) -> Result<(), StoreError> {
+    let keys = changed(command, output);
+    if let (Command::DeleteFiles { files, .. }, CommandOutput::Deleted(outcomes), false) =
+        (command, output, are_fetched)
+    {
         for ((key, condition), outcome) in files.iter().zip(outcomes) {
-            let name = ChangedNameKey { bucket: row.id, key: key.as_str().to_owned() };
-            let is_open = condition.is_empty() && key.as_str().starts_with(&store.prefix);
+            let name = ChangedNameKey { bucket, key: key.as_str().to_owned() };
+            let is_open = condition.is_empty() && rows.contains_key(key.as_str());
             // If the old store has it, applications saw it until now.
             if *outcome == DeleteOutcome::Absent && is_open && tx.get(&name)?.is_none() {
                 *outcome = DeleteOutcome::Removed;
             }
         }
     }
-    for key in keys.into_iter().filter(|key| key.as_str().starts_with(&store.prefix)) {
+    for (key, row) in keys.into_iter().filter_map(|key| rows.get_key_value(key.as_str())) {
         let is_expiry = matches!(command, Command::Expire { .. });
         // Lifecycle examines more keys than it expires.
-        if !is_expiry || tx.get(&CurrentKey { bucket: row.id, key: key.as_str() })?.is_none() {
-            tx.put(&ChangedNameKey { bucket: row.id, key: key.as_str().to_owned() }, &Present);
+        if !is_expiry || tx.get(&CurrentKey { bucket, key })?.is_none() {
+            tx.put(&ChangedNameKey { bucket, key: (*key).to_owned() }, row);
         }
     }
     Ok(())
 }
 
-/// The names that a command has changed, and their bucket. Those in an atomic batch are recorded per item.
-fn changed<'a>(command: &'a Command, output: &CommandOutput) -> Option<(&'a BucketName, Vec<&'a Key>)> {
-    Some(match command {
-        Command::CommitFile(commit) => (&commit.path.bucket, vec![&commit.path.key]),
-        Command::CompleteMultipart(complete) => (&complete.upload.path.bucket, vec![&complete.upload.path.key]),
-        Command::CopyFile(copy) => (&copy.to.bucket, vec![&copy.to.key]),
-        Command::RenameFile { from, to, .. } => (&from.bucket, vec![&from.key, to]),
-        Command::SetTags { path, .. } | Command::SetLock { path, .. } => (&path.bucket, vec![&path.key]),
-        Command::SetAcl { bucket, change: AclChange::Object { key, .. } } => (bucket, vec![key]),
-        Command::DeleteFiles { bucket, files } => {
-            let CommandOutput::Deleted(outcomes) = output else { return None };
+/// The names that a command has changed.
+fn changed<'a>(command: &'a Command, output: &CommandOutput) -> Vec<&'a Key> {
+    match (command, output) {
+        (Command::DeleteFiles { files, .. }, CommandOutput::Deleted(outcomes)) => {
             let each = files.iter().zip(outcomes);
             // A key missing here may be in the old store, and a condition on it was not evaluated.
             let is_gone = |outcome: &DeleteOutcome, is_conditional: bool| match outcome {
@@ -140,16 +169,30 @@ fn changed<'a>(command: &'a Command, output: &CommandOutput) -> Option<(&'a Buck
                 _ => true,
             };
             let gone = each.filter(|((_, condition), outcome)| is_gone(outcome, !condition.is_empty()));
-            (bucket, gone.map(|((key, _), _)| key).collect())
+            gone.map(|((key, _), _)| key).collect()
         }
-        Command::DeleteVersions { bucket, versions, .. } => {
-            let CommandOutput::Deleted(outcomes) = output else { return None };
+        (Command::DeleteVersions { versions, .. }, CommandOutput::Deleted(outcomes)) => {
             let is_gone = |outcome: &DeleteOutcome| {
                 !matches!(outcome, DeleteOutcome::ConditionFailed | DeleteOutcome::Locked | DeleteOutcome::Absent)
             };
             let gone = versions.iter().zip(outcomes).filter(|(_, outcome)| is_gone(outcome));
-            (bucket, gone.map(|((key, ..), _)| key).collect())
+            gone.map(|((key, ..), _)| key).collect()
         }
+        _ => named(command).map(|(_, keys)| keys).unwrap_or_default(),
+    }
+}
+
+/// The names that a command may change, and their bucket. An atomic batch and an undo have those of their steps.
+pub(crate) fn named(command: &Command) -> Option<(&BucketName, Vec<&Key>)> {
+    Some(match command {
+        Command::CommitFile(commit) => (&commit.path.bucket, vec![&commit.path.key]),
+        Command::CompleteMultipart(complete) => (&complete.upload.path.bucket, vec![&complete.upload.path.key]),
+        Command::CopyFile(copy) => (&copy.to.bucket, vec![&copy.to.key]),
+        Command::RenameFile { from, to, .. } => (&from.bucket, vec![&from.key, to]),
+        Command::SetTags { path, .. } | Command::SetLock { path, .. } => (&path.bucket, vec![&path.key]),
+        Command::SetAcl { bucket, change: AclChange::Object { key, .. } } => (bucket, vec![key]),
+        Command::DeleteFiles { bucket, files } => (bucket, files.iter().map(|(key, _)| key).collect()),
+        Command::DeleteVersions { bucket, versions, .. } => (bucket, versions.iter().map(|(key, ..)| key).collect()),
         Command::Purge { bucket, keys } | Command::Expire { bucket, keys, .. } => (bucket, keys.iter().collect()),
         Command::OpenSession { .. }
         | Command::RenewSession { .. }

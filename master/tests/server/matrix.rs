@@ -39,6 +39,7 @@ use cairn_common::wire::master::{
     MasterReply, MasterRequest, NodeReport, RequestContext, Right, UpgradeOrder,
 };
 use cairn_common::wire::repair::CompareSlots;
+use cairn_common::wire::switch::GetSwitch;
 use cairn_master::{MasterFrames, MasterServer};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -96,7 +97,10 @@ fn needs(request: &MasterRequest) -> Needs {
         R::BucketSetting(_) | R::BucketAccess { .. } | R::Logging { .. } | R::OldStore { .. } | R::ImportJob { .. } => {
             Needs::Access
         }
+        R::Switch(get) if get.keys.is_empty() => Needs::Access,
         R::Credential { .. }
+        | R::Fetches(_)
+        | R::Switch(_)
         | R::Cors { .. }
         | R::Lifecycle { .. }
         | R::Website { .. }
@@ -489,6 +493,12 @@ fn requests(session: SessionId) -> Vec<MasterRequest> {
         MasterRequest::SetOldStore { bucket: photos(), store: Some(old_store()) },
         MasterRequest::SetOldStore { bucket: photos(), store: None },
         MasterRequest::ImportJob { bucket: photos() },
+        MasterRequest::Fetches(Default::default()),
+        MasterRequest::Switch(cairn_common::wire::Extensible(GetSwitch { bucket: photos(), keys: Vec::new() })),
+        MasterRequest::Switch(cairn_common::wire::Extensible(GetSwitch {
+            bucket: photos(),
+            keys: vec![Key::new("a").unwrap()],
+        })),
     ];
     requests.extend(commands(session).into_iter().map(|command| MasterRequest::Write { session: None, command }));
     let changes = requests.iter().filter(|request| request.has_dry_run());
@@ -500,7 +510,7 @@ fn requests(session: SessionId) -> Vec<MasterRequest> {
 /// That nothing was forgotten: numbers of variants on the wire have no gaps.
 fn check_complete(requests: &[MasterRequest]) {
     let kinds: BTreeSet<u8> = requests.iter().map(|request| encode(request)[1]).collect();
-    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..73).collect::<Vec<u8>>());
+    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..75).collect::<Vec<u8>>());
     let commands = requests.iter().filter_map(|request| match request {
         MasterRequest::Write { command, .. } => Some(encode(command)[1]),
         _ => None,

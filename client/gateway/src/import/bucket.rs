@@ -1,6 +1,6 @@
 //! A bucket of an S3 store, accessed with retries.
 
-use crate::s3_client::{Element, S3Body, S3Call, S3Client, S3Failure};
+use crate::s3_client::{Element, Headers, S3Body, S3Call, S3Client, S3Failure};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
@@ -62,9 +62,26 @@ impl S3Bucket {
 
     /// Stores a document.
     pub(super) async fn put(&self, key: &str, query: &[(&str, &str)], document: Bytes) -> Result<(), S3Failure> {
-        let headers = [("content-md5".to_owned(), STANDARD.encode(Md5::digest(&document)))];
+        self.put_with(key, query, document, Headers::new()).await
+    }
+
+    /// The same with more headers.
+    pub(super) async fn put_with(
+        &self,
+        key: &str,
+        query: &[(&str, &str)],
+        document: Bytes,
+        mut headers: Headers,
+    ) -> Result<(), S3Failure> {
+        headers.push(("content-md5".to_owned(), STANDARD.encode(Md5::digest(&document))));
         let call = self.call("PUT", key, query, &headers);
         patiently(|| self.client.send(&call, S3Body::Whole(document.clone()))).await.map(drop)
+    }
+
+    /// Whether the store says that it is MinIO.
+    pub async fn is_minio(&self) -> bool {
+        let answer = self.ask("GET", "", &[("list-type", "2"), ("max-keys", "1"), ("prefix", "")], &[]).await;
+        answer.is_ok_and(|answer| is_of_minio(answer.headers()))
     }
 
     /// Whether there is no current object below a prefix.
@@ -86,6 +103,11 @@ impl S3Bucket {
     pub async fn tags(&self, key: &str, version: &[(&str, &str)]) -> Result<Tags, S3Failure> {
         Ok(self.xml(key, &[version, &[("tagging", "")]].concat()).await?.tags())
     }
+}
+
+/// Whether an answer is MinIO's.
+pub(super) fn is_of_minio(headers: &http::HeaderMap) -> bool {
+    headers.get("server").is_some_and(|name| name.as_bytes().starts_with(b"MinIO"))
 }
 
 /// Repeats what may succeed later, with growing pauses, for 38 seconds. It must do no harm if it was done the first time.

@@ -37,10 +37,19 @@ impl Comparison {
         Comparison { target_side: None, ..self }
     }
 
-    /// The same for the keys after one key, up to and including another.
-    pub(super) fn between(self, after: &str, until: &str) -> Comparison {
-        let (source, target) = (self.source.after(after).until(until), self.target.after(after).until(until));
-        Comparison { source, target, last: Some(after.to_owned()), ..self }
+    /// The same for the keys after one key.
+    pub(crate) fn after(self, key: &str) -> Comparison {
+        Comparison {
+            source: self.source.after(key),
+            target: self.target.after(key),
+            last: Some(key.to_owned()),
+            ..self
+        }
+    }
+
+    /// The same for the keys up to and including one key.
+    pub(super) fn until(self, key: &str) -> Comparison {
+        Comparison { source: self.source.until(key), target: self.target.until(key), ..self }
     }
 
     /// The next key of either side. Not cancel-safe, and not to be called again after an error.

@@ -1,7 +1,7 @@
 //! What can be changed about a version without its bytes, so that no listing shows it: tags, locks, access control lists.
 
 use super::acl::KeptAcl;
-use super::{Applied, Importer, StoredVersion};
+use super::{Applied, Importer, Setting, StoredVersion};
 use crate::s3_client::{S3Failure, is_tagged, kept};
 use cairn_common::bucket::Tags;
 use cairn_common::seam::{Clock as _, SystemClock};
@@ -24,11 +24,14 @@ impl Importer {
             Err(failure) if matches!(failure.status, 404 | 412) => return Ok(()),
             answer => answer?.into_parts().0.headers,
         };
+        self.check_locks_are_seen(key, &source_id, &there).await?;
         let here = self.target.ask("HEAD", key, &id, &[]).await?.into_parts().0.headers;
         let mut changes = lock_changes(&there, &here, SystemClock::new().wall_ms());
         if is_tagged(&there) || is_tagged(&here) {
-            let wanted = self.source.tags(key, &source_id).await?;
-            if wanted != self.target.tags(key, &id).await? {
+            let wanted = self.tags_there(key, &source_id).await?;
+            if let Some(wanted) = wanted
+                && wanted != self.target.tags(key, &id).await?
+            {
                 changes.push(("tagging", tagging(&wanted)));
             }
         }
@@ -36,12 +39,25 @@ impl Importer {
             self.target.put(key, &[&id[..], &[(what, "")]].concat(), document.into()).await?;
             applied.amended = true;
         }
-        let acl = self.acl_to_set(key, &source_id, applied).await?;
-        if self.copies_acls().await? && acl != KeptAcl::read(&self.target, key, &id).await?.canned {
-            self.set_acl(key, &id, acl.unwrap_or("private")).await?;
-            applied.amended = true;
+        if self.copies_acls().await? {
+            let there = self.acl_there(key, &source_id, applied).await?;
+            let here = KeptAcl::read(&self.target, key, &id).await?.canned;
+            // A list that is here already stays, also if the bucket takes no new ones.
+            let acl = if there == here { here } else { self.acl_to_set(there, applied).await? };
+            if acl != here {
+                self.set_acl(key, &id, acl.unwrap_or("private")).await?;
+                applied.amended = true;
+            }
         }
         Ok(())
+    }
+
+    /// The tags of a version in the old store; `None`: the key may not see them, and they were left out.
+    pub(super) async fn tags_there(&self, key: &str, version: &[(&str, &str)]) -> Result<Option<Tags>, S3Failure> {
+        match self.source.tags(key, version).await {
+            Err(failure) if failure.status == 403 && !self.wants(Setting::Tagging) => Ok(None),
+            tags => tags.map(Some),
+        }
     }
 }
 

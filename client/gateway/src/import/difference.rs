@@ -41,6 +41,8 @@ pub struct Difference {
     left_out: u64,
     /// The time of the newest version here, in milliseconds since 1970; 0: there is none.
     pub(super) newest_here_ms: u64,
+    /// Of the newest object there that is not here: the time that it would have here, in milliseconds since 1970.
+    pub(crate) newest_absent_ms: Option<u64>,
     /// Whether the key was taken to be here alone, before the old store listed it out of order.
     pub(super) was_only_here: bool,
 }
@@ -52,7 +54,12 @@ impl Difference {
         here.truncate(if versions { usize::MAX } else { 1 });
         there.reverse();
         here.reverse();
-        let matches = align(&there, &here, now_ms);
+        let times = times_here(&there);
+        let matches = align(&there, &times, &here, now_ms);
+        let is_absent = |index: &usize| {
+            !there[*index].is_marker && matches.binary_search_by_key(index, |(there, _)| *there).is_err()
+        };
+        let newest_absent_ms = (0..there.len()).rfind(is_absent).map(|index| times[index]);
         let is_matched = |index: usize| matches.binary_search_by_key(&index, |(_, here)| *here).is_ok();
         let first_missing = matches.last().map_or(0, |(there, _)| there + 1);
         let own = here.last().filter(|_| !is_matched(here.len() - 1));
@@ -76,6 +83,7 @@ impl Difference {
             left_out: (first_missing - matches.len()) as u64,
             newest_here_ms: here.last().map_or(0, |newest| newest.modified_ms),
             missing: if state == KeyState::Missing { there.split_off(first_missing) } else { Vec::new() },
+            newest_absent_ms,
             was_only_here: false,
         }
     }
@@ -83,6 +91,12 @@ impl Difference {
     /// Bytes of the versions that are to be copied.
     pub fn missing_bytes(&self) -> u64 {
         self.missing.iter().map(|version| version.size).fold(0, u64::saturating_add)
+    }
+
+    /// Whether versions are missing although the current objects do not show it: the newest is a delete marker, or like the one that is here.
+    pub(crate) fn lacks_hidden_versions(&self) -> bool {
+        let is_like_here = |newest: &StoredVersion| self.pairs.last().is_some_and(|(_, here)| newest.is_like(here));
+        self.missing.last().is_some_and(|newest| newest.is_marker || is_like_here(newest))
     }
 
     /// Counts the key.
@@ -103,14 +117,17 @@ impl Difference {
     }
 }
 
-/// Which version there is which here, as indexes that grow on both sides. Both have the oldest first.
-fn align(there: &[StoredVersion], here: &[StoredVersion], now_ms: u64) -> Vec<(usize, usize)> {
-    // The times that they get if all are copied.
+/// The times that versions get if all are copied. They come with the oldest first.
+fn times_here(there: &[StoredVersion]) -> Vec<u64> {
     let times = there.iter().scan(0, |last, version| {
         *last = version.modified_ms.max(*last + 1);
         Some(*last)
     });
-    let times: Vec<u64> = times.collect();
+    times.collect()
+}
+
+/// Which version there is which here, as indexes that grow on both sides. Both have the oldest first.
+fn align(there: &[StoredVersion], times: &[u64], here: &[StoredVersion], now_ms: u64) -> Vec<(usize, usize)> {
     let (mut matches, mut next) = (Vec::new(), 0);
     for (index, version) in there.iter().enumerate() {
         let first = next + here[next..].partition_point(|copy| !version.is_as_old_as(copy, now_ms));
@@ -196,6 +213,20 @@ mod tests {
             let found = compare(versions(there), versions(here), true);
             let found = (found.state, found.missing.len(), found.gone.len(), found.left_out);
             assert_eq!(found, (state, missing, gone, left_out), "{there} | {here}");
+        }
+    }
+
+    #[test]
+    fn the_newest_object_that_is_not_here_is_found_wherever_it_stands() {
+        for (there, here, absent_ms) in [
+            ("b@2 a@1", "own@900! b@2 a@1", None),
+            ("x@3 a@1", "own@900! a@1", None),
+            ("b@2 a@1", "own@900! a@1", Some(2)),
+            ("b@2 a@1", "b@2", Some(1)),
+            // Uploads of parts have the time at which they began.
+            ("b-2@3 a@5", "own@900! a@5", Some(6)),
+        ] {
+            assert_eq!(compare(versions(there), versions(here), true).newest_absent_ms, absent_ms, "{there} | {here}");
         }
     }
 

@@ -83,6 +83,9 @@ pub(super) struct StoredKey {
     pub(super) versions: Vec<StoredVersion>,
 }
 
+/// Pages in a row that may be empty. Amazon sends some while it passes over delete markers.
+const EMPTY_PAGES_MAX: u32 = 1_000;
+
 /// Parameters that say where a page begins.
 type Markers = Vec<(&'static str, String)>;
 /// A key, whether the version is its latest, and the version.
@@ -102,6 +105,8 @@ pub(super) struct Listing {
     /// How many pages there were, and where one of them ended.
     pages: u64,
     seen: (String, String),
+    /// How many of the last pages were empty.
+    empty_pages: u32,
     /// The highest key so far, if the keys after it are requested at the end.
     highest: Option<String>,
     /// The key after which that was last done.
@@ -121,6 +126,7 @@ impl Listing {
             keys: VecDeque::new(),
             pages: 0,
             seen: Default::default(),
+            empty_pages: 0,
             highest: None,
             doubted: String::new(),
         }
@@ -226,6 +232,13 @@ impl Listing {
         let told = |name| page.text_of(name).filter(|text| !text.is_empty());
         if last == self.seen && !last.0.is_empty() && last.0 > self.doubted {
             return Err(S3Failure::wrong(format!("the listing of {} begins again and again", self.side.name)));
+        }
+        self.empty_pages = if last.0 > self.doubted { 0 } else { self.empty_pages + 1 };
+        if self.empty_pages >= EMPTY_PAGES_MAX {
+            let name = &self.side.name;
+            return Err(S3Failure::wrong(format!(
+                "the listing of {name} has {EMPTY_PAGES_MAX} empty pages in a row, and no end"
+            )));
         }
         // One page of all before stands for them: a circle passes it, however long it is.
         self.pages += 1;

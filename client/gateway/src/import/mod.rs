@@ -6,11 +6,13 @@
 //! interrupted and repeated.
 
 mod acl;
+mod adapt;
 mod bucket;
 mod compare;
 mod cut;
 mod details;
 mod difference;
+mod interim;
 mod listing;
 mod multipart;
 mod object;
@@ -18,14 +20,17 @@ pub(crate) mod origin;
 mod report;
 mod settings;
 mod stores;
+mod unseen;
 pub(crate) mod worker;
 
+pub(crate) use adapt::DRY_RUN_HEADER;
 pub use bucket::{S3Bucket, patiently};
 pub use compare::Comparison;
 pub use difference::{Difference, KeyState};
 pub use listing::StoredVersion;
-pub use settings::{Setting, SettingState};
+pub use settings::{MINIO_CORS, Setting, SettingOutcome, SettingState};
 pub(crate) use stores::{Fetched, NotStored, OwnS3, source_bucket};
+pub use unseen::Unseen;
 
 use crate::s3_client::S3Failure;
 use cairn_common::import::ImportOptions;
@@ -33,6 +38,7 @@ use cairn_common::seam::{Clock as _, SystemClock};
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use listing::{Listing, StoredKey};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::sync::OnceCell;
 
@@ -49,6 +55,11 @@ pub struct Importer {
     options: ImportOptions,
     flow: Flow,
     learnt: Arc<Learnt>,
+    /// What the command line was told to leave out; `None`: a gateway works, which does not know that.
+    without: Option<Vec<Setting>>,
+    /// Whether settings are only judged.
+    dry_run: bool,
+    public: acl::PublicAcls,
 }
 
 /// What is found out about both buckets once, when an object needs it.
@@ -56,8 +67,8 @@ pub struct Importer {
 pub(crate) struct Learnt {
     /// Whether objects of the old store have access control lists.
     has_acls: OnceCell<bool>,
-    /// Set once the bucket here allows them.
-    allows_acls: OnceCell<()>,
+    /// Whether the old store's bucket has object lock.
+    has_locks: OnceCell<bool>,
     /// Whether the bucket here encrypts everything by default.
     encrypts_all: OnceCell<bool>,
 }
@@ -71,8 +82,8 @@ pub struct Applied {
     pub removed: bool,
     /// Whether tags, a lock or an access control list were changed.
     pub amended: bool,
-    /// Whether an access control list has grants that cannot come along.
-    pub lost_grants: bool,
+    /// What did not come along with it, each with the reason.
+    pub left_out: BTreeSet<String>,
 }
 
 impl Importer {
@@ -85,7 +96,20 @@ impl Importer {
             options,
             flow: Arc::new(|_| std::future::ready(()).boxed()),
             learnt: Arc::default(),
+            without: None,
+            dry_run: false,
+            public: acl::PublicAcls::default(),
         }
+    }
+
+    /// The same for a command that leaves these settings out. In a dry run it judges settings as ever, and sets none.
+    pub fn for_command(self, without: &[Setting], dry_run: bool) -> Importer {
+        Importer { without: Some(without.to_vec()), dry_run, ..self }
+    }
+
+    /// Whether a setting was not left out, as far as is known.
+    pub fn wants(&self, setting: Setting) -> bool {
+        self.without.as_ref().is_none_or(|without| !without.contains(&setting))
     }
 
     /// The same, counting or slowing the bytes that it copies.
@@ -122,24 +146,37 @@ impl Importer {
         Ok(applied)
     }
 
-    /// Makes `current` of the old store the current version here, after the missing versions that precede it.
-    pub(crate) async fn fetch(&self, key: &str, current: StoredVersion) -> Result<(), S3Failure> {
+    /// Copies the missing versions of a key. If none is, `current` of the old store becomes the current version here.
+    pub(crate) async fn fetch(&self, key: &str, current: Option<StoredVersion>) -> Result<Applied, S3Failure> {
         let mut here = Listing::of_target(&self.target, key).find(key).await?;
         if self.options.versions {
-            let there = match Listing::new(&self.source, key, true).find(key).await {
-                // The bucket here keeps versions, and the old store knows of none.
-                Err(failure) if failure.is_absent() => Vec::new(),
-                there => there?,
-            };
-            let difference = self.difference(key, there, here.clone());
+            let difference = self.difference(key, self.versions_there(key).await?, here.clone());
             if !difference.missing.is_empty() {
-                return self.apply(&difference).await.map(drop);
+                return self.apply(&difference).await;
             }
         }
         // Also where later versions were removed there, which stay here.
         here.truncate(1);
-        let found = StoredKey { key: key.to_owned(), versions: vec![current] };
-        self.apply(&Difference::of(found, here, false, SystemClock::new().wall_ms())).await.map(drop)
+        let found = StoredKey { key: key.to_owned(), versions: Vec::from_iter(current) };
+        self.apply(&Difference::of(found, here, false, SystemClock::new().wall_ms())).await
+    }
+
+    /// Whether the old store has versions of a key that can be copied.
+    pub(crate) async fn lacks_versions(&self, key: &str) -> Result<bool, S3Failure> {
+        let there = self.versions_there(key).await?;
+        if there.is_empty() {
+            return Ok(false);
+        }
+        let here = Listing::of_target(&self.target, key).find(key).await?;
+        Ok(!self.difference(key, there, here).missing.is_empty())
+    }
+
+    async fn versions_there(&self, key: &str) -> Result<Vec<StoredVersion>, S3Failure> {
+        match Listing::new(&self.source, key, true).find(key).await {
+            // The bucket here keeps versions, and the old store knows of none.
+            Err(failure) if failure.is_absent() => Ok(Vec::new()),
+            there => there,
+        }
     }
 
     fn difference(&self, key: &str, versions: Vec<StoredVersion>, here: Vec<StoredVersion>) -> Difference {

@@ -50,26 +50,41 @@ impl Importer {
         if length_of(&about)? != version.size {
             return Err(S3Failure::other_length(version.size, length_of(&about)?));
         }
-        let cut = self.cut(transfer).await?;
-        let upload = self.open_upload(transfer, cut, self.described(transfer, &about).await?).await?;
+        let (cut, headers) = (self.cut(transfer, true).await?, self.described(transfer, &about).await?);
+        match self.copy_cut(transfer, cut, headers.clone()).await {
+            // MinIO has no part for a number that the upload skipped, and none that is empty.
+            Err(failure)
+                if matches!(cut, Cut::AsItWas(_)) && (failure.status == 416 || failure.code == "InvalidPartNumber") =>
+            {
+                self.copy_cut(transfer, self.cut(transfer, false).await?, headers).await
+            }
+            copied => copied,
+        }
+    }
+
+    async fn copy_cut(&self, transfer: &Transfer<'_>, cut: Cut, headers: Headers) -> Result<bool, S3Failure> {
+        let upload = self.open_upload(transfer, cut, headers).await?;
         let copied = self.fill_upload(transfer, cut, &upload).await;
         // After a transient failure, the next pass resumes it.
         if copied.as_ref().map_or_else(|failure| !failure.passes(), |is_stored| !is_stored) {
-            self.abort(key, &upload.id).await?;
+            self.abort(transfer.key, &upload.id).await?;
         }
         copied
     }
 
     /// Finds the part boundaries of an object. If its store does not report them and several sizes are possible, it is read again: its ETag decides.
-    async fn cut(&self, transfer: &Transfer<'_>) -> Result<Cut, S3Failure> {
+    /// `by_number`: whether its store may be asked for parts.
+    async fn cut(&self, transfer: &Transfer<'_>, by_number: bool) -> Result<Cut, S3Failure> {
         let Transfer { key, version, .. } = transfer;
         let sizes = part_sizes(version.size, version.parts());
         let Some(count) = version.parts().filter(|count| *count > 1) else {
             return Ok(Cut::Every { bytes: sizes[0], count: version.size.div_ceil(sizes[0]).max(1) });
         };
         let first = [version.query(), vec![("partNumber", "1")]].concat();
-        let first = self.source.ask("HEAD", key, &first, &[]).await.map(|answer| answer.into_parts().0.headers);
-        if first.is_ok_and(|first| first.get("x-amz-mp-parts-count").is_some_and(|told| *told == count.to_string())) {
+        if by_number
+            && let Ok(first) = self.source.ask("HEAD", key, &first, &[]).await
+            && first.headers().get("x-amz-mp-parts-count").is_some_and(|told| *told == count.to_string())
+        {
             return Ok(Cut::AsItWas(count));
         }
         let try_sizes = || async {

@@ -1,11 +1,12 @@
 //! Copies a version from one S3 store to another, with everything that is stored with it.
 
-use super::acl::KeptAcl;
 use super::cut::{Cut, etag_of_parts};
 use super::listing::{Listing, StoredVersion};
 use super::{Applied, Importer, Setting, origin, patiently};
 use crate::checksum::Algorithm;
-use crate::s3_client::{Headers, S3Body, S3Failure, encoded_query, etag_of, is_tagged, kept, length_of, md5_of};
+use crate::s3_client::{
+    Headers, S3Body, S3Failure, encoded_query, etag_of, is_tagged, kept, length_of, md5_of,
+};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::{Bytes, BytesMut};
@@ -14,6 +15,7 @@ use cairn_common::seam::{BodyStream, Clock as _, SystemClock};
 use futures::{StreamExt as _, TryStreamExt as _};
 use http::HeaderMap;
 use md5::{Digest as _, Md5};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -98,8 +100,9 @@ impl Importer {
         if let ahead_ms @ 1..=AHEAD_MAX_MS = (version.modified_ms + 1).saturating_sub(clock.wall_ms()) {
             clock.sleep(Duration::from_millis(ahead_ms)).await;
         }
-        let acl = if version.is_marker { None } else { self.acl_to_set(key, &version.query(), applied).await? };
-        let transfer = Transfer { key, time_ms: version.time_here(after_ms, clock.wall_ms()), version, acl };
+        let acl = if version.is_marker { None } else { self.acl_there(key, &version.query(), applied).await? };
+        let (acl, time_ms) = (self.acl_to_set(acl, applied).await?, version.time_here(after_ms, clock.wall_ms()));
+        let transfer = Transfer { key, time_ms, version, acl };
         let is_stored = if transfer.version.is_marker {
             origin::unless_overtaken(self.target.ask("DELETE", key, &[], &[transfer.origin()]).await)?
         } else if transfer.needs_upload() {
@@ -108,7 +111,7 @@ impl Importer {
             patiently(|| self.copy_whole(&transfer)).await?
         };
         *applied.copied.get_or_insert(0) += if is_stored { transfer.version.size } else { 0 };
-        Ok(transfer.time_ms)
+        Ok(time_ms)
     }
 
     async fn copy_whole(&self, transfer: &Transfer<'_>) -> Result<bool, S3Failure> {
@@ -153,19 +156,25 @@ impl Importer {
         Ok((futures::stream::iter([Ok(bytes.freeze())]).boxed(), STANDARD.encode(md5)))
     }
 
-    /// Asks the old store what a copy of a version would ask, and stores nothing. Returns its bytes while they arrive.
-    pub async fn read(&self, key: &str, version: &StoredVersion) -> Result<BodyStream, S3Failure> {
-        if self.copies_acls().await? {
-            KeptAcl::read(&self.source, key, &version.query()).await?;
-        }
-        Ok(self.source.ask("GET", key, &version.query(), &[]).await?.into_body())
+    /// Asks the old store what a copy of a version would ask, and stores nothing. Returns its bytes while they arrive, and what would be left out.
+    pub async fn read(&self, key: &str, version: &StoredVersion) -> Result<(BodyStream, BTreeSet<String>), S3Failure> {
+        let (mut applied, query) = (Applied::default(), version.query());
+        let acl = self.acl_there(key, &query, &mut applied).await?;
+        let acl = self.admitted(acl, &mut applied).await?;
+        let (answer, body) = self.source.ask("GET", key, &query, &[]).await?.into_parts();
+        let transfer = Transfer { key, version: version.clone(), time_ms: 0, acl };
+        self.described(&transfer, &answer.headers).await?;
+        Ok((body, applied.left_out))
     }
 
     /// The headers that store an object as it was, out of those that it was answered with.
     pub(super) async fn described(&self, transfer: &Transfer<'_>, answer: &HeaderMap) -> Result<Headers, S3Failure> {
+        let version = transfer.version.query();
+        self.check_locks_are_seen(transfer.key, &version, answer).await?;
         let mut headers = kept(answer, SystemClock::new().wall_ms());
-        if is_tagged(answer) {
-            let tags = self.source.tags(transfer.key, &transfer.version.query()).await?;
+        if is_tagged(answer)
+            && let Some(tags) = self.tags_there(transfer.key, &version).await?
+        {
             let tags: Vec<_> = tags.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
             headers.push(("x-amz-tagging".to_owned(), encoded_query(&tags)));
         }

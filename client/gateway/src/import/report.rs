@@ -30,7 +30,12 @@ impl Importer {
             }
         }
         let read = |(key, there, here): Pair| async move {
-            let digests = digest(&self.source, &key, &there).await?.zip(digest(&self.target, &key, &here).await?);
+            let here = match digest(&self.target, &key, &here).await {
+                // The bucket's policy denies it. It does not count as read.
+                Err(failure) if failure.status == 403 => None,
+                here => here?,
+            };
+            let digests = digest(&self.source, &key, &there).await?.zip(here);
             Ok::<_, S3Failure>(digests.map(|(there, here)| (there != here).then_some(key)))
         };
         let read: Vec<_> = futures::stream::iter(sampled).map(read).buffer_unordered(jobs).try_collect().await?;

@@ -1,7 +1,8 @@
-//! Copies a bucket's configuration from the old store. Documents are passed on unchanged, so the gateway here validates them like
-//! those of any client, and reports what it cannot do.
+//! Copies a bucket's configuration from the old store. The gateway here validates its documents like those of any client, and reports what it
+//! cannot do.
 
-use super::acl::KeptAcl;
+use super::adapt::Adapted;
+use super::interim::is_interim;
 use super::{Importer, S3Bucket, patiently};
 use crate::s3_client::{Element, S3Body, S3Failure};
 use bytes::Bytes;
@@ -9,7 +10,9 @@ use cairn_client::Client;
 use cairn_common::bucket::BucketChange;
 use cairn_common::name::BucketName;
 
-const ENABLED: &str = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
+/// What MinIO does without any rule.
+pub const MINIO_CORS: &str =
+    "MinIO lets browsers of all origins in without a rule; here they need CORS rules (docs/s3.md)";
 
 /// A setting of a bucket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,14 +41,39 @@ pub enum Setting {
 pub enum SettingState {
     /// It was set here, or would be.
     Copied,
+    /// The same, without some of it.
+    CopiedInPart,
+    /// It is set after the objects, by [`Importer::finish_setting`].
+    Deferred,
     /// It was so here.
     Same,
     /// It is otherwise here, and stays: it may have been changed on purpose.
     Kept,
     /// It is set here alone, and stays: it may have been set on purpose.
     OnlyHere,
-    /// It cannot come along, for this reason.
-    LeftOut(&'static str),
+    /// It cannot come along.
+    LeftOut,
+}
+
+/// What became of a setting, and what a user has to know about that.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SettingOutcome {
+    /// What became of it.
+    pub state: SettingState,
+    /// What was left out and why, or works differently here.
+    pub remarks: Vec<String>,
+}
+
+impl From<SettingState> for SettingOutcome {
+    fn from(state: SettingState) -> SettingOutcome {
+        SettingOutcome { state, remarks: Vec::new() }
+    }
+}
+
+impl SettingOutcome {
+    fn left_out(reason: &str) -> SettingOutcome {
+        SettingOutcome { state: SettingState::LeftOut, remarks: vec![reason.to_owned()] }
+    }
 }
 
 impl Setting {
@@ -90,7 +118,7 @@ impl Setting {
     }
 
     /// The sub-resource that it is.
-    fn parameter(self) -> &'static str {
+    pub(super) fn parameter(self) -> &'static str {
         match self {
             Setting::OwnershipControls => "ownershipControls",
             Setting::PublicAccessBlock => "publicAccessBlock",
@@ -113,14 +141,19 @@ impl Setting {
         }
     }
 
-    /// Its document in a bucket; `None`: there is none, or it says nothing.
-    pub async fn read(self, side: &S3Bucket) -> Result<Option<Bytes>, S3Failure> {
+    /// Its document in a bucket, whatever it says.
+    pub(super) async fn document(self, side: &S3Bucket) -> Result<Option<Bytes>, S3Failure> {
         let query = [(self.parameter(), "")];
         let call = side.call("GET", "", &query, &[]);
-        let text = match patiently(|| side.client.document(&call, S3Body::none())).await {
-            Err(failure) if failure.is_absent() => return Ok(None),
-            text => text?,
-        };
+        match patiently(|| side.client.document(&call, S3Body::none())).await {
+            Err(failure) if failure.is_absent() => Ok(None),
+            text => text.map(Some),
+        }
+    }
+
+    /// Its document in a bucket; `None`: there is none, or it says nothing.
+    pub async fn read(self, side: &S3Bucket) -> Result<Option<Bytes>, S3Failure> {
+        let Some(text) = self.document(side).await? else { return Ok(None) };
         let says_something = match (self, Element::parse(&text)) {
             (Setting::Policy, document) => text.trim_ascii().len() > 2 && document.is_err(),
             (_, Err(_)) => false,
@@ -136,55 +169,61 @@ impl Setting {
 }
 
 impl Importer {
-    /// Sets here what is set there, unless it is set here or this is a dry run. `None`: there is nothing to say. Not for [`Setting::Quota`].
-    pub async fn copy_setting(&self, setting: Setting, dry_run: bool) -> Result<Option<SettingState>, S3Failure> {
+    /// Sets here what is set there, unless it is set here. `None`: there is nothing to say. Not for [`Setting::Quota`].
+    pub async fn copy_setting(&self, setting: Setting) -> Result<Option<SettingOutcome>, S3Failure> {
         if setting == Setting::Acl {
-            return self.copy_bucket_acl(dry_run).await;
+            return self.copy_bucket_acl().await;
         }
         let original = setting.read(&self.source).await;
         if let Some(obstacle) = setting.obstacle() {
             // No right is needed to read what is not imported anyway.
-            return Ok(original.ok().flatten().map(|_| SettingState::LeftOut(obstacle)));
+            return Ok(original.ok().flatten().map(|_| SettingOutcome::left_out(obstacle)));
         }
-        let Some(original) = original? else {
-            // These grant access to others, or delete objects.
-            let is_risky = matches!(setting, Setting::Policy | Setting::Cors | Setting::Website | Setting::Lifecycle);
-            return Ok((is_risky && setting.read(&self.target).await?.is_some()).then_some(SettingState::OnlyHere));
+        let Some(original) = original? else { return self.not_set_there(setting).await };
+        let Adapted { document, left_out: mut remarks } = self.adapt(setting, &original).await?;
+        let Some(document) = document else {
+            return Ok(Some(SettingOutcome { state: SettingState::LeftOut, remarks }));
         };
-        let document = match setting {
-            Setting::Policy => renamed(&original, &self.source.name, &self.target.name),
-            // Every version that is copied has to be kept; `suspend_versioning` does the rest.
-            Setting::Versioning => Bytes::from(ENABLED),
-            _ => original.clone(),
-        };
-        Ok(Some(match setting.read(&self.target).await? {
+        let interim = self.interim(setting, &document);
+        let is_pending = |here: &Bytes| is_interim(here) || interim.as_ref().is_some_and(|interim| same(here, interim));
+        let state = match setting.read(&self.target).await?.filter(|here| !is_pending(here)) {
             Some(here) if same(&here, &document) || same(&here, &original) => SettingState::Same,
-            Some(here) if !(setting == Setting::ObjectLock && has_no_rule(&here)) => SettingState::Kept,
+            Some(here) if !(setting == Setting::ObjectLock && has_no_rule(&here)) => {
+                return Ok(Some(SettingState::Kept.into()));
+            }
             Some(_) if has_no_rule(&original) => SettingState::Same,
-            _ if dry_run => SettingState::Copied,
-            _ => self.target.put("", &[(setting.parameter(), "")], document).await.map(|()| SettingState::Copied)?,
-        }))
-    }
-
-    async fn copy_bucket_acl(&self, dry_run: bool) -> Result<Option<SettingState>, S3Failure> {
-        if !self.copies_acls().await? {
-            return Ok(None);
-        }
-        let there = KeptAcl::read(&self.source, "", &[]).await?;
-        let state = match (there.canned, KeptAcl::read(&self.target, "", &[]).await?) {
-            (None, _) => None,
-            (canned, here) if canned == here.canned => Some(SettingState::Same),
-            (_, here) if here != KeptAcl::default() => Some(SettingState::Kept),
-            (Some(canned), _) => {
-                if !dry_run {
-                    self.allow_acls().await?;
-                    self.set_acl("", &[], canned).await?;
+            _ => {
+                let is_deferred = interim.is_some();
+                if self.dry_run || is_deferred {
+                    self.judge(setting, document.clone()).await?;
                 }
-                Some(SettingState::Copied)
+                if !self.dry_run {
+                    self.target.put("", &[(setting.parameter(), "")], interim.unwrap_or(document)).await?;
+                }
+                match (is_deferred, remarks.is_empty()) {
+                    (true, _) => SettingState::Deferred,
+                    (false, true) => SettingState::Copied,
+                    (false, false) => SettingState::CopiedInPart,
+                }
             }
         };
-        let lost = SettingState::LeftOut("only its public grants are copied: give the others keys");
-        Ok(if there.lost_grants { Some(lost) } else { state })
+        remarks.extend(self.remarks(setting, &original).await);
+        Ok(Some(SettingOutcome { state, remarks }))
+    }
+
+    /// What there is to say of a setting that the old store does not have.
+    async fn not_set_there(&self, setting: Setting) -> Result<Option<SettingOutcome>, S3Failure> {
+        // These grant access to others, or delete objects.
+        if !matches!(setting, Setting::Policy | Setting::Cors | Setting::Website | Setting::Lifecycle) {
+            return Ok(None);
+        }
+        Ok(match setting.read(&self.target).await? {
+            Some(here) => (!is_interim(&here)).then(|| SettingState::OnlyHere.into()),
+            None if setting == Setting::Cors && self.source.is_minio().await => {
+                Some(SettingOutcome::left_out(MINIO_CORS))
+            }
+            None => None,
+        })
     }
 
     /// Gives a bucket a quota of so many bytes, unless it has one.
@@ -229,12 +268,14 @@ fn has_text(element: &Element) -> bool {
 /// The same document with its elements by name; those of one name keep their order, which may count.
 fn in_order(mut element: Element) -> Element {
     element.elements = std::mem::take(&mut element.elements).into_iter().map(in_order).collect();
+    // Cairn shows it whether or not it was given.
+    element.elements.retain(|element| element.name != "BucketKeyEnabled");
     element.elements.sort_by(|one, other| one.name.cmp(&other.name));
     element
 }
 
 /// Whether two documents say the same, in whatever order of attributes and spaces.
-fn same(one: &[u8], other: &[u8]) -> bool {
+pub(super) fn same(one: &[u8], other: &[u8]) -> bool {
     match (Element::parse(one), Element::parse(other)) {
         (Ok(one), Ok(other)) => in_order(one) == in_order(other),
         _ => {
@@ -244,28 +285,9 @@ fn same(one: &[u8], other: &[u8]) -> bool {
     }
 }
 
-/// A policy names its bucket.
-fn renamed(policy: &[u8], from: &str, to: &str) -> Bytes {
-    let text = String::from_utf8_lossy(policy);
-    let text = text
-        .replace(&format!(":::{from}/"), &format!(":::{to}/"))
-        .replace(&format!(":::{from}\""), &format!(":::{to}\""));
-    text.into_bytes().into()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_policy_is_about_the_new_bucket() {
-        let policy = br#"{"Resource": ["arn:aws:s3:::old", "arn:aws:s3:::old/*", "arn:aws:s3:::older/*"]}"#;
-        let renamed = renamed(policy, "old", "new");
-        assert_eq!(
-            renamed,
-            &br#"{"Resource": ["arn:aws:s3:::new", "arn:aws:s3:::new/*", "arn:aws:s3:::older/*"]}"#[..]
-        );
-    }
 
     #[test]
     fn documents_are_the_same_if_they_say_the_same() {

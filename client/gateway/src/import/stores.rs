@@ -60,7 +60,7 @@ pub(crate) fn source_bucket(store: &OldStore, patience: Option<Duration>) -> Res
         region: store.region.clone(),
         token: None,
     });
-    let client = S3Client::new(&trust, Endpoint::parse(&store.endpoint)?, signer, "the old store")?;
+    let client = S3Client::foreign(&trust, Endpoint::parse(&store.endpoint)?, signer, "the old store")?;
     let client = Arc::new(patience.into_iter().fold(client, S3Client::with_patience));
     Ok(Arc::new(S3Bucket { client, name: store.bucket.clone(), address: store.to_string() }))
 }

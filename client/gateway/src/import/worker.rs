@@ -129,14 +129,14 @@ impl Worker<'_> {
                 lock(&self.news).to_copy = Some(Amount { objects: report.missing, bytes: report.missing_bytes });
             }
             ImportTask::Range { after, until } => {
-                self.copy(importer, importer.compare().between(after, until), pass).await?;
+                self.copy(importer, importer.compare().after(after).until(until), pass).await?;
             }
             ImportTask::Sweep => {
                 self.copy(importer, importer.compare(), pass).await?;
                 if pass.lifecycle {
-                    match importer.copy_setting(Setting::Lifecycle, false).await {
+                    match importer.copy_setting(Setting::Lifecycle).await {
                         Err(failure) if !failure.passes() => self.fail("?lifecycle", &failure),
-                        copied => drop(copied?),
+                        copied => self.warn("?lifecycle", copied?.into_iter().flat_map(|outcome| outcome.remarks)),
                     }
                 }
                 if let Some(bytes) = pass.quota_bytes {
@@ -146,6 +146,7 @@ impl Worker<'_> {
                 if report.is_complete() {
                     importer.suspend_versioning().await?;
                 }
+                self.finish_settings(importer).await?;
                 different.iter().for_each(|key| self.fail(key, &S3Failure::other_bytes()));
                 lock(&self.news).report = Some(report);
             }
@@ -168,15 +169,37 @@ impl Worker<'_> {
                 // A store that is down is waited for. One that lists, and cannot read some objects, may never.
                 Err(failure) if in_a_row >= HOPELESS && failure.status != 500 => return Err(failure),
                 Err(failure) => self.fail(&key, &failure),
-                Ok(Applied { copied, lost_grants, .. }) => {
+                Ok(Applied { copied, left_out, .. }) => {
                     lock(&self.news).copied.objects += u64::from(copied.is_some());
-                    if lost_grants {
-                        tracing::warn!(bucket = %self.job.bucket, key, "grants to accounts of the old store were not imported");
-                    }
+                    self.warn(&key, left_out);
                 }
             }
         }
         Ok(())
+    }
+
+    /// Sets what would have refused the copy.
+    async fn finish_settings(&self, importer: &Importer) -> Result<(), S3Failure> {
+        let deferred = match importer.deferred_settings().await {
+            Err(failure) if !failure.passes() => {
+                self.fail("?policy", &failure);
+                return Ok(());
+            }
+            deferred => deferred?,
+        };
+        for setting in deferred {
+            match importer.finish_setting(setting).await {
+                Err(failure) if !failure.passes() => self.fail(&format!("?{}", setting.parameter()), &failure),
+                finished => drop(finished?),
+            }
+        }
+        Ok(())
+    }
+
+    fn warn(&self, key: &str, left_out: impl IntoIterator<Item = String>) {
+        for what in left_out {
+            tracing::warn!(bucket = %self.job.bucket, key, what, "something was not imported");
+        }
     }
 
     fn fail(&self, key: &str, failure: &S3Failure) {

@@ -165,8 +165,8 @@ pub(crate) async fn commit(call: Call, body: IncomingBody, bucket: BucketName) -
     let changes: Vec<BatchItem> = order.changes.into_iter().map(|wanted| wanted.change(&bucket)).collect();
     let noted =
         call.notes().map(|notes| (notes, changes.iter().flat_map(|change| noted(&bucket, change)).collect::<Vec<_>>()));
-    for path in changes.iter().flat_map(|change| looked_at(&bucket, change)) {
-        call.features.old_stores.settle(&path).await?;
+    for (action, path) in changes.iter().flat_map(|change| looked_at(&bucket, change)) {
+        call.features.old_stores.settle(&call.client, action, &path).await?;
     }
     let made_private = MadePrivate::default();
     let (stamp, _) = made_private.noting(&call.client).apply_batch(&bucket, changes).await?;
@@ -191,17 +191,19 @@ async fn may_change_something(call: &Call, bucket: &BucketName) -> Result<(), Er
     Err(MasterError::Denied.into())
 }
 
-/// The files that a change is made of, or whose state it depends on.
-fn looked_at(bucket: &BucketName, change: &BatchItem) -> Vec<FilePath> {
+/// The files that a change is made of, or whose state it depends on, each with what it does to it.
+fn looked_at(bucket: &BucketName, change: &BatchItem) -> Vec<(Action, FilePath)> {
     let in_bucket = |key: &Key| FilePath { bucket: bucket.clone(), key: key.clone() };
-    let target = |key: &Key, condition: &Condition| (!condition.is_empty()).then(|| in_bucket(key));
+    let target = |action, key: &Key, condition: &Condition| (!condition.is_empty()).then(|| (action, in_bucket(key)));
     let (source, target) = match change {
-        BatchItem::Rename { from, to, condition, .. } => (Some(in_bucket(from)), target(to, condition)),
-        BatchItem::Copy { from, to, condition, .. } => (Some(from.clone()), target(to, condition)),
-        BatchItem::Delete { key, condition } => (None, target(key, condition)),
-        BatchItem::SetTags { key, .. } => (Some(in_bucket(key)), None),
+        BatchItem::Rename { from, to, condition, .. } => {
+            (Some(in_bucket(from)), target(Action::PutObject, to, condition))
+        }
+        BatchItem::Copy { from, to, condition, .. } => (Some(from.clone()), target(Action::PutObject, to, condition)),
+        BatchItem::Delete { key, condition } => (None, target(Action::DeleteObject, key, condition)),
+        BatchItem::SetTags { key, .. } => (None, Some((Action::PutObjectTagging, in_bucket(key)))),
     };
-    source.into_iter().chain(target).collect()
+    source.map(|source| (Action::GetObject, source)).into_iter().chain(target).collect()
 }
 
 /// What access logs say of a change.

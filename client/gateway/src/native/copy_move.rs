@@ -44,7 +44,7 @@ async fn understand(call: &Call, body: IncomingBody) -> Outcome<CopyRequest> {
         notes.add([OtherObject::source(&from, None)]);
     }
     may(&call.features.context, &call.identity, &from, Action::GetObject).await?;
-    call.features.old_stores.settle(&from).await?;
+    call.features.old_stores.settle(&call.client, Action::GetObject, &from).await?;
     let if_match = order.if_match.map(|tag| ETagCondition::OneOf(vec![tag]));
     Ok(CopyRequest { from, from_condition: Condition { if_match, ..Condition::default() }, condition })
 }

@@ -47,6 +47,7 @@ use axum::extract::{Request, State};
 use axum::response::Response;
 use cairn_client::Client;
 use cairn_common::name::FilePath;
+use cairn_common::policy::Action;
 use http::{HeaderMap, Method, StatusCode};
 use std::sync::Arc;
 
@@ -135,20 +136,18 @@ async fn answer(features: Arc<Features>, request: Request, log: &Arc<RequestLog>
     let operation = routes::resolve(&method, &target, &query)?;
     log.set_operation(operation.name());
     auth::authorize(&features.context, &identity, operation, (&target, &query)).await?;
-    if let Resource::File(path) = &target
-        && operation.looks_at_file(&parts.headers, &query)
-    {
-        features.old_stores.settle(path).await?;
-    }
     let client = features.context.client_of(&identity);
     let nobody = identity.is_nobody();
+    // Who said nothing about themselves may still do so.
+    let shown = |problem: Problem| if nobody && problem.is_denial() { auth::nobody() } else { problem };
+    if let Resource::File(path) = &target
+        && let Some(action) = operation.looks_at_file(&parts.headers, &query)
+    {
+        features.old_stores.settle(&client, action, path).await.map_err(|problem| shown(problem.into()))?;
+    }
     let log = Some(Arc::clone(log));
     let call = Call { features, identity, client, headers: parts.headers, query, body_max, log };
-    match dispatch(call, body, operation, target).await {
-        // Who said nothing about themselves may still do so.
-        Err(problem) if nobody && problem.is_denial() => Err(auth::nobody()),
-        answer => answer,
-    }
+    dispatch(call, body, operation, target).await.map_err(shown)
 }
 
 async fn dispatch(call: Call, body: IncomingBody, operation: Operation, target: Resource) -> Outcome<Response> {
@@ -203,8 +202,8 @@ async fn read(
     headers: HeaderMap,
     path: FilePath,
 ) -> Outcome<Response> {
-    features.old_stores.settle(&path).await?;
     let client = features.context.client_of(&identity);
+    features.old_stores.settle(&client, Action::GetObject, &path).await?;
     let call = Call { features, identity, client, headers, query: Query::default(), body_max: None, log: None };
     if *method == Method::HEAD { files::head(call, path).await } else { files::get(call, path).await }
 }

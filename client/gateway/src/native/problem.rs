@@ -297,6 +297,7 @@ impl From<Refusal> for Problem {
             | Refusal::NoSuchVersion { path, .. }
             | Refusal::RemovalMark { path, .. } => no_such_file(path),
             Refusal::Locked { .. } => locked(),
+            Refusal::NotFetched { .. } => unavailable(format!("{refusal}.")),
             Refusal::BucketExists { name, same_tenant: true } => {
                 Problem::new(status, "bucket-exists", "The bucket exists", format!("You have a bucket {name} already."))
             }

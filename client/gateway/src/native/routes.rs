@@ -3,6 +3,7 @@
 use super::problem::{Outcome, Problem, bad_request};
 use super::resource::{Query, Resource};
 use cairn_admin::operation::{self as admin, Endpoint};
+use cairn_common::policy::Action;
 use http::{HeaderMap, Method, StatusCode, header};
 use std::borrow::Cow;
 
@@ -54,15 +55,18 @@ pub(crate) enum Needs {
 }
 
 impl Operation {
-    /// Whether what it does follows from what is under its name now.
-    pub(crate) fn looks_at_file(self, headers: &HeaderMap, query: &Query) -> bool {
+    /// Its action, if what it does follows from what is under its name now.
+    pub(crate) fn looks_at_file(self, headers: &HeaderMap, query: &Query) -> Option<Action> {
         let is_conditional = || headers.keys().any(|name| name.as_str().starts_with("if-")) || query.has("strict");
         match self {
             Operation::GetFile | Operation::HeadFile | Operation::WhereFile => {
-                query.get("version").is_none() && query.get("at").is_none()
+                (query.get("version").is_none() && query.get("at").is_none()).then_some(Action::GetObject)
             }
-            Operation::PutFile | Operation::CopyFile | Operation::MoveFile | Operation::DeleteFile => is_conditional(),
-            _ => false,
+            Operation::PutFile | Operation::CopyFile | Operation::MoveFile => {
+                is_conditional().then_some(Action::PutObject)
+            }
+            Operation::DeleteFile => is_conditional().then_some(Action::DeleteObject),
+            _ => None,
         }
     }
 

@@ -2,10 +2,9 @@
 //!
 //! They are stored as a pass stores them, by S3 requests of this gateway to itself. The masters refuse what an application has changed since.
 
-use super::{OldObject, OldStoreError, OldStores, lock, version};
-use crate::import::{Importer, NotStored, StoredVersion};
+use super::{OldBucket, OldObject, OldStoreError, OldStores, lock, version};
+use crate::import::StoredVersion;
 use crate::limits::{OLD_STORE_WAIT_MS, OLD_STORE_WAITING_MAX};
-use cairn_common::import::ImportOptions;
 use cairn_common::name::FilePath;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -18,54 +17,95 @@ pub(super) type Running = Mutex<BTreeMap<FilePath, watch::Receiver<Outcome>>>;
 
 impl OldStores {
     /// Has an object fetched and stored, and waits for it for as long as a request can.
-    pub(crate) async fn fetch(self: &Arc<Self>, object: OldObject) -> Result<(), OldStoreError> {
-        let path = object.path.clone();
-        let Some(mut fetched) = self.begin_fetch(object) else { return Err(OldStoreError::Fetching(path)) };
-        tokio::select! {
-            biased;
-            fetched = fetched.wait_for(Option::is_some) => match fetched.as_deref() {
-                Ok(Some(outcome)) => outcome.clone(),
-                _ => Err(OldStoreError::Fetching(path)),
-            },
-            () = self.context.clock.sleep(Duration::from_millis(OLD_STORE_WAIT_MS)) => Err(OldStoreError::Fetching(path)),
-        }
+    pub(crate) async fn fetch(self: &Arc<Self>, object: &OldObject) -> Result<(), OldStoreError> {
+        self.within_a_request(&object.path, ended(self.begin_fetch(object), &object.path)).await
     }
 
     /// Has an object fetched and stored, whether or not a request waits for it. `None`: too many fetches.
-    pub(crate) fn begin_fetch(self: &Arc<Self>, object: OldObject) -> Option<watch::Receiver<Outcome>> {
+    pub(crate) fn begin_fetch(self: &Arc<Self>, object: &OldObject) -> Option<watch::Receiver<Outcome>> {
+        let current = StoredVersion { etag: object.etag.clone(), ..version(&object.info) };
+        self.begin(&object.old, &object.path, Some(current))
+    }
+
+    /// Fetches all that an old store has of a name, also below a delete marker, however long that takes. What was begun goes on if this is dropped.
+    pub(super) async fn fetch_all(
+        self: &Arc<Self>,
+        old: &Arc<OldBucket>,
+        path: &FilePath,
+    ) -> Result<(), OldStoreError> {
+        if let Some(object) = self.find(Arc::clone(old), path).await? {
+            ended(self.begin_fetch(&object), path).await?;
+        }
+        if old.store.options.versions {
+            let lacks_versions = self.importer(old, &path.bucket).await?.lacks_versions(path.key.as_str()).await;
+            if lacks_versions.map_err(|failure| old.problem(&failure))? {
+                ended(self.begin(old, path, None), path).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits for a fetch for as long as a request can.
+    pub(super) async fn within_a_request(
+        &self,
+        path: &FilePath,
+        fetch: impl Future<Output = Result<(), OldStoreError>>,
+    ) -> Result<(), OldStoreError> {
+        tokio::select! {
+            biased;
+            fetched = fetch => fetched,
+            () = self.context.clock.sleep(Duration::from_millis(OLD_STORE_WAIT_MS)) => Err(OldStoreError::Fetching(path.clone())),
+        }
+    }
+
+    fn begin(
+        self: &Arc<Self>,
+        old: &Arc<OldBucket>,
+        path: &FilePath,
+        current: Option<StoredVersion>,
+    ) -> Option<watch::Receiver<Outcome>> {
         let mut all = lock(&self.running);
-        if let Some(fetched) = all.get(&object.path) {
+        if let Some(fetched) = all.get(path) {
             return Some(fetched.clone());
         }
         if all.len() >= OLD_STORE_WAITING_MAX {
             return None;
         }
         let (tell, fetched) = watch::channel(None);
-        all.insert(object.path.clone(), fetched.clone());
-        let stores = Arc::clone(self);
+        all.insert(path.clone(), fetched.clone());
+        let (stores, old, path) = (Arc::clone(self), Arc::clone(old), path.clone());
         tokio::spawn(async move {
             // It is never closed.
             let _place = stores.places.acquire().await;
-            let outcome = stores.store(&object).await;
+            let outcome = stores.store(&old, &path, current).await;
             if let Err(problem) = &outcome {
-                tracing::warn!(path = %object.path, %problem, "an object was not taken over from its old store");
+                tracing::warn!(%path, %problem, "an object was not taken over from its old store");
             }
-            lock(&stores.running).remove(&object.path);
+            lock(&stores.running).remove(&path);
             let _ = tell.send(Some(outcome));
         });
         Some(fetched)
     }
 
-    async fn store(&self, object: &OldObject) -> Result<(), OldStoreError> {
-        let OldObject { old, path, info, etag } = object;
-        let target = self.own_s3.bucket(&path.bucket, &old.store).await?;
-        // To remove a version by its id would count as a change of an application.
-        let options = ImportOptions { deletes: false, details: false, ..old.store.options };
-        let importer = Importer::new(Arc::clone(&old.bucket), target, "", options).sharing(&old.learnt);
-        let fetched = importer.fetch(path.key.as_str(), StoredVersion { etag: etag.clone(), ..version(info) }).await;
-        fetched.map_err(|failure| match failure.is_own() || failure.is_wrong() {
-            true => NotStored(failure.to_string()).into(),
-            false => old.away(&failure),
-        })
+    async fn store(
+        &self,
+        old: &OldBucket,
+        path: &FilePath,
+        current: Option<StoredVersion>,
+    ) -> Result<(), OldStoreError> {
+        let fetched = self.importer(old, &path.bucket).await?.fetch(path.key.as_str(), current).await;
+        for what in fetched.map_err(|failure| old.problem(&failure))?.left_out {
+            tracing::warn!(%path, what, "something was not imported");
+        }
+        Ok(())
     }
+}
+
+/// The outcome of a fetch that was begun.
+async fn ended(fetch: Option<watch::Receiver<Outcome>>, path: &FilePath) -> Result<(), OldStoreError> {
+    let outcome = match fetch {
+        Some(mut fetch) => fetch.wait_for(Option::is_some).await.ok().and_then(|outcome| outcome.clone()),
+        None => None,
+    };
+    outcome.unwrap_or_else(|| Err(OldStoreError::Fetching(path.clone())))
 }

@@ -147,8 +147,8 @@ pub(crate) async fn list(
     let limit = request.limit as usize;
     request.limit = request.limit.clamp(PAGE_MIN, LIST_MAX_KEYS);
     for _ in 0..OLD_STORE_PAGES_MAX {
-        let (here, there) = tokio::join!(client.list(request.clone()), old.list(&request));
-        let (here, mut there) = (here?, there?);
+        // The masters first: they refuse a caller without the right.
+        let (here, mut there) = (client.list(request.clone()).await?, old.list(&request).await?);
         *classes = std::mem::take(&mut there.classes);
         let (pairs, end) = merge(here.into(), there);
         let names = pairs.iter().filter_map(|(here, there)| there.as_ref().or(here.as_ref()));
@@ -169,7 +169,8 @@ pub(crate) async fn list(
             let entry = match choose(pair, changed, deletes, context.clock.wall_ms()) {
                 Chosen::Here(entry) if !pending => entry,
                 Chosen::There(entry) => entry,
-                Chosen::Gone(entry) if pending => entry,
+                // MinIO serves objects that it does not list.
+                Chosen::Gone(entry) if pending && old.ask("HEAD", &name, &[], &[]).await?.is_none() => entry,
                 _ => continue,
             };
             match entry {

@@ -2,22 +2,28 @@
 //!
 //! The masters know which names were changed ([`cairn_client::Client::changed_names`]). For others, both stores are queried ([`OldStores::find`]). What is only there, or
 //! newer there, is fetched and stored ([`fetch`]) on behalf of the key that switched the bucket, and then served like any other object; a large
-//! object is served from there meanwhile. Listings merge both sides ([`list`]). The old store is only ever read.
+//! object is served from there meanwhile. Listings merge both sides ([`list`]). The old store is only ever read,
+//! and only for callers with [`rights`]. Before a name is first changed, the masters have it fetched ([`orders`]).
 
 mod fetch;
 mod list;
+mod orders;
+mod remaining;
 mod remote;
+mod rights;
 
 pub(crate) use list::{UNKNOWN_ROOT, list};
+pub(crate) use remaining::Remaining;
 pub(crate) use remote::{OldBucket, OldObject};
 
 use crate::bucket_cache::BucketCache;
 use crate::context::GatewayContext;
-use crate::import::{NotStored, OwnS3, StoredVersion};
+use crate::import::{Importer, NotStored, OwnS3, StoredVersion};
 use crate::limits::{LOGGED_REMEMBERED_MAX, OLD_STORE_FETCHES_MAX, REMEMBERED_MS};
 use cairn_client::Error;
 use cairn_common::error::ErrorKind;
 use cairn_common::file::{Attributes, Condition, FileInfo};
+use cairn_common::import::ImportOptions;
 use cairn_common::name::{BucketName, FilePath};
 use cairn_common::system_attributes::SystemAttributes;
 use cairn_common::wire::command::Origin;
@@ -104,17 +110,21 @@ impl OldStores {
         Ok(found)
     }
 
-    /// What the old store has under a name, if that counts: no application has changed the name here, and what is here is missing or older.
-    pub(crate) async fn find(&self, path: &FilePath) -> Result<Option<OldObject>, OldStoreError> {
-        let Some(old) = self.of(&path.bucket).await? else { return Ok(None) };
-        if !path.key.as_str().starts_with(&old.store.prefix) {
-            return Ok(None);
-        }
-        // In a box, so that requests to all other buckets do not carry its kilobytes around.
-        Box::pin(self.find_in(old, path)).await
+    /// The old store that may have a name.
+    async fn of_path(&self, path: &FilePath) -> Result<Option<Arc<OldBucket>>, OldStoreError> {
+        Ok(self.of(&path.bucket).await?.filter(|old| path.key.as_str().starts_with(&old.store.prefix)))
     }
 
-    async fn find_in(&self, old: Arc<OldBucket>, path: &FilePath) -> Result<Option<OldObject>, OldStoreError> {
+    /// What imports from an old store into its bucket here.
+    async fn importer(&self, old: &OldBucket, bucket: &BucketName) -> Result<Importer, OldStoreError> {
+        let target = self.own_s3.bucket(bucket, &old.store).await?;
+        // To remove a version by its id would count as a change of an application.
+        let options = ImportOptions { deletes: false, details: false, ..old.store.options };
+        Ok(Importer::new(Arc::clone(&old.bucket), target, &old.store.prefix, options).sharing(&old.learnt))
+    }
+
+    /// What the old store has under a name, if that counts: no application has changed the name here, and what is here is missing or older.
+    async fn find(&self, old: Arc<OldBucket>, path: &FilePath) -> Result<Option<OldObject>, OldStoreError> {
         let context = &self.context;
         let name = (path.key.as_str().to_owned(), false);
         let changed = context.own_client().changed_names(&path.bucket, vec![name]).await?;
@@ -148,14 +158,6 @@ impl OldStores {
                 Ok(None)
             }
             (_, there) => Ok(there),
-        }
-    }
-
-    /// Makes a name here what the old store has, if that counts. Waits for it for as long as a request can; then what is fetched is fetched all the same.
-    pub(crate) async fn settle(self: &Arc<Self>, path: &FilePath) -> Result<(), OldStoreError> {
-        match self.find(path).await? {
-            Some(object) => self.fetch(object).await,
-            None => Ok(()),
         }
     }
 }

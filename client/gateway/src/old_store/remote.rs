@@ -1,7 +1,7 @@
 //! The bucket of an old store, as gateways read it: over S3, a bounded number of requests at a time, each bounded in time.
 
 use super::{AttributeReader, OldStoreError, UNKNOWN_ROOT};
-use crate::import::{Learnt, S3Bucket, source_bucket};
+use crate::import::{Learnt, NotStored, S3Bucket, source_bucket};
 use crate::limits::{OLD_STORE_PATIENCE_MS, OLD_STORE_REQUESTS_MAX};
 use crate::s3_client::{
     Element, Headers, InvalidStore, S3Body, S3Call, S3Failure, etag_of, is_tagged, kept, length_of, parse_etag,
@@ -60,6 +60,11 @@ impl OldBucket {
             tracing::warn!(store = %self.store, %failure, "an old store cannot be read; what it alone has is answered with 503");
         }
         OldStoreError::Away
+    }
+
+    /// Why an import from it failed, as far as callers may know.
+    pub(super) fn problem(&self, failure: &S3Failure) -> OldStoreError {
+        if failure.is_own() || failure.is_wrong() { NotStored(failure.to_string()).into() } else { self.away(failure) }
     }
 
     fn note_answer(&self) {

@@ -7,6 +7,7 @@ use super::dto;
 use super::error::{self, denied, unsupported};
 use super::operation::{OPERATIONS, Operation};
 use super::request_context::{self, EXPECTED_OWNER};
+use super::service::PENDING;
 use super::signed::SignedRequest;
 use crate::access_log::RequestLog;
 use crate::context::{GatewayContext, RequestIdentity};
@@ -85,10 +86,16 @@ impl S3Access for Access {
             _ => {}
         }
         let is_import = context.extensions_mut().get::<Fetched>().is_some();
-        if !is_import && operation.looks_at_object(&SignedRequest::of(context)?.headers) {
+        let signed = SignedRequest::of(context)?;
+        if !is_import && operation.looks_at_object(&signed.headers) {
             let path = context.s3_path().as_object().map(|(bucket, key)| dto::path(bucket, key)).transpose()?;
-            if let Some(path) = path {
-                Box::pin(self.0.old_stores.settle(&path)).await.map_err(error::old_store)?;
+            if let Some((path, action)) = path.zip(action) {
+                let (old_stores, client) = (&self.0.old_stores, self.0.context.client_of(&identity));
+                let settled = match signed.headers.contains_key(PENDING) {
+                    true => Box::pin(old_stores.settle_all(&client, &path)).await,
+                    false => Box::pin(old_stores.settle(&client, action, &path)).await,
+                };
+                settled.map_err(error::old_store)?;
             }
         }
         context.extensions_mut().insert(identity);

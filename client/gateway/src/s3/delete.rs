@@ -9,6 +9,7 @@ use crate::conditions::ConditionHeaders;
 use cairn_common::file::{Condition, ETagCondition};
 use cairn_common::limits::LIST_MAX_KEYS;
 use cairn_common::name::{BucketName, FilePath, Key};
+use cairn_common::policy::Action;
 use cairn_common::version::VersionId;
 use cairn_common::wire::command::DeleteOutcome;
 use cairn_common::wire::master::MasterError;
@@ -55,7 +56,7 @@ pub(crate) async fn delete_objects(caller: &Caller, input: DeleteObjectsInput) -
         if let Ok(DeleteEntry { key, version: None, condition }) = &checked
             && !condition.is_empty()
         {
-            caller.settle(&FilePath { bucket: bucket.clone(), key: key.clone() }).await?;
+            caller.settle(Action::DeleteObject, &FilePath { bucket: bucket.clone(), key: key.clone() }).await?;
         }
         match checked {
             Ok(file) if caller.is_granted_removal(&bucket, file.key.as_str()) => files.push(file),

@@ -175,6 +175,8 @@ fn refused(refusal: Refusal) -> S3Error {
         Refusal::NoObjectLock(_) => {
             return error(S3ErrorCode::InvalidRequest, "Bucket is missing Object Lock Configuration");
         }
+        Refusal::NotFetched { failure: None, .. } => S3ErrorCode::SlowDown,
+        Refusal::NotFetched { .. } => return unavailable(sentence(&refusal.to_string())),
         Refusal::NoAcls(_) => S3ErrorCode::AccessControlListNotSupported,
         Refusal::LockInThePast => S3ErrorCode::InvalidArgument,
         Refusal::LockNeedsVersions | Refusal::NoHistory(_) => S3ErrorCode::InvalidBucketState,

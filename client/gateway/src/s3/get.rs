@@ -22,7 +22,7 @@ use cairn_common::name::FilePath;
 use cairn_common::policy::Action;
 use cairn_common::system_attributes::{ObjectInfo, REDIRECT_HEADER, STORAGE_CLASS_HEADER};
 use cairn_common::version::VersionId;
-use cairn_common::wire::master::{FilePartsPage, GetRange, ListVersions, PartsInRange, ReadOutcome, Right};
+use cairn_common::wire::master::{FilePartsPage, GetRange, ListVersions, PartsInRange, ReadOutcome};
 use futures::TryStreamExt as _;
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use s3s::dto::{
@@ -70,26 +70,23 @@ async fn old_object(caller: &Caller, asked: &ReadRequest<'_>, reads: bool) -> S3
     if asked.version.is_some() {
         return Ok(None);
     }
-    let Some(object) = caller.features.old_stores.find(&asked.path).await.map_err(error::old_store)? else {
-        return Ok(None);
-    };
-    let FilePath { bucket, key } = &asked.path;
-    // Its tags, its ACL and its parts are known only when it is here: where they count, it is fetched and then judged like any other.
-    let unseen = caller.client.for_unseen_object();
-    let may = unseen.check_access(bucket, Some(key.as_str()), Right::Read, Action::GetObject).await.is_ok();
-    let may = may && !matches!(asked.range, GetRange::Part(_));
-    if may && !reads {
+    let old_stores = &caller.features.old_stores;
+    let found = old_stores.find_for(&caller.client, Action::GetObject, &asked.path).await;
+    let Some(object) = found.map_err(error::old_store)? else { return Ok(None) };
+    // Its parts are known only when it is here.
+    let can_relay = !matches!(asked.range, GetRange::Part(_));
+    if can_relay && !reads {
         return Ok(Some(object));
     }
-    if may && object.info.length > OLD_STORE_FIRST_BYTES {
+    if can_relay && object.info.length > OLD_STORE_FIRST_BYTES {
         // If too many are fetched already, it is when it is asked for again.
-        let _ = caller.features.old_stores.begin_fetch(object.clone());
+        let _ = old_stores.begin_fetch(&object);
         return Ok(Some(object));
     }
-    match caller.features.old_stores.fetch(object.clone()).await {
+    match old_stores.fetch(&object).await {
         Ok(()) => Ok(None),
         // It exists, whether or not it can be stored.
-        Err(_) if may => Ok(Some(object)),
+        Err(_) if can_relay => Ok(Some(object)),
         Err(problem) => Err(error::old_store(problem)),
     }
 }

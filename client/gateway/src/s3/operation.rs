@@ -119,6 +119,8 @@ const ACL: &[&str] = &["x-amz-acl", "x-amz-grant-*"];
 const BYPASS: &[&str] = &["x-amz-bypass-governance-retention"];
 /// Cairn's own: what an imported version was.
 const ORIGIN: &[&str] = &[crate::import::origin::HEADER];
+/// Cairn's own: a setting is only judged.
+const DRY_RUN: &[&str] = &[crate::import::DRY_RUN_HEADER];
 const MFA: &[&str] = &["x-amz-mfa"];
 const LOCK_TOKEN: &[&str] = &["x-amz-bucket-object-lock-token"];
 
@@ -411,25 +413,25 @@ pub(crate) const OPERATIONS: &[Operation] = {
         set("PutBucketAccelerateConfiguration", "PUT", "accelerate", Some(A::PutAccelerateConfiguration)),
         set("PutBucketAcl", "PUT", "acl", Some(A::PutBucketAcl)).with(&[ACL]),
         set("PutBucketAnalyticsConfiguration", "PUT", "analytics id?", Some(A::PutAnalyticsConfiguration)),
-        set("PutBucketCors", "PUT", "cors", Some(A::PutBucketCORS)),
-        set("PutBucketEncryption", "PUT", "encryption", Some(A::PutEncryptionConfiguration)),
+        set("PutBucketCors", "PUT", "cors", Some(A::PutBucketCORS)).with(&[DRY_RUN]),
+        set("PutBucketEncryption", "PUT", "encryption", Some(A::PutEncryptionConfiguration)).with(&[DRY_RUN]),
         set("PutBucketIntelligentTieringConfiguration", "PUT", "intelligent-tiering id?", Some(A::PutIntelligentTieringConfiguration)),
         set("PutBucketInventoryConfiguration", "PUT", "inventory id?", Some(A::PutInventoryConfiguration)),
         set("PutBucketLifecycleConfiguration", "PUT", "lifecycle", Some(A::PutLifecycleConfiguration))
-            .with(&[&["x-amz-transition-default-minimum-object-size"]]),
+            .with(&[&["x-amz-transition-default-minimum-object-size"], DRY_RUN]),
         set("PutBucketLogging", "PUT", "logging", Some(A::PutBucketLogging)),
         set("PutBucketMetricsConfiguration", "PUT", "metrics id?", Some(A::PutMetricsConfiguration)),
         set("PutBucketNotificationConfiguration", "PUT", "notification", Some(A::PutBucketNotification))
             .with(&[&["x-amz-skip-destination-validation"]]),
-        set("PutBucketOwnershipControls", "PUT", "ownershipControls", Some(A::PutBucketOwnershipControls)),
-        set("PutBucketPolicy", "PUT", "policy", Some(A::PutBucketPolicy)).with(&[&["x-amz-confirm-remove-self-bucket-access"]]),
+        set("PutBucketOwnershipControls", "PUT", "ownershipControls", Some(A::PutBucketOwnershipControls)).with(&[DRY_RUN]),
+        set("PutBucketPolicy", "PUT", "policy", Some(A::PutBucketPolicy)).with(&[&["x-amz-confirm-remove-self-bucket-access"], DRY_RUN]),
         set("PutBucketReplication", "PUT", "replication", Some(A::PutReplicationConfiguration)).with(&[LOCK_TOKEN]),
         set("PutBucketRequestPayment", "PUT", "requestPayment", Some(A::PutBucketRequestPayment)),
-        set("PutBucketTagging", "PUT", "tagging", Some(A::PutBucketTagging)),
-        set("PutBucketVersioning", "PUT", "versioning", Some(A::PutBucketVersioning)).with(&[MFA]),
-        set("PutBucketWebsite", "PUT", "website", Some(A::PutBucketWebsite)),
-        set("PutObjectLockConfiguration", "PUT", "object-lock", Some(A::PutBucketObjectLockConfiguration)).with(&[LOCK_TOKEN]),
-        set("PutPublicAccessBlock", "PUT", "publicAccessBlock", Some(A::PutBucketPublicAccessBlock)),
+        set("PutBucketTagging", "PUT", "tagging", Some(A::PutBucketTagging)).with(&[DRY_RUN]),
+        set("PutBucketVersioning", "PUT", "versioning", Some(A::PutBucketVersioning)).with(&[MFA, DRY_RUN]),
+        set("PutBucketWebsite", "PUT", "website", Some(A::PutBucketWebsite)).with(&[DRY_RUN]),
+        set("PutObjectLockConfiguration", "PUT", "object-lock", Some(A::PutBucketObjectLockConfiguration)).with(&[LOCK_TOKEN, DRY_RUN]),
+        set("PutPublicAccessBlock", "PUT", "publicAccessBlock", Some(A::PutBucketPublicAccessBlock)).with(&[DRY_RUN]),
         set("CreateBucket", "PUT", "", Some(A::CreateBucket))
             .with(&[ACL, &["x-amz-bucket-object-lock-enabled", "x-amz-object-ownership"]]),
         set("DeleteObjects", "POST", "delete", Some(A::DeleteObject)).with(&[BYPASS, MFA]),

@@ -10,6 +10,7 @@ use crate::bucket_log::OtherObject;
 use crate::conditions::ConditionHeaders;
 use crate::made_private::MadePrivate;
 use cairn_common::name::FilePath;
+use cairn_common::policy::Action;
 use percent_encoding::percent_decode;
 use s3s::dto::{PutObjectInput, PutObjectOutput};
 use s3s::{S3ErrorCode, S3Response};
@@ -29,7 +30,7 @@ pub(crate) async fn rename_object(caller: &Caller, input: PutObjectInput) -> Ans
     }
     let from_condition = ConditionHeaders::RENAME_SOURCE.of_read(headers).map_err(error::tags)?;
     let condition = ConditionHeaders::S3.of_read(headers).map_err(error::tags)?;
-    caller.settle(&from).await?;
+    caller.settle(Action::GetObject, &from).await?;
     let made_private = MadePrivate::default();
     let client = made_private.noting(&caller.client);
     client.rename(&from, from_condition, &to.key, condition).await.map_err(error::operation)?;

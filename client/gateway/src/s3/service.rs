@@ -14,8 +14,8 @@ use crate::access_log::RequestLog;
 use crate::bucket_log::{OtherObject, RequestNotes};
 use crate::context::RequestIdentity;
 use crate::features::Features;
-use crate::import::{Fetched, origin};
-use crate::old_store;
+use crate::import::{DRY_RUN_HEADER, Fetched, origin};
+use crate::old_store::{self, Remaining};
 use async_trait::async_trait;
 use cairn_client::Client;
 use cairn_common::bucket::{BucketChange, Tags};
@@ -34,8 +34,9 @@ use s3s::dto::{self, TagSet};
 use s3s::{S3, S3ErrorCode, S3Request, S3Response, S3Result};
 use std::sync::{Arc, PoisonError};
 
-/// Header of a listing that is to name only what has to be taken over from the old store of a bucket.
-const PENDING: &str = "x-cairn-pending";
+/// Header of a listing that is to name only what has to be taken over from the old store of a bucket: current objects, or what its value
+/// [names](Remaining::named). A request about an object that has it takes over all versions of that.
+pub(super) const PENDING: &str = "x-cairn-pending";
 
 /// What an operation comes to.
 pub(crate) type Answer<T> = S3Result<S3Response<T>>;
@@ -111,12 +112,17 @@ impl Caller {
         let owner = super::dto::stated_owner(&self.headers, "x-amz-source-expected-bucket-owner");
         let action = if version.is_some() { Action::GetObjectVersion } else { Action::GetObject };
         must(&self.features.context, &self.identity, action, (&path.bucket, Some(path.key.as_str())), owner).await?;
-        if version.is_none() { self.settle(path).await } else { Ok(()) }
+        if version.is_none() { self.settle(Action::GetObject, path).await } else { Ok(()) }
     }
 
     /// A page of what is in a bucket, and in its old store until that is taken over.
     pub(crate) async fn list(&self, request: ListRequest) -> S3Result<(FilesPage, ListingDetails)> {
-        let pending = self.headers.get(PENDING).is_some();
+        let pending = self.headers.get(PENDING);
+        if let Some(kind) = pending.and_then(|kind| Remaining::named(kind.as_bytes())) {
+            let page = Box::pin(self.features.old_stores.remaining(&self.client, kind, &request)).await;
+            return Ok((page.map_err(error::old_store)?, self.details(None)));
+        }
+        let pending = pending.is_some();
         let (client, noted) = self.client.noting_details();
         let mut classes = Vec::new();
         let listed =
@@ -131,9 +137,9 @@ impl Caller {
         noted.unwrap_or_else(|| ListingDetails { owner: self.tenant(), entries: Vec::new() })
     }
 
-    /// Takes a file over from the old store of its bucket, if it counts: before anything is done with it that is more than reading.
-    pub(crate) async fn settle(&self, path: &FilePath) -> S3Result<()> {
-        self.features.old_stores.settle(path).await.map_err(error::old_store)
+    /// Takes a file over from the old store of its bucket, if it counts and the caller may do this with it.
+    pub(crate) async fn settle(&self, action: Action, path: &FilePath) -> S3Result<()> {
+        self.features.old_stores.settle(&self.client, action, path).await.map_err(error::old_store)
     }
 
     /// Whose the bucket of a file is, if the caller may do this with the file.
@@ -180,6 +186,9 @@ impl Service {
             };
             client = client
                 .importing(origin::parse(header, request.extensions.get::<Fetched>().is_some()).ok_or_else(invalid)?);
+        }
+        if signed.headers.get(DRY_RUN_HEADER).is_some_and(|value| !value.is_empty()) {
+            client = client.dry_run();
         }
         let caller = Caller {
             client,

@@ -3,9 +3,10 @@
 //! headers out.
 
 use super::InvalidStore;
-use crate::signing::signature_of;
+use crate::signing::service_key;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use ring::digest::{SHA256, digest};
+use ring::hmac;
 use time::OffsetDateTime;
 
 /// Longest time that a signed URL can be good for, in seconds.
@@ -45,6 +46,27 @@ impl Endpoint {
             }
             _ => Err(InvalidStore(format!("{text:?} is no endpoint: write http://HOST:PORT"))),
         }
+    }
+
+    /// Whether it is one of Amazon's.
+    pub fn is_amazon(&self) -> bool {
+        self.host.ends_with(".amazonaws.com")
+    }
+
+    /// Where the same store has the buckets of a region: Amazon has an address for each.
+    pub fn in_region(&self, region: &str) -> Endpoint {
+        let rest = self.host.strip_suffix(".amazonaws.com").and_then(|name| name.strip_prefix("s3"));
+        let is_region = |rest: &str| rest.strip_prefix(['.', '-']).is_some_and(|name| !name.contains('.'));
+        match rest.is_some_and(|rest| rest.is_empty() || is_region(rest)) {
+            true => Endpoint { scheme: self.scheme, host: format!("s3.{region}.amazonaws.com") },
+            false => self.clone(),
+        }
+    }
+}
+
+impl std::fmt::Display for Endpoint {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}://{}", self.scheme, self.host)
     }
 }
 
@@ -115,34 +137,45 @@ impl Signer {
         let query: Vec<String> = pairs.iter().map(|(name, value)| format!("{name}={value}")).collect();
         let (query, path) = (query.join("&"), encode(request.path, UNRESERVED_IN_PATH));
         let canonical = format!("{}\n{path}\n{query}\n{headers}\n{names}\nUNSIGNED-PAYLOAD", request.method);
-        let signature = self.signature(&stamp, &scope, &canonical);
+        let signature = self.signature(&stamp, (&scope, "s3"), &canonical);
         (path, format!("{query}&X-Amz-Signature={signature}"))
     }
 
     /// The headers that sign a GET of `path`, sent to `host` at `now_ms` (since 1970).
     pub fn headers(&self, host: &str, path: &str, query: &[(&str, &str)], now_ms: u64) -> Vec<(&'static str, String)> {
+        self.headers_for("s3", ("GET", host, path), (query, b""), now_ms)
+    }
+
+    /// The same for any service, method and body.
+    pub(super) fn headers_for(
+        &self,
+        service: &str,
+        (method, host, path): (&str, &str, &str),
+        (query, body): (&[(&str, &str)], &[u8]),
+        now_ms: u64,
+    ) -> Vec<(&'static str, String)> {
         let stamp = compact(now_ms);
-        let scope = format!("{}/{}/s3/aws4_request", &stamp[..8], self.region);
+        let scope = format!("{}/{}/{service}/aws4_request", &stamp[..8], self.region);
         let mut headers =
-            vec![("x-amz-content-sha256", hex::encode(digest(&SHA256, b""))), ("x-amz-date", stamp.clone())];
+            vec![("x-amz-content-sha256", hex::encode(digest(&SHA256, body))), ("x-amz-date", stamp.clone())];
         headers.extend(self.token.clone().map(|token| ("x-amz-security-token", token)));
         let names: String = headers.iter().map(|(name, _)| format!(";{name}")).collect();
         let values: String = headers.iter().map(|(name, value)| format!("{name}:{value}\n")).collect();
         let mut query = query.to_vec();
         query.sort_unstable();
         let (path, query) = (encode(path, UNRESERVED_IN_PATH), encoded_query(&query));
-        let canonical = format!("GET\n{path}\n{query}\nhost:{host}\n{values}\nhost{names}\n{}", headers[0].1);
-        let (access, signature) = (&self.access, self.signature(&stamp, &scope, &canonical));
+        let canonical = format!("{method}\n{path}\n{query}\nhost:{host}\n{values}\nhost{names}\n{}", headers[0].1);
+        let (access, signature) = (&self.access, self.signature(&stamp, (&scope, service), &canonical));
         let signed =
             format!("AWS4-HMAC-SHA256 Credential={access}/{scope}, SignedHeaders=host{names}, Signature={signature}");
         headers.push(("authorization", signed));
         headers
     }
 
-    fn signature(&self, stamp: &str, scope: &str, canonical: &str) -> String {
+    fn signature(&self, stamp: &str, (scope, service): (&str, &str), canonical: &str) -> String {
         let hashed = hex::encode(digest(&SHA256, canonical.as_bytes()));
         let to_sign = format!("AWS4-HMAC-SHA256\n{stamp}\n{scope}\n{hashed}");
-        signature_of(to_sign.as_bytes(), &self.secret, &stamp[..8], &self.region)
+        hex::encode(hmac::sign(&service_key(&self.secret, &stamp[..8], &self.region, service), to_sign.as_bytes()))
     }
 }
 
@@ -227,6 +260,22 @@ mod tests {
         assert_eq!(parse("http://[::1]:9000").unwrap(), "http://[::1]:9000");
         for bad in ["", "s3.example.org", "ftp://x", "http://", "http://x/y", "http://a@b", "http://x?y"] {
             assert!(Endpoint::parse(bad).is_err(), "{bad}");
+        }
+    }
+
+    #[test]
+    fn only_amazons_plain_addresses_change_with_the_region() {
+        let moved = |host: &str| Endpoint::parse(&format!("https://{host}")).unwrap().in_region("eu-west-1").host;
+        for host in ["s3.amazonaws.com", "s3.us-east-2.amazonaws.com", "s3-us-west-2.amazonaws.com"] {
+            assert_eq!(moved(host), "s3.eu-west-1.amazonaws.com");
+        }
+        for host in [
+            "minio:9000",
+            "s3.example.org",
+            "s3-fips.us-east-2.amazonaws.com",
+            "bucket.vpce-1.s3.us-east-2.vpce.amazonaws.com",
+        ] {
+            assert_eq!(moved(host), host);
         }
     }
 

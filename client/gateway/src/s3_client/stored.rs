@@ -35,7 +35,7 @@ const KEPT_HEADERS: [&str; 6] = [
 /// How long it is, in bytes.
 pub(crate) fn length_of(headers: &HeaderMap) -> Result<u64, S3Failure> {
     let length = headers.get(http::header::CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse().ok());
-    length.ok_or_else(|| S3Failure::local("the old store does not say how long the object is"))
+    length.ok_or_else(|| S3Failure::wrong("the old store does not say how long the object is"))
 }
 
 /// Its ETag without quotes; empty: there is none.
@@ -54,6 +54,13 @@ pub(crate) fn parse_etag(text: &str) -> S3ETag {
         (None, Some((md5, parts))) => S3ETag::Multipart(md5, parts),
         (None, None) => S3ETag::Md5(*digest(&SHA256, text.as_bytes()).as_ref().first_chunk().expect("it is longer")),
     }
+}
+
+/// Whether an answer was packed for its way, and so does not have the bytes that are stored.
+pub(super) fn is_packed_on_the_way(headers: &HeaderMap) -> bool {
+    let is_weak = headers.get(http::header::ETAG).is_some_and(|etag| etag.as_bytes().starts_with(b"W/"));
+    let is_packed = headers.get(http::header::CONTENT_ENCODING).is_some_and(|coding| coding == "gzip");
+    is_packed && (is_weak || !headers.contains_key(http::header::CONTENT_LENGTH))
 }
 
 /// Whether it has tags.

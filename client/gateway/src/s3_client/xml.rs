@@ -82,6 +82,22 @@ impl Element {
         tags.map(|tag| (text(tag, "Key"), text(tag, "Value"))).collect()
     }
 
+    /// The document, without attributes and namespaces.
+    pub(crate) fn to_xml(&self) -> String {
+        let inner = match self.elements.is_empty() {
+            true => quick_xml::escape::escape(&self.text).into_owned(),
+            false => self.elements.iter().map(Element::to_xml).collect(),
+        };
+        format!("<{0}>{inner}</{0}>", self.name)
+    }
+
+    /// Takes out the elements of a name at any depth, and returns them.
+    pub(crate) fn remove(&mut self, name: &str) -> Vec<Element> {
+        let mut removed: Vec<Element> = self.elements.extract_if(.., |element| element.name == name).collect();
+        removed.extend(self.elements.iter_mut().flat_map(|element| element.remove(name)));
+        removed
+    }
+
     fn named(name: &[u8]) -> Element {
         Element { name: String::from_utf8_lossy(name).into_owned(), ..Element::default() }
     }

@@ -453,6 +453,17 @@ pub enum Refusal {
     /// The owner of the bucket owns all that is in it.
     #[error("bucket {0} does not allow access control lists; `cairn bucket set {0} --acls on` does")]
     NoAcls(BucketName),
+    /// A name of a switched bucket is not changed before it was fetched. This is never a session's stored answer.
+    #[error(
+        "{path} is fetched from the old store before it is changed: {}",
+        failure.as_deref().unwrap_or("that is not done yet; try again")
+    )]
+    NotFetched {
+        /// Which file.
+        path: FilePath,
+        /// Why it cannot be; `None`: it is being fetched.
+        failure: Option<String>,
+    },
 }
 
 impl Refusal {

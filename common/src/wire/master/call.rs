@@ -28,6 +28,7 @@ use crate::wire::Extensible;
 use crate::wire::bucket_setting::GetSetting;
 use crate::wire::command::{CertificateName, Command, CommandOutput, Grant, SessionSequence};
 use crate::wire::repair::{self, CompareSlots, LeaderDirectives, ReferencePage, SlotsDiff};
+use crate::wire::switch::{FetchOrders, FetchProgress, GetSwitch, NameState};
 use crate::{import, old_store, website};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -596,4 +597,10 @@ requests! {
     KeysPage(Extensible<super::KeyCursor>) -> (Vec<KeyInfo>, Option<String>) {
         R::KeysPage(keys, next) => (keys, next.0.after)
     }
+
+    /// Gateways only, to the leader: the names that changes wait for. Masters of 0.2.0 refuse it as one that they cannot read.
+    Fetches(Extensible<FetchProgress>) -> FetchOrders { R::Fetches(orders) => orders.0 }
+
+    /// Whether a bucket is switched. Masters of 0.2.0 refuse it as one that they cannot read.
+    Switch(Extensible<GetSwitch>) -> Option<Vec<NameState>> { R::Switch(reply) => reply.0.names }
 }

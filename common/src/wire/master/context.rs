@@ -5,6 +5,7 @@
 
 use super::RequestContext;
 use crate::system_attributes::SystemAttributes;
+use crate::wire::switch::UnseenObject;
 use crate::wire::{Extensible, feature_level};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::sync::Arc;
@@ -59,10 +60,9 @@ pub struct CallOptions {
     /// Listings are answered with [`MasterReply::Detailed`](super::MasterReply::Detailed).
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub listing_details: bool,
-    /// An access check is the decision about an object of an old store, whose tags and ACL the masters do not know: it allows only
-    /// what they cannot change.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub unseen_object: bool,
+    /// An access check is about an object of an old store, whose tags and ACL the masters do not have.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unseen_object: Option<Box<UnseenObject>>,
     /// The system attributes that go with the attributes of a command. The masters authorize them like the headers that stand for them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub system: Option<Box<SystemAttributes>>,

@@ -122,6 +122,8 @@ impl MasterRequest {
             | MasterRequest::ClusterStatus
             | MasterRequest::OldStore { .. }
             | MasterRequest::ChangedNames { .. }
+            | MasterRequest::Fetches(_)
+            | MasterRequest::Switch(_)
             | MasterRequest::ImportJob { .. } => Effect::None,
         }
     }

@@ -82,6 +82,7 @@ impl Refusal {
             | Refusal::ShortOfQuorum { .. }
             | Refusal::WindowEnded
             | Refusal::TooManyEpochs
+            | Refusal::NotFetched { .. }
             | Refusal::RulesChanged => ErrorKind::Unavailable,
             Refusal::NoSuchBucket(_)
             | Refusal::NoSuchFile(_)

@@ -187,6 +187,10 @@ pub enum MasterReply {
     Noted(Box<(super::NotedReply, Extensible<super::ReplyNotes>)>),
     /// Access keys, and where the next page begins.
     KeysPage(Vec<KeyInfo>, Extensible<super::KeyCursor>),
+    /// What a gateway is to fetch from old stores.
+    Fetches(Extensible<crate::wire::switch::FetchOrders>),
+    /// Whether a bucket is switched.
+    Switch(Extensible<crate::wire::switch::SwitchReply>),
 }
 
 /// How far the history of a bucket goes back.

@@ -86,6 +86,8 @@ impl MasterReply {
             | MasterReply::Upgrade(_)
             | MasterReply::ByAcl(_)
             | MasterReply::ChangedNames(_)
+            | MasterReply::Fetches(_)
+            | MasterReply::Switch(_)
             | MasterReply::ImportJobs(_) => false,
         }
     }

@@ -285,7 +285,12 @@ pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Requireme
         }
         MasterRequest::Membership { .. } | MasterRequest::Buckets { .. } => return Requirement::Someone,
         MasterRequest::Page { .. } | MasterRequest::ReadTokens { .. } => return Requirement::Ticket,
+        MasterRequest::Switch(get) if get.keys.is_empty() => {
+            return Requirement::GatewayOr(Demand::new(&get.bucket, Scope::Any, &[Action::ListBucket]));
+        }
         MasterRequest::Credential { .. }
+        | MasterRequest::Fetches(_)
+        | MasterRequest::Switch(_)
         | MasterRequest::Cors { .. }
         | MasterRequest::Lifecycle { .. }
         | MasterRequest::Website { .. }

@@ -32,6 +32,7 @@ mod request;
 mod sealed;
 mod sessions;
 mod settings;
+mod switch;
 mod upgrade;
 mod webhooks;
 mod writes;
@@ -305,6 +306,8 @@ impl MasterServer {
                 }
                 Ok(MasterReply::ChangedNames(self.read(|view| query::changed_names(view, &bucket, &names))?))
             }
+            MasterRequest::Fetches(progress) => self.order_fetches(&progress).await,
+            MasterRequest::Switch(get) => self.switch(&get),
             MasterRequest::ImportJob { bucket } => {
                 Ok(MasterReply::ImportJobs(Vec::from_iter(self.read(|view| query::import_job(view, &bucket))?)))
             }

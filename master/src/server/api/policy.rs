@@ -20,6 +20,7 @@ use cairn_common::system_attributes::SystemAttributes;
 use cairn_common::version::VersionSelector;
 use cairn_common::wire::command::{Command, Ruling, SystemDigest, TagsDigest};
 use cairn_common::wire::master::{BucketInfo, CallContext, Caller, MasterError, MasterRequest, RequestContext, Usage};
+use cairn_common::wire::switch::UnseenObject;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -72,10 +73,10 @@ pub(super) struct AccessQuery<'a> {
     pub(super) request: &'a MasterRequest,
 }
 
-impl AccessQuery<'_> {
-    /// Whether it is about an object that only an old store has.
-    fn is_of_unseen_object(self) -> bool {
-        self.call.options.unseen_object && matches!(self.request, MasterRequest::CheckAccess { .. })
+impl<'a> AccessQuery<'a> {
+    /// What is assumed of the object, if only an old store has it.
+    fn unseen_object(self) -> Option<&'a UnseenObject> {
+        self.call.options.unseen_object.as_deref().filter(|_| matches!(self.request, MasterRequest::CheckAccess { .. }))
     }
 }
 
@@ -295,6 +296,9 @@ impl MasterServer {
             return Ok(if needs_none { Decision::Allow } else { decision });
         }
         let does_as_well = match demand.instead {
+            Instead::Nothing if question.unseen_object().is_some() && demand.actions == [Action::GetObject] => {
+                is_public()?
+            }
             Instead::Nothing => false,
             Instead::Public => is_public()?,
             Instead::Listed => is_public()? || self.evaluate(question, rules, &demand.listed(), grounds)?.is_allowed(),
@@ -325,8 +329,11 @@ impl MasterServer {
             None => &nothing,
             Some(_) if matches!(question.request, MasterRequest::CheckAccess { .. }) => {
                 let context = grounds.context(question, demand.listing);
-                context.tags_unknown = question.is_of_unseen_object();
-                context.is_early = !context.tags_unknown;
+                context.tags_unknown = question.unseen_object() == Some(&UnseenObject::WorstCase);
+                context.is_early = matches!(question.unseen_object(), None | Some(UnseenObject::BestCase));
+                if let Some(UnseenObject::Known { tags, .. }) = question.unseen_object() {
+                    context.learn(tags.clone().into_iter().map(|(tag, value)| (ConditionKey::ExistingTag(tag), value)));
+                }
                 context
             }
             Some(policy) => {
@@ -361,7 +368,10 @@ impl MasterServer {
         grounds: &mut Grounds,
     ) -> Result<Option<Acl>, MasterError> {
         let lists = rules.and_then(|rules| rules.lists.as_ref()).filter(|_| demand.instead != Instead::Undenied);
-        let Some(lists) = lists.filter(|_| !question.is_of_unseen_object()) else { return Ok(None) };
+        let Some(lists) = lists else { return Ok(None) };
+        if let Some(unseen) = question.unseen_object() {
+            return Ok(unseen.acl());
+        }
         let path = match demand.scope {
             Scope::Key(key) if demand.actions.iter().any(|action| action.is_of_content()) => {
                 FilePath::new(demand.bucket.as_str(), key).ok()

@@ -110,6 +110,8 @@ fn version_in(reply: &mut MasterReply) -> Option<(&mut FileInfo, Option<&mut Opt
         | MasterReply::ByAcl(_)
         | MasterReply::OldStore { .. }
         | MasterReply::ChangedNames(_)
+        | MasterReply::Fetches(_)
+        | MasterReply::Switch(_)
         | MasterReply::ImportJobs(_) => None,
     }
 }

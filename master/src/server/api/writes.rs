@@ -63,6 +63,7 @@ impl MasterServer {
         if let Some((bucket, values)) = command.bucket_settings() {
             values.iter().try_for_each(|value| self.check_setting(request, bucket, value))?;
         }
+        self.check_fetched(request, &command)?;
         match &mut command {
             Command::OpenSession { owner, .. } => {
                 self.check_session_share(request).await?;

@@ -1,12 +1,13 @@
 //! Buckets that go on with an old store: what an application has changed is never taken over.
 
 use super::*;
-use crate::query::{changed_names, import_job, old_store, running_import_jobs};
+use crate::query::{changed_names, import_job, name_states, old_store, running_import_jobs};
 use cairn_common::file::FileInfo;
 use cairn_common::import::{ImportJob, ImportPass, ImportReport};
 use cairn_common::old_store::OldStore;
 use cairn_common::version::{DefaultRetention, Lock, ObjectLock, Period, RetentionMode, VersionSelector, Versioning};
-use cairn_common::wire::command::{BatchItem, Origin};
+use cairn_common::wire::command::{BatchItem, DeleteOutcome, Origin};
+use cairn_common::wire::switch::{FETCH_LEVEL, NameState};
 
 fn store(prefix: &str) -> Box<OldStore> {
     Box::new(OldStore {
@@ -106,6 +107,29 @@ fn every_change_of_an_application_counts_from_then_on() {
         changed(&world, &[("never/", true), ("never/here", false), ("n", false), ("k", true)]),
         [true, true, false, false]
     );
+}
+
+#[test]
+fn the_first_change_of_a_name_records_what_was_fetched_from_its_level_on() {
+    let mut world = world("");
+    let state = |world: &World, key: &str| {
+        name_states(world.view(), &name("one"), &[Key::new(key).unwrap()]).unwrap().unwrap()[0]
+    };
+    let delete = |world: &mut World, key: &str| {
+        let files = vec![(Key::new(key).unwrap(), Condition::default())];
+        world.run(Command::DeleteFiles { bucket: name("one"), files }).unwrap()
+    };
+    assert_eq!(delete(&mut world, "early"), CommandOutput::Deleted(vec![DeleteOutcome::Removed]), "it was not fetched");
+    world.bare(Command::SetLevel { level: FETCH_LEVEL }).unwrap();
+    copy(&mut world, 1_000).unwrap();
+    assert_eq!(state(&world, "k"), NameState::Open);
+    assert_eq!(delete(&mut world, "nowhere"), CommandOutput::Deleted(vec![DeleteOutcome::Absent]));
+    for (key, fetched_until_ms) in [("k", Some(1_000)), ("nowhere", Some(0)), ("copied", Some(0)), ("early", None)] {
+        for _ in 0..2 {
+            world.put_inline(key, b"2");
+            assert_eq!(state(&world, key), NameState::Changed { fetched_until_ms }, "{key}");
+        }
+    }
 }
 
 #[test]

@@ -41,7 +41,7 @@ pub use manifest::{
     ReferenceRow, ReleasedKey, SegmentKey, SegmentRow,
 };
 pub use noncurrent::{NoncurrentKey, NoncurrentRow, NullVersionKey, VersionData};
-pub use old_store::{ChangedNameKey, ImportJobKey, OldStoreKey};
+pub use old_store::{ChangedNameKey, ChangedNameRow, ImportJobKey, OldStoreKey};
 pub use past::{
     ChangeCause, ChangeKey, ForkKey, ForkOwnKey, ForkRow, HistoryHorizon, PastKey, PastRow, ShortenedKey, SnapshotKey,
     SnapshotRow,

@@ -1,10 +1,13 @@
 //! Old stores of buckets, and what applications have changed since.
 
-use super::{KeyBytes, KeyReader, KeyWriter, Present, RowKey, ScannedKey, SystemKind, postcard_records};
+use super::{KeyBytes, KeyReader, KeyWriter, Record, RowKey, ScannedKey, SystemKind, postcard_records};
 use crate::store::Table;
+use bytes::Bytes;
 use cairn_common::ids::BucketId;
 use cairn_common::import::ImportJob;
 use cairn_common::old_store::OldStore;
+use cairn_common::wire::{DecodeError, Extensible, FORMAT, decode, encode};
+use serde::{Deserialize, Serialize};
 
 /// A bucket's old store, by bucket id. No row: none. A row without a store: it was detached, and the changed names are being deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,6 +46,29 @@ pub struct ChangedNameKey {
     pub key: String,
 }
 
+/// What is known of the first change of a name.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ChangedNameRow {
+    /// As in [`NameState::Changed`](cairn_common::wire::switch::NameState::Changed).
+    pub fetched_until_ms: Option<u64>,
+}
+
+/// A row that says nothing is the format byte alone, as before level 4.
+impl Record for ChangedNameRow {
+    fn to_bytes(&self, _scratch: &mut Vec<u8>) -> Bytes {
+        if *self == ChangedNameRow::default() {
+            Bytes::from_static(&[FORMAT])
+        } else {
+            encode(&Extensible(self)).into()
+        }
+    }
+
+    fn from_slice(bytes: &[u8]) -> Result<ChangedNameRow, DecodeError> {
+        if bytes == [FORMAT] { Ok(ChangedNameRow::default()) } else { decode(bytes).map(|Extensible(row)| row) }
+    }
+}
+
 impl ChangedNameKey {
     /// Key prefix of all such rows whose names start with `prefix`.
     pub(crate) fn below(bucket: BucketId, prefix: &str) -> Vec<u8> {
@@ -52,7 +78,7 @@ impl ChangedNameKey {
 
 impl RowKey for ChangedNameKey {
     const TABLE: Table = Table::System;
-    type Row = Present;
+    type Row = ChangedNameRow;
 
     fn encode(&self) -> KeyBytes {
         KeyWriter::system(SystemKind::ChangedName).u64(self.bucket.0).last(self.key.as_bytes()).finish()

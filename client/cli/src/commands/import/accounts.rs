@@ -6,6 +6,7 @@
 use super::grants::{Granted, granted, shared, texts};
 use super::minio::{MinioAdmin, MinioGroup};
 use super::of_key;
+use super::report::remark;
 use crate::context::CommandContext;
 use crate::failure::{Exit, Failure};
 use crate::output::OutputRecord;
@@ -17,7 +18,8 @@ use cairn_admin::keys::KeyRecord;
 use cairn_client::NewAccessKey;
 use cairn_common::seam::{Clock as _, OsRandom, Random as _, SystemClock};
 use serde::Serialize;
-use serde_json::Value;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
@@ -72,7 +74,7 @@ impl OutputRecord for AccountRecord<'_> {
 
 /// Makes a key for every user and service account that has none here. `keys`: where their secrets go; without it they are only listed.
 pub(super) async fn copy(session: &CommandContext, minio: &MinioAdmin, keys: Option<&Path>) -> Result<Tally, Failure> {
-    let accounts = accounts(minio).await?;
+    let accounts = accounts(session, minio).await?;
     let client = session.clients.current().await?;
     let here: Vec<KeyRecord> = client.keys().await?.into_iter().map(KeyRecord::from).collect();
     let mut file = keys.filter(|_| !session.dry_run).map(KeyFile::open).transpose()?;
@@ -125,7 +127,7 @@ pub(super) async fn copy(session: &CommandContext, minio: &MinioAdmin, keys: Opt
 }
 
 /// All accounts with what they may do, as far as the key of the old store may see them.
-async fn accounts(minio: &MinioAdmin) -> Result<Vec<Account>, Failure> {
+async fn accounts(session: &CommandContext, minio: &MinioAdmin) -> Result<Vec<Account>, Failure> {
     let denied = |what: &str| {
         let what = format!("{what} of MinIO");
         move |failure: S3Failure| of_key(failure.at(&what), MINIO_KEY)
@@ -137,32 +139,57 @@ async fn accounts(minio: &MinioAdmin) -> Result<Vec<Account>, Failure> {
     let mut accounts = Vec::new();
     for (access, user) in &users {
         let of_groups = user.member_of.iter().flatten().filter_map(|name| groups.get(name));
-        let of_groups = of_groups.filter(|group| is_enabled(&group.status)).map(|MinioGroup { policy, .. }| policy);
+        let is_suspended = of_groups.clone().any(|group| !is_enabled(&group.status));
+        let of_groups = of_groups.map(|MinioGroup { policy, .. }| policy);
         let names = of_groups.chain([&user.policy_name]).flat_map(|names| names.split(',')).map(str::trim);
         let named = names.filter_map(|name| policies.get_key_value(name)).map(|(name, policy)| (name.as_str(), policy));
-        let unwanted = if is_enabled(&user.status) { "" } else { "it is disabled there" };
+        let unwanted = match () {
+            () if !is_enabled(&user.status) => "it is disabled there",
+            () if is_suspended => "its user is in a disabled group, so MinIO refuses it everything",
+            () => "",
+        };
         let granted = granted(named, access);
         accounts.push(Account { access: access.clone(), name: String::new(), granted, unwanted, expires_ms: None });
     }
+    let mut parents: BTreeMap<_, _> =
+        accounts.iter().map(|user| (user.access.clone(), (user.granted.clone(), user.unwanted))).collect();
     // The user that MinIO was started with is not listed.
-    let root = (!users.contains_key(&caller.account_name)).then(|| {
-        let granted = granted([("of the administrator", &caller.policy)], &caller.account_name);
-        (None, Granted { left_out: Default::default(), ..granted }, "")
-    });
-    let parents: Vec<_> = accounts
-        .iter()
-        .map(|account| (Some(account.access.clone()), account.granted.clone(), account.unwanted))
-        .chain(root)
-        .collect();
-    for (user, of_user, unwanted) in parents {
-        for (access, account) in
-            minio.service_accounts(user.as_deref()).await.map_err(denied("the service accounts"))?
-        {
+    let is_root = !users.contains_key(&caller.account_name);
+    let of_root =
+        |policy, name: &str| (Granted { left_out: Default::default(), ..granted([("of root", policy)], name) }, "");
+    parents.extend(is_root.then(|| (caller.account_name.clone(), of_root(&caller.policy, &caller.account_name))));
+    let keys = match minio.all_access_keys().await.map_err(denied("the service accounts"))? {
+        Some(keys) => keys,
+        None => {
+            if !is_root {
+                remark(
+                    session,
+                    "MinIO",
+                    "it lists the access keys of its root user only for that user: import with root's key to copy them",
+                )?;
+            }
+            let mut keys = BTreeMap::new();
+            for user in parents.keys() {
+                let listed = minio.access_keys(users.contains_key(user).then_some(user.as_str())).await;
+                keys.insert(user.clone(), listed.map_err(denied("the service accounts"))?);
+            }
+            keys
+        }
+    };
+    let everything = json!({"Statement": {"Effect": "Allow", "Action": "s3:*", "Resource": "*"}});
+    // There is one root user. A second name that is not listed is that of a user who was added a moment ago.
+    let has_one_root = keys.keys().filter(|user| !users.contains_key(*user)).count() == 1;
+    for (user, keys) in keys {
+        let unlisted =
+            || if has_one_root { of_root(&everything, &user) } else { (Granted::default(), "its user is not listed") };
+        let (of_user, unwanted) = parents.remove(&user).unwrap_or_else(unlisted);
+        for access in keys {
+            let account = minio.service_account(&access).await.map_err(denied("the service accounts"))?;
             let own: Value = serde_json::from_str(&account.policy).unwrap_or_default();
             let granted = if account.implied_policy {
                 of_user.clone()
             } else {
-                let own = granted([("of its own", &own)], user.as_deref().unwrap_or(&caller.account_name));
+                let own = granted([("of its own", &own)], &user);
                 let left_out = of_user.left_out.union(&own.left_out).cloned().collect();
                 Granted { grants: shared(&of_user.grants, &own.grants), left_out }
             };

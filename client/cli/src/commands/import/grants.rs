@@ -73,6 +73,12 @@ const MINOR: [&str; 6] = [
     "AbortMultipartUpload",
 ];
 
+/// What the right to write includes and policies often leave out. Other actions do little beyond the main one of their right; and MinIO lets whoever
+/// may delete an object delete its versions.
+const PROTECTING: [Action; 2] = [Action::PutObjectRetention, Action::PutObjectLegalHold];
+/// Actions that a remark names.
+const LISTED_MAX: usize = 4;
+
 /// Where a grant holds: bucket (empty: all of them) and prefix.
 type GrantScope = (String, String);
 
@@ -80,10 +86,11 @@ type GrantScope = (String, String);
 pub(super) fn granted<'a>(policies: impl IntoIterator<Item = (&'a str, &'a Value)>, user: &str) -> Granted {
     let mut left_out = BTreeSet::new();
     let (mut allowed, mut denied) = (BTreeMap::<GrantScope, Rights>::new(), Vec::new());
+    let mut writes = Vec::new();
     for (name, policy) in policies {
         let Ok(document) = Document::deserialize(policy) else {
-            left_out.insert(format!("policy {name} cannot be read"));
-            continue;
+            // It may deny anything.
+            return Granted { grants: Vec::new(), left_out: [format!("policy {name} cannot be read")].into() };
         };
         for statement in document.statement.all() {
             let mut tell = |what: &str| {
@@ -93,23 +100,27 @@ pub(super) fn granted<'a>(policies: impl IntoIterator<Item = (&'a str, &'a Value
                 tell("grants admin rights on the store: see cairn admin key create --admin");
             }
             if statement.effect != "Allow" {
-                let rights = statement.rights(|right| actions(right).any(|action| statement.names(action)));
-                if rights != Rights::default() {
-                    denied.push((name, rights, statement.starts(user)));
-                }
+                denied.push((
+                    name,
+                    Vec::from_iter(Action::ALL.iter().copied().filter(|action| statement.names(*action))),
+                    statement.starts(user),
+                ));
                 continue;
             }
-            let rights = statement.rights(|right| needed(right).all(|action| statement.names(action)));
+            let rights = rights_with(|right| needed(right).all(|action| statement.names(action)));
             if statement.not_action.is_some() || statement.not_resource.is_some() {
                 tell("allows all but something");
             } else if rights == Rights::default() {
                 let is_more = |action: &String| action.starts_with("s3:") && !MINOR.contains(&&action[3..]);
                 if statement.action.all().iter().any(is_more) {
-                    tell("allows only a part of a right");
+                    tell(&format!(
+                        "allows only a part of a right, which is not granted: {}",
+                        statement.action.all().join(", ")
+                    ));
                 }
             } else {
-                if rights.delete && !statement.names(Action::DeleteObjectVersion) {
-                    tell("allows to delete objects, but not versions: here that is one right");
+                if rights.write {
+                    writes.extend(PROTECTING.into_iter().map(|action| (action, statement.names(action))));
                 }
                 for resource in statement.resource.all() {
                     match statement.place(resource, rights, user) {
@@ -123,16 +134,26 @@ pub(super) fn granted<'a>(policies: impl IntoIterator<Item = (&'a str, &'a Value
             }
         }
     }
-    for (name, rights, starts) in denied {
+    for (name, actions, starts) in denied {
         for ((bucket, prefix), allowed) in &mut allowed {
             let place = if bucket.is_empty() { String::new() } else { format!("{bucket}/{prefix}") };
             let meets = |start: &String| start.starts_with(&place) || place.starts_with(start.as_str());
-            let less = combine(*allowed, rights, |allowed, denied| allowed && !denied);
-            if less != *allowed && starts.iter().any(meets) {
-                *allowed = less;
-                left_out.insert(format!("policy {name} denies a part of a right"));
+            let taken: Vec<Action> = actions.iter().copied().filter(|action| action.right().of(allowed)).collect();
+            if !taken.is_empty() && starts.iter().any(meets) {
+                let lost = rights_with(|right| taken.iter().any(|action| action.right() == right));
+                *allowed = combine(*allowed, lost, |allowed, lost| allowed && !lost);
+                let grant = Grant { bucket: BucketName::new(bucket).ok(), prefix: prefix.clone(), rights: lost };
+                left_out.insert(format!(
+                    "policy {name} denies {}, so this is not granted: {}",
+                    listed(&taken),
+                    texts(&[grant]).concat()
+                ));
             }
         }
+    }
+    let beyond: Vec<Action> = PROTECTING.into_iter().filter(|action| writes.contains(&(*action, false))).collect();
+    if !beyond.is_empty() && allowed.values().any(|rights| rights.write) {
+        left_out.insert(format!("write here includes {}", listed(&beyond)));
     }
     let grant = |((bucket, prefix), rights): (GrantScope, Rights)| {
         let bucket = if bucket.is_empty() { None } else { Some(BucketName::new(&bucket).ok()?) };
@@ -181,16 +202,6 @@ impl Statement {
         let is_meant = |pattern: &String| Pattern::new(pattern).is_ok_and(|pattern| pattern.matches(&name));
         // What denies all but something may deny this.
         self.not_action.is_some() || self.action.all().iter().any(is_meant)
-    }
-
-    fn rights(&self, has: impl Fn(Right) -> bool) -> Rights {
-        Rights {
-            read: has(Right::Read),
-            write: has(Right::Write),
-            list: has(Right::List),
-            delete: has(Right::Delete),
-            admin: has(Right::Admin),
-        }
     }
 
     /// The place that a resource stands for, and which of the rights it gives there. `None`: no grant has such a place, or such a condition.
@@ -249,6 +260,25 @@ fn named(resource: &str, user: &str) -> String {
     resource.replace("${aws:username}", user)
 }
 
+/// Actions as policies name them.
+fn listed(actions: &[Action]) -> String {
+    let names: Vec<String> = actions.iter().take(LISTED_MAX).map(|action| format!("s3:{}", action.name())).collect();
+    match actions.len() - names.len() {
+        0 => names.join(", "),
+        more => format!("{} and {more} more", names.join(", ")),
+    }
+}
+
+fn rights_with(has: impl Fn(Right) -> bool) -> Rights {
+    Rights {
+        read: has(Right::Read),
+        write: has(Right::Write),
+        list: has(Right::List),
+        delete: has(Right::Delete),
+        admin: has(Right::Admin),
+    }
+}
+
 fn actions(right: Right) -> impl Iterator<Item = Action> {
     Action::ALL.iter().copied().filter(move |action| action.right() == right)
 }
@@ -299,7 +329,7 @@ mod tests {
         assert_eq!(of(json!([allow(&["s3:*"], &["*"])])), (vec!["*=all".to_owned()], 0));
         let reads = allow(&["s3:GetBucketLocation", "s3:GetObject"], &["*"]);
         assert_eq!(of(json!([reads])), (vec!["*=read".to_owned()], 0));
-        assert_eq!(of(json!([allow(&["s3:PutObject"], &["*"])])), (vec!["*=write".to_owned()], 0));
+        assert_eq!(of(json!([allow(&["s3:PutObject"], &["*"])])), (vec!["*=write".to_owned()], 1));
         assert_eq!(of(json!({"Effect": "Allow", "Action": "admin:*"})), (vec![], 1));
     }
 
@@ -308,7 +338,7 @@ mod tests {
         let bucket = allow(&["s3:ListBucket", "s3:GetBucketLocation"], &["photos"]);
         let objects = allow(&["s3:GetObject", "s3:PutObject", "s3:DeleteObject*"], &["photos/${aws:username}/*"]);
         let expected = ["photos=list", "photos/ann/=read,write,delete"].map(str::to_owned).to_vec();
-        assert_eq!(of(json!([bucket, objects])), (expected, 0));
+        assert_eq!(of(json!([bucket, objects])), (expected, 1));
         let mut own_folder = allow(&["s3:ListBucket"], &["photos"]);
         own_folder["Condition"] = json!({"StringLike": {"s3:prefix": ["${aws:username}/*"]}});
         assert_eq!(of(json!([own_folder])), (vec!["photos/ann/=list".to_owned()], 0));
@@ -335,6 +365,17 @@ mod tests {
             let expected = ["logs=all", photos].into_iter().filter(|text| !text.is_empty()).map(str::to_owned);
             assert_eq!(of(json!([everything, deny])), (expected.collect(), 1), "{action}");
         }
+    }
+
+    #[test]
+    fn where_a_key_may_do_less_or_more_the_actions_are_named() {
+        let said =
+            |statements: Value| Vec::from_iter(granted([("p", &json!({"Statement": statements}))], "ann").left_out);
+        let deny = json!({"Effect": "Deny", "Action": "s3:DeleteObjectVersion", "Resource": "*"});
+        let less = "policy p denies s3:DeleteObjectVersion, so this is not granted: photos=delete";
+        assert_eq!(said(json!([allow(&["s3:*"], &["photos/*"]), deny])), [less]);
+        let more = "write here includes s3:PutObjectRetention, s3:PutObjectLegalHold";
+        assert_eq!(said(json!([allow(&["s3:PutObject", "s3:DeleteObject"], &["photos/*"])])), [more]);
     }
 
     #[test]

@@ -88,7 +88,7 @@ impl MinioAdmin {
 
     async fn sealed<T: DeserializeOwned>(&self, route: &str, query: &[(&str, &str)]) -> Result<T, S3Failure> {
         let answer = self.ask(route, query).await?;
-        let opened = open(self.0.secret().unwrap_or_default(), &answer);
+        let opened = open(&self.0.signer().map(|signer| signer.secret).unwrap_or_default(), &answer);
         read(route, &opened.ok_or_else(|| S3Failure::wrong(format!("its answer to {route} cannot be decrypted")))?)
     }
 
@@ -118,20 +118,27 @@ impl MinioAdmin {
         self.plain("list-canned-policies", &[]).await
     }
 
-    /// The service accounts of a user, by access key; `None`: of the caller.
-    pub(super) async fn service_accounts(
-        &self,
-        user: Option<&str>,
-    ) -> Result<Vec<(String, MinioServiceAccount)>, S3Failure> {
-        let query: Vec<_> = user.map(|user| ("user", user)).into_iter().collect();
-        let list: Value = self.sealed("list-service-accounts", &query).await?;
-        let mut accounts = Vec::new();
-        // Servers before 2023 name the access keys alone.
-        for entry in list["accounts"].as_array().into_iter().flatten() {
-            let Some(access) = entry.as_str().or_else(|| entry["accessKey"].as_str()) else { continue };
-            accounts.push((access.to_owned(), self.sealed("info-service-account", &[("accessKey", access)]).await?));
+    /// The access keys of all service accounts, by their users, the root user among them. `None`: the server is older than this request.
+    pub(super) async fn all_access_keys(&self) -> Result<Option<BTreeMap<String, Vec<String>>>, S3Failure> {
+        let query = [("all", "true"), ("listType", "svcacc-only")];
+        match self.sealed::<BTreeMap<String, Value>>("list-access-keys-bulk", &query).await {
+            Ok(users) => {
+                Ok(Some(users.into_iter().map(|(user, keys)| (user, access_keys(&keys["serviceAccounts"]))).collect()))
+            }
+            Err(failure) if failure.passes() => Err(failure),
+            Err(_) => Ok(None),
         }
-        Ok(accounts)
+    }
+
+    /// Those of one user; `None`: of the caller.
+    pub(super) async fn access_keys(&self, user: Option<&str>) -> Result<Vec<String>, S3Failure> {
+        let query: Vec<_> = user.map(|user| ("user", user)).into_iter().collect();
+        Ok(access_keys(&self.sealed::<Value>("list-service-accounts", &query).await?["accounts"]))
+    }
+
+    /// The service account that has an access key.
+    pub(super) async fn service_account(&self, access: &str) -> Result<MinioServiceAccount, S3Failure> {
+        self.sealed("info-service-account", &[("accessKey", access)]).await
     }
 
     /// How many bytes a bucket may hold; `None`: any number.
@@ -141,6 +148,12 @@ impl MinioAdmin {
         let bytes = ["size", "quota"].into_iter().filter_map(|name| quota[name].as_u64());
         Ok(bytes.max().filter(|bytes| *bytes > 0))
     }
+}
+
+/// The access keys in a list of service accounts. Servers before 2023 name nothing else.
+fn access_keys(list: &Value) -> Vec<String> {
+    let entries = list.as_array().into_iter().flatten();
+    entries.filter_map(|entry| entry.as_str().or_else(|| entry["accessKey"].as_str())).map(str::to_owned).collect()
 }
 
 fn read<T: DeserializeOwned>(route: &str, text: &[u8]) -> Result<T, S3Failure> {

@@ -2,6 +2,9 @@
 //! [`cairn_gateway::import`], here or in the gateways; this is the command line and its output.
 
 mod accounts;
+mod aws_config;
+mod aws_key;
+mod finish;
 mod grants;
 mod job;
 mod minio;
@@ -15,9 +18,9 @@ mod switch;
 use crate::address::Remote;
 use crate::context::{CommandContext, DryRun};
 use crate::failure::{Exit, Failure};
-use crate::s3_client::{S3Body, S3Call, S3Client, S3Failure, S3FailureAt as _};
+use crate::s3_client::{S3Body, S3Call, S3Client, S3FailureAt as _};
 use crate::sigv4::RegionArgs;
-use crate::transfer::{ItemOutcome, Tally};
+use crate::transfer::Tally;
 use cairn_common::import::Hours;
 use cairn_gateway::import::{S3Bucket, Setting, patiently};
 use clap::{Args, Subcommand};
@@ -25,7 +28,7 @@ use minio::MinioAdmin;
 use pass::Pass;
 use std::path::PathBuf;
 use std::sync::Arc;
-use stores::OldStoreArgs;
+use stores::{OldStoreArgs, SourceStore};
 
 /// `import`: copies, unless a verb says something else.
 #[derive(Args, Debug)]
@@ -48,15 +51,15 @@ enum ImportVerb {
     ///
     /// See docs/import.md.
     Switch(switch::SwitchArgs),
-    /// Fetch all remaining objects and detach the old store
-    Finish(switch::FinishArgs),
+    /// Fetch all remaining objects, compare both stores once more, and detach the old store
+    Finish(finish::FinishArgs),
 }
 
 /// Arguments of `import`.
 #[derive(Args, Debug)]
 struct ImportArgs {
     /// The source: http://HOST:PORT/BUCKET[/PREFIX], or without BUCKET with --all. Its key is in AWS_ACCESS_KEY_ID and
-    /// AWS_SECRET_ACCESS_KEY, or in --source-profile
+    /// AWS_SECRET_ACCESS_KEY, or in ~/.aws
     #[arg(value_name = "URL", required = true)]
     source: Option<String>,
     /// Destination bucket, created if it does not exist; if omitted, the source bucket's name
@@ -82,7 +85,7 @@ struct ImportArgs {
     /// Run even though the import was finished: objects that applications have deleted since then reappear
     #[arg(long, conflicts_with = "all")]
     again: bool,
-    /// Bucket settings not to import
+    /// Bucket settings not to import; also tags, ACLs and locks of objects that the source key may not see
     #[arg(long, value_parser = settings::parser(), value_delimiter = ',', value_name = "SETTING,…")]
     without: Vec<Setting>,
     /// The old store is MinIO: also import quotas, and with --all its users and service accounts as access keys with
@@ -114,7 +117,7 @@ pub(crate) async fn run(session: &CommandContext, command: ImportCommand) -> Res
         Some(ImportVerb::Status(args)) => job::status(session, args).await,
         Some(ImportVerb::Stop(args)) => job::stop(session, args).await,
         Some(ImportVerb::Switch(args)) => switch::switch(session, args).await,
-        Some(ImportVerb::Finish(args)) => switch::finish(session, args).await,
+        Some(ImportVerb::Finish(args)) => finish::finish(session, args).await,
         None => copy(session, command.copy).await,
     }
 }
@@ -123,15 +126,15 @@ pub(crate) async fn run(session: &CommandContext, command: ImportCommand) -> Res
 async fn copy(session: &CommandContext, args: ImportArgs) -> Result<Tally, Failure> {
     let address = args.source.clone().unwrap_or_default();
     let (endpoint_text, bucket, prefix) = stores::split(&address)?;
-    let source = Arc::new(stores::old_store(&args.old, endpoint_text)?);
+    let store = SourceStore::new(session, &args.old, endpoint_text).await?;
     let target = stores::cairn(session, None, &args.region)?;
     let to = args.to.as_deref().map(Remote::parse_bucket).transpose()?.map(|to| to.bucket.to_string());
-    reach(&source, endpoint_text, "the old store does not answer: check its address, and whether it is http or https")
-        .await?;
+    let advice = "the old store does not answer: check its address, whether it is http or https, and HTTPS_PROXY";
+    reach(&store.client, endpoint_text, advice).await?;
     reach(&target, "the S3 API of Cairn", "check --s3-endpoint or CAIRN_S3_ENDPOINT").await?;
     let names = match (args.all, bucket) {
         (false, Some(bucket)) => vec![bucket.to_owned()],
-        (true, None) => buckets(&source).await.map_err(|failure| failure.at(endpoint_text))?,
+        (true, None) => buckets(&store.bucket("").await).await?,
         (true, Some(_)) => {
             return Err(Failure::new(Exit::Usage, "--all takes the address of the store, without a bucket"));
         }
@@ -140,27 +143,27 @@ async fn copy(session: &CommandContext, args: ImportArgs) -> Result<Tally, Failu
             return Err(failure.advise("write http://HOST:PORT/BUCKET, or use --all"));
         }
     };
-    let mut tally = Tally::default();
-    let minio = args.from_minio.then(|| MinioAdmin(Arc::clone(&source)));
-    if let Some(minio) = minio.as_ref().filter(|_| args.all) {
-        tally.add(accounts::copy(session, minio, args.keys.as_deref()).await?);
-    }
-    for name in names {
-        let to = to.clone().unwrap_or_else(|| name.clone());
-        let from = S3Bucket { client: Arc::clone(&source), address: format!("{endpoint_text}/{name}"), name };
-        let to = stores::in_cairn(&target, &to);
-        if args.all && mistakes::is_finished(&to).await? {
-            session.out.note(&format!("{to} stays as it is: its import was finished"));
-            tally.count(ItemOutcome::Skipped);
-            continue;
+    let minio = args.from_minio.then(|| MinioAdmin(Arc::new(store.client.clone())));
+    let pass = Pass { session, args: &args, minio: minio.as_ref(), store: &store, prefix };
+    let all = async {
+        let mut tally = Tally::default();
+        if let Some(minio) = minio.as_ref().filter(|_| args.all) {
+            tally.add(accounts::copy(session, minio, args.keys.as_deref()).await?);
         }
-        let pass = Pass { session, args: &args, minio: minio.as_ref(), endpoint: endpoint_text, prefix };
-        match pass.run(Arc::new(from), to).await {
-            Ok(done) => tally.add(done),
-            Err(failure) => tally.tell(session, failure)?,
+        for name in &names {
+            let to = stores::in_cairn(&target, to.as_deref().unwrap_or(name));
+            match pass.run(Arc::new(store.bucket(name).await), to).await {
+                Ok(done) => tally.add(done),
+                Err(failure) => tally.tell(session, failure)?,
+            }
         }
+        Ok(tally)
+    };
+    tokio::select! {
+        biased;
+        tally = all => tally,
+        never = store.renew_key(session) => match never {},
     }
-    Ok(tally)
 }
 
 fn of_key(failure: Failure, advice: &str) -> Failure {
@@ -175,9 +178,9 @@ async fn reach(store: &S3Client, at: &str, advice: &str) -> Result<(), Failure> 
     }
 }
 
-async fn buckets(store: &S3Client) -> Result<Vec<String>, S3Failure> {
-    let call = S3Call { method: "GET", ..S3Call::default() };
-    let list = patiently(|| store.xml(&call, S3Body::none())).await?;
+async fn buckets(store: &S3Bucket) -> Result<Vec<String>, Failure> {
+    let list =
+        store.xml("", &[]).await.map_err(|failure| mistakes::of_old_key(failure.at(store.client.endpoint()), store))?;
     let named = list.get("Buckets").into_iter().flat_map(|buckets| buckets.all("Bucket"));
     Ok(named.filter_map(|bucket| bucket.text_of("Name")).map(str::to_owned).collect())
 }

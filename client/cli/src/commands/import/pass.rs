@@ -2,32 +2,31 @@
 
 use super::minio::MinioAdmin;
 use super::report::{self, ImportRecord};
-use super::{ImportArgs, mistakes, of_key, settings, stores};
+use super::stores::SourceStore;
+use super::{ImportArgs, mistakes, settings};
 use crate::address::Remote;
 use crate::commands::records::ActionRecord;
 use crate::context::CommandContext;
-use crate::failure::{AtPath as _, Failure};
+use crate::failure::{AtPath as _, Exit, Failure};
 use crate::s3_client::{S3Failure, S3FailureAt as _};
 use crate::transfer::{ItemOutcome, Tally, each};
 use cairn_common::import::{Hours, ImportOptions, ImportPass};
 use cairn_common::old_store::OldStore;
 use cairn_common::seam::{Clock as _, SystemClock};
-use cairn_gateway::import::{Applied, Difference, Flow, Importer, KeyState, S3Bucket, Setting, SettingState};
+use cairn_gateway::import::{
+    Applied, Difference, Flow, Importer, KeyState, S3Bucket, Setting, SettingOutcome, SettingState,
+};
 use chrono::{Local, TimeZone as _};
 use futures::{FutureExt as _, TryStreamExt as _};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-
-/// What to look at when Cairn lets its key do nothing.
-const CAIRN_KEY: &str = "check --key-file, and that CAIRN_S3_ENDPOINT is the address of the S3 API";
 
 /// What all buckets of a command have in common.
 pub(super) struct Pass<'a> {
     pub(super) session: &'a CommandContext,
     pub(super) args: &'a ImportArgs,
     pub(super) minio: Option<&'a MinioAdmin>,
-    /// The address of the old store.
-    pub(super) endpoint: &'a str,
+    pub(super) store: &'a SourceStore,
     pub(super) prefix: &'a str,
 }
 
@@ -35,6 +34,12 @@ impl Pass<'_> {
     /// Imports a bucket, says what that would do, or has the gateways do it.
     pub(super) async fn run(&self, source: Arc<S3Bucket>, target: Arc<S3Bucket>) -> Result<Tally, Failure> {
         let Pass { session, args, .. } = self;
+        let mut tally = Tally::default();
+        if args.all && mistakes::is_finished(&target).await? {
+            session.out.note(&format!("{target} stays as it is: its import was finished"));
+            tally.count(ItemOutcome::Skipped);
+            return Ok(tally);
+        }
         mistakes::refuse_switched(&target, args.again).await?;
         mistakes::refuse_unreadable(&source, self.prefix).await?;
         let versions = !args.current
@@ -42,15 +47,22 @@ impl Pass<'_> {
             && Setting::Versioning.read(&source).await.map_err(|failure| failure.at(&source))?.is_some();
         let (acls, encryption) = (self.wants(Setting::Acl), self.wants(Setting::Encryption));
         let options = ImportOptions { versions, deletes: args.delete, details: args.details, acls, encryption };
-        let exists = prepare(session, (&source, &target)).await?;
-        let importer = Importer::new(source, target, self.prefix, options).with_flow(flow(session));
+        let importer = Importer::new(source, target, self.prefix, options).for_command(&args.without, session.dry_run);
+        let importer = importer.with_flow(flow(session));
+        mistakes::refuse_unseen(&importer).await?;
+        let exists = prepare(session, &importer).await?;
         if args.delete && exists && !args.yes && !session.dry_run {
             mistakes::refuse_removing_most(&importer).await?;
         }
-        let mut tally = Tally::default();
+        mistakes::warn_of_hidden_objects(session, &importer.source).await?;
         for setting in Setting::ALL.into_iter().filter(|setting| self.wants(*setting) && !setting.follows_objects()) {
             if versions || setting != Setting::Versioning {
-                let outcome = importer.copy_setting(setting, session.dry_run).await;
+                let outcome = importer.copy_setting(setting).await;
+                // This command tells of it when it sets it.
+                let is_untold = |outcome: &SettingOutcome| {
+                    outcome.state == SettingState::Deferred && !session.dry_run && !args.in_cluster
+                };
+                let outcome = outcome.map(|outcome| outcome.filter(|outcome| !is_untold(outcome)));
                 settings::tell(session, &importer, setting, outcome, &mut tally)?;
             }
         }
@@ -97,7 +109,7 @@ impl Pass<'_> {
     ) -> Result<(), Failure> {
         let session = self.session;
         if self.wants(Setting::Lifecycle) {
-            let outcome = importer.copy_setting(Setting::Lifecycle, session.dry_run).await;
+            let outcome = importer.copy_setting(Setting::Lifecycle).await;
             settings::tell(session, importer, Setting::Lifecycle, outcome, tally)?;
         }
         let Some(bytes) = quota else { return Ok(()) };
@@ -106,7 +118,7 @@ impl Pass<'_> {
             true => Importer::copy_quota(&session.clients.of(&to).await?, &to.bucket, bytes).await.at(&to)?,
             false => SettingState::Copied,
         };
-        settings::tell(session, importer, Setting::Quota, Ok(Some(state)), tally)
+        settings::tell(session, importer, Setting::Quota, Ok(Some(state.into())), tally)
     }
 
     /// Leaves the rest to the gateways.
@@ -125,7 +137,7 @@ impl Pass<'_> {
             lifecycle: self.wants(Setting::Lifecycle),
             quota_bytes,
         };
-        let store = stores::for_gateways(&args.old, (self.endpoint, &importer.source.name, self.prefix), options)?;
+        let store = self.store.for_gateways(&importer.source, self.prefix, options)?;
         let (from, to) = (store.to_string(), Remote::parse_bucket(&importer.target.name)?);
         let store = OldStore { pass: Some(pass), ..store };
         session.clients.of(&to).await?.set_old_store(&to.bucket, Some(store)).await.at(&to)?;
@@ -173,11 +185,13 @@ impl Pass<'_> {
         }
         let out = &self.session.out;
         let [from, to] = [&importer.source, &importer.target].map(|side| format!("{side}/{}", difference.key));
-        let applied = importer.apply(&difference).await.map_err(|failure| failure.at(&from))?;
-        let Applied { copied, removed, amended, lost_grants } = applied;
-        if lost_grants {
-            out.note(&format!("{from}: of its ACL, only public read and write grants are copied"));
-        }
+        let failed = |failure: S3Failure| match failure.status {
+            // A store that cannot read some objects may never, so they do not count as an outage, which ends the pass.
+            500 => Failure { exit: Exit::Other, ..failure.at(&from) },
+            _ => failure.at(&from),
+        };
+        let Applied { copied, removed, amended, left_out } = importer.apply(&difference).await.map_err(failed)?;
+        left_out.iter().try_for_each(|text| report::remark(self.session, &from, text))?;
         if removed {
             removals.fetch_add(1, Ordering::Relaxed);
             out.action(&ActionRecord::of("rm", &to), false)?;
@@ -201,6 +215,7 @@ impl Pass<'_> {
             true => importer.suspend_versioning().await.map_err(|failure| failure.at(target))?,
             false => tally.differs(),
         }
+        settings::finish(self.session, importer, tally).await?;
         ImportRecord::new(source, target, report).print(self.session)
     }
 }
@@ -219,16 +234,17 @@ fn flow(session: &CommandContext) -> Flow {
 }
 
 /// Makes the bucket here, unless it exists; returns whether it exists now, as it may not in a dry run.
-async fn prepare(session: &CommandContext, (source, target): (&S3Bucket, &S3Bucket)) -> Result<bool, Failure> {
+async fn prepare(session: &CommandContext, importer: &Importer) -> Result<bool, Failure> {
+    let Importer { source, target, .. } = importer;
     match target.is_empty("").await {
         Ok(_) => return Ok(true),
-        Err(failure) if failure.status != 404 => return Err(of_key(failure.at(target), CAIRN_KEY)),
+        Err(failure) if failure.status != 404 => return Err(mistakes::of_cairn_key(failure.at(target), target)),
         Err(_) if session.dry_run => return Ok(false),
         Err(_) => {}
     }
-    let locks = match source.xml("", &[("object-lock", "")]).await {
-        Err(failure) if failure.is_absent() => false,
-        locks => locks.map_err(|failure| failure.at(source))?.text_of("ObjectLockEnabled") == Some("Enabled"),
+    let locks = match importer.has_locks().await {
+        Err(failure) if failure.status == 403 && !importer.wants(Setting::ObjectLock) => false,
+        locks => locks.map_err(|failure| failure.at(source))?,
     };
     let headers = [("x-amz-bucket-object-lock-enabled".to_owned(), "true".to_owned())];
     let headers = if locks { &headers[..] } else { &[] };

@@ -4,12 +4,13 @@ use crate::context::CommandContext;
 use crate::failure::Failure;
 use crate::output::OutputRecord;
 use crate::s3_client::{S3Failure, S3FailureAt as _};
-use crate::units::size;
+use crate::units::{printable, size};
 use cairn_common::import::ImportReport;
 use cairn_common::seam::{Clock as _, OsRandom, Random as _, SystemClock};
 use cairn_gateway::import::{Importer, StoredVersion};
 use futures::{StreamExt as _, TryStreamExt as _};
 use serde::Serialize;
+use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::time::Duration;
 
@@ -73,6 +74,28 @@ impl ImportRecord {
     }
 }
 
+/// Something that did not come along with a bucket or an object.
+#[derive(Serialize)]
+struct RemarkRecord<'a> {
+    path: &'a str,
+    remark: &'a str,
+}
+
+impl OutputRecord for RemarkRecord<'_> {
+    const KIND: &'static str = "import_remark";
+    const COLUMNS: &'static str = "PATH, REMARK";
+
+    fn cells(&self, _exact: bool) -> Vec<String> {
+        vec![printable(self.path), printable(self.remark)]
+    }
+}
+
+/// Says what did not come along, to people and to scripts. It is no failure.
+pub(super) fn remark(session: &CommandContext, path: &str, remark: &str) -> Result<(), Failure> {
+    session.out.note(&format!("{path}: {remark}"));
+    session.out.action(&RemarkRecord { path, remark }, false)
+}
+
 /// For display: `3 h`, `12 min`.
 pub(super) fn duration(seconds: u64) -> String {
     match seconds {
@@ -107,11 +130,14 @@ pub(super) async fn expected(
     let (listings, clock) = (listing.monotonic() * 2, SystemClock::new());
     let (source, clock) = (&*importer.source, &clock);
     let read = |(key, version): (String, StoredVersion)| async move {
-        let read = read(importer, &key, &version, clock).await;
-        read.inspect_err(|failure| session.out.note(&format!("{source}/{key} will not come along: {failure}"))).ok()
+        let (bytes, remarks) = match read(importer, &key, &version, clock).await {
+            Ok((bytes, left_out)) => (Some(bytes), left_out),
+            Err(failure) => (None, BTreeSet::from([format!("it will not come along: {failure}")])),
+        };
+        remarks.iter().try_for_each(|text| remark(session, &format!("{source}/{key}"), text)).map(|()| bytes)
     };
     let in_time = futures::stream::iter(sample).take_while(|_| std::future::ready(clock.monotonic() < MEASURED));
-    let read: Vec<Option<u64>> = in_time.map(read).buffer_unordered(session.jobs).collect().await;
+    let read: Vec<Option<u64>> = in_time.map(read).buffer_unordered(session.jobs).try_collect().await?;
     // Every request costs as much as some bytes do.
     let weight = |bytes: u64, requests: u64| bytes as f64 + requests as f64 * 100_000.0;
     let measured = weight(read.iter().flatten().sum(), read.len().max(1) as u64);
@@ -121,15 +147,20 @@ pub(super) async fn expected(
     Ok(ImportRecord { seconds, ..ImportRecord::new(source, &importer.target, report) })
 }
 
-/// Reads a version until its end, or that of the measurement; returns how many bytes that were.
-async fn read(importer: &Importer, key: &str, version: &StoredVersion, clock: &SystemClock) -> Result<u64, S3Failure> {
-    let (mut body, mut bytes) = (importer.read(key, version).await?, 0);
+/// Reads a version until its end, or that of the measurement; returns how many bytes that were, and what a copy would leave out.
+async fn read(
+    importer: &Importer,
+    key: &str,
+    version: &StoredVersion,
+    clock: &SystemClock,
+) -> Result<(u64, BTreeSet<String>), S3Failure> {
+    let ((mut body, left_out), mut bytes) = (importer.read(key, version).await?, 0);
     while clock.monotonic() < MEASURED
         && let Some(piece) = body.try_next().await?
     {
         bytes += piece.len() as u64;
     }
-    Ok(bytes)
+    Ok((bytes, left_out))
 }
 
 #[cfg(test)]

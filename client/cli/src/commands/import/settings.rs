@@ -6,7 +6,7 @@ use crate::output::OutputRecord;
 use crate::s3_client::{S3Failure, S3FailureAt as _};
 use crate::transfer::{ItemOutcome, Tally};
 use crate::units::printable;
-use cairn_gateway::import::{Importer, Setting, SettingState};
+use cairn_gateway::import::{Importer, Setting, SettingOutcome, SettingState};
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use serde::Serialize;
 
@@ -39,19 +39,13 @@ pub(super) fn tell(
     session: &CommandContext,
     importer: &Importer,
     setting: Setting,
-    outcome: Result<Option<SettingState>, S3Failure>,
+    outcome: Result<Option<SettingOutcome>, S3Failure>,
     tally: &mut Tally,
 ) -> Result<(), Failure> {
     let name = setting.name();
     let (state, reason) = match &outcome {
         Ok(None) => return Ok(()),
-        Ok(Some(SettingState::Copied)) => (if session.dry_run { "would be copied" } else { "copied" }, None),
-        Ok(Some(SettingState::Same)) => ("the same", None),
-        Ok(Some(SettingState::Kept)) => ("kept as it is here", Some("the old store has another one".to_owned())),
-        Ok(Some(SettingState::OnlyHere)) => {
-            ("only here", Some("if it was removed in the old store, remove it here too".to_owned()))
-        }
-        Ok(Some(SettingState::LeftOut(reason))) => ("left out", Some((*reason).to_owned())),
+        Ok(Some(outcome)) => shown(outcome, session.dry_run),
         Err(failure) => ("not copied", Some(failure.to_string())),
     };
     session.out.record(&SettingRecord { bucket: &importer.target.name, setting: name, state, reason })?;
@@ -75,4 +69,30 @@ pub(super) fn tell(
     };
     let advice = format!("nothing was copied, because {danger}, or leave this out with --without {name}");
     Err(failure.at(&importer.target).advise(advice))
+}
+
+/// The state and the reason of an outcome.
+fn shown(SettingOutcome { state, remarks }: &SettingOutcome, dry_run: bool) -> (&'static str, Option<String>) {
+    let (state, reason) = match (state, dry_run) {
+        (SettingState::Copied, false) => ("copied", None),
+        (SettingState::Copied, true) => ("would be copied", None),
+        (SettingState::CopiedInPart, false) => ("copied in part", None),
+        (SettingState::CopiedInPart, true) => ("would be copied in part", None),
+        (SettingState::Deferred, false) => ("is copied last", Some("it could refuse the objects")),
+        (SettingState::Deferred, true) => ("would be copied", Some("after the objects, which it could refuse")),
+        (SettingState::Same, _) => ("the same", None),
+        (SettingState::Kept, _) => ("kept as it is here", Some("the old store has another one")),
+        (SettingState::OnlyHere, _) => ("only here", Some("if it was removed in the old store, remove it here too")),
+        (SettingState::LeftOut, _) => ("left out", None),
+    };
+    let reasons: Vec<&str> = reason.into_iter().chain(remarks.iter().map(String::as_str)).collect();
+    (state, (!reasons.is_empty()).then(|| reasons.join("; ")))
+}
+
+/// Sets and reports what waited for the objects.
+pub(super) async fn finish(session: &CommandContext, importer: &Importer, tally: &mut Tally) -> Result<(), Failure> {
+    for setting in importer.deferred_settings().await.map_err(|failure| failure.at(&importer.target))? {
+        tell(session, importer, setting, importer.finish_setting(setting).await, tally)?;
+    }
+    Ok(())
 }

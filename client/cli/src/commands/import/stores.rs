@@ -1,22 +1,30 @@
 //! Where both stores are, and with which keys they are asked.
 
+use super::aws_config::AwsConfig;
+use super::aws_key::{KeySource, TokenService};
 use crate::context::CommandContext;
 use crate::failure::{Exit, Failure};
-use crate::s3_client::S3Client;
-use crate::sigv4::{Endpoint, RegionArgs, Signer, endpoint, signer};
+use crate::profile::variable;
+use crate::s3_client::{S3Body, S3Call, S3Client};
+use crate::sigv4::{Endpoint, RegionArgs, endpoint, signer};
 use cairn_common::import::ImportOptions;
 use cairn_common::old_store::OldStore;
-use cairn_common::seam::TlsTrust;
+use cairn_common::seam::{Clock as _, SystemClock, TlsTrust};
 use cairn_common::text::read_text;
 use cairn_gateway::import::S3Bucket;
 use clap::Args;
+use std::convert::Infallible;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
+
+/// The least time between two renewals of a key.
+const RENEWAL_PAUSE_MIN: Duration = Duration::from_secs(1);
 
 /// How the old store is reached. Its key is in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or in a profile.
 #[derive(Args, Debug)]
 pub(super) struct OldStoreArgs {
-    /// Section of ~/.aws/credentials with the key of the old store [env: AWS_PROFILE]
+    /// Profile in ~/.aws with the key or role and the region of the old store [env: AWS_PROFILE]
     #[arg(long, value_name = "NAME")]
     source_profile: Option<String>,
     /// Region of the old store [env: AWS_REGION]
@@ -25,6 +33,17 @@ pub(super) struct OldStoreArgs {
     /// PEM file with certificates to trust for the old store
     #[arg(long, value_name = "FILE")]
     source_ca_file: Option<PathBuf>,
+}
+
+/// The old store, and the key that it is asked with.
+pub(super) struct SourceStore {
+    pub(super) client: S3Client,
+    trust: TlsTrust,
+    region: String,
+    /// `None`: requests are not signed.
+    key_source: Option<KeySource>,
+    /// When the first key ends, in milliseconds since 1970.
+    expires_ms: Option<u64>,
 }
 
 /// The S3 API of Cairn.
@@ -43,29 +62,6 @@ pub(super) fn in_cairn(client: &Arc<S3Client>, name: &str) -> Arc<S3Bucket> {
     Arc::new(S3Bucket { client: Arc::clone(client), name: name.to_owned(), address: format!("cairn://{name}") })
 }
 
-/// What gateways have to know to read below a prefix in a bucket of the old store.
-pub(super) fn for_gateways(
-    args: &OldStoreArgs,
-    (endpoint, bucket, prefix): (&str, &str, &str),
-    options: ImportOptions,
-) -> Result<OldStore, Failure> {
-    let (region, key) = source_signer(args)?;
-    if key.as_ref().is_some_and(|key| key.token.is_some()) {
-        let failure = Failure::new(Exit::Usage, "the key of the old store is good for a time only");
-        return Err(failure.advise("use one that stays until the import is finished"));
-    }
-    let (access, secret) = key.map(|key| (key.access, key.secret.into_bytes())).unwrap_or_default();
-    let read = |file: &PathBuf| {
-        read_text(file).map_err(|error| Failure::local(file, "read the certificates to trust", &error))
-    };
-    let certificates = args.source_ca_file.as_ref().map(read).transpose()?.unwrap_or_default();
-    let [endpoint, bucket, prefix, writer] = [endpoint, bucket, prefix, ""].map(str::to_owned);
-    let store =
-        OldStore { endpoint, bucket, prefix, region, access, secret, certificates, options, pass: None, writer };
-    store.check().map_err(|problem| Failure::new(Exit::Usage, problem).at(&store))?;
-    Ok(store)
-}
-
 /// The address of the store, a bucket in it, and the prefix of keys.
 pub(super) fn split(source: &str) -> Result<(&str, Option<&str>, &str), Failure> {
     let Some(host) =
@@ -82,52 +78,121 @@ pub(super) fn split(source: &str) -> Result<(&str, Option<&str>, &str), Failure>
     Ok((store, Some(bucket).filter(|bucket| !bucket.is_empty()), prefix))
 }
 
-/// The old store, with credentials from the environment or a profile.
-pub(super) fn old_store(args: &OldStoreArgs, address: &str) -> Result<S3Client, Failure> {
-    let (_, signer) = source_signer(args)?;
-    let trust = args.source_ca_file.clone().map_or(TlsTrust::System, TlsTrust::File);
-    Ok(S3Client::new(&trust, Endpoint::parse(address)?, signer, "the old store")?)
+impl SourceStore {
+    /// Finds region and key. Nothing is sent to the store, unless it is where a role is assumed.
+    pub(super) async fn new(
+        session: &CommandContext,
+        args: &OldStoreArgs,
+        address: &str,
+    ) -> Result<SourceStore, Failure> {
+        let (store, trust) =
+            (Endpoint::parse(address)?, args.source_ca_file.clone().map_or(TlsTrust::System, TlsTrust::File));
+        let (region, key_source) = region_and_key(args)?;
+        let key = match &key_source {
+            Some(source) => {
+                Some(source.key(session, &TokenService { trust: &trust, store: &store, region: &region }).await?)
+            }
+            None => None,
+        };
+        let expires_ms = key.as_ref().and_then(|key| key.expires_ms);
+        let client = S3Client::foreign(&trust, store, key.map(|key| key.signer(&region)), "the old store")?;
+        Ok(SourceStore { client, trust, region, key_source, expires_ms })
+    }
+
+    /// Obtains the key anew whenever half of its time has passed.
+    pub(super) async fn renew_key(&self, session: &CommandContext) -> Infallible {
+        let (clock, mut expires_ms) = (SystemClock::new(), self.expires_ms);
+        let service = TokenService { trust: &self.trust, store: self.client.endpoint(), region: &self.region };
+        let mut pause_min = RENEWAL_PAUSE_MIN;
+        while let Some((source, until_ms)) = self.key_source.as_ref().zip(expires_ms) {
+            clock.sleep(Duration::from_millis(until_ms.saturating_sub(clock.wall_ms()) / 2).max(pause_min)).await;
+            match source.key(session, &service).await {
+                Ok(key) => {
+                    (expires_ms, pause_min) = (key.expires_ms, RENEWAL_PAUSE_MIN);
+                    self.client.renew(key.signer(&self.region));
+                }
+                Err(failure) => {
+                    session.out.note(&format!("the key of the old store was not renewed: {}", failure.message));
+                    pause_min *= 2;
+                }
+            }
+        }
+        std::future::pending().await
+    }
+
+    /// A bucket of it, in the region that the store names for it; with an empty name, the store itself.
+    pub(super) async fn bucket(&self, name: &str) -> S3Bucket {
+        let query = [("list-type", "2"), ("max-keys", "1"), ("prefix", "")];
+        let query = if name.is_empty() { &[] } else { &query[..] };
+        let answer =
+            self.client.send(&S3Call { method: "GET", bucket: name, query, ..S3Call::default() }, S3Body::none()).await;
+        let moved = answer.err().and_then(|failure| failure.other_region().map(|region| self.client.in_region(region)));
+        bucket_of(moved.unwrap_or_else(|| self.client.clone()), name)
+    }
+
+    /// What gateways have to know to read below a prefix in one of its buckets.
+    pub(super) fn for_gateways(
+        &self,
+        source: &S3Bucket,
+        prefix: &str,
+        options: ImportOptions,
+    ) -> Result<OldStore, Failure> {
+        let key = source.client.signer();
+        if self.expires_ms.is_some() || key.as_ref().is_some_and(|key| key.token.is_some()) {
+            let failure = Failure::new(Exit::Usage, "the key of the old store is good for a time only");
+            return Err(failure.advise("use one that stays until the import is finished"));
+        }
+        let region = key.as_ref().map_or(&self.region, |key| &key.region).clone();
+        let (access, secret) = key.map(|key| (key.access, key.secret.into_bytes())).unwrap_or_default();
+        let certificates = match &self.trust {
+            TlsTrust::File(file) => {
+                read_text(file).map_err(|error| Failure::local(file, "read the certificates to trust", &error))?
+            }
+            _ => String::new(),
+        };
+        let (endpoint, bucket, prefix) = (source.client.endpoint().to_string(), source.name.clone(), prefix.to_owned());
+        let store = OldStore {
+            endpoint,
+            bucket,
+            prefix,
+            region,
+            access,
+            secret,
+            certificates,
+            options,
+            pass: None,
+            writer: String::new(),
+        };
+        store.check().map_err(|problem| Failure::new(Exit::Usage, problem).at(&store))?;
+        Ok(store)
+    }
 }
 
-/// The region of the old store, and the signer, if there is one.
-fn source_signer(args: &OldStoreArgs) -> Result<(String, Option<Signer>), Failure> {
-    let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
+/// A bucket of the old store, without asking where it is.
+pub(super) fn bucket_of(client: S3Client, name: &str) -> S3Bucket {
+    S3Bucket { address: format!("{}/{name}", client.endpoint()), client: Arc::new(client), name: name.to_owned() }
+}
+
+/// Options come before the environment, and that before `~/.aws`.
+fn region_and_key(args: &OldStoreArgs) -> Result<(String, Option<KeySource>), Failure> {
+    let given = KeySource::of_environment().filter(|_| args.source_profile.is_none());
+    // With a key, nothing but a region is wanted from the files.
+    let config = AwsConfig::of_user().or_else(|failure| given.as_ref().map(|_| AwsConfig::default()).ok_or(failure))?;
+    let named =
+        args.source_profile.clone().or_else(|| variable("AWS_PROFILE")).or_else(|| variable("AWS_DEFAULT_PROFILE"));
+    let name = named.as_deref().unwrap_or("default");
     let region =
         args.source_region.clone().or_else(|| variable("AWS_REGION")).or_else(|| variable("AWS_DEFAULT_REGION"));
-    let region = region.unwrap_or_else(|| "us-east-1".to_owned());
-    let key = match &args.source_profile {
-        Some(name) => Some(profile_key(name)?),
-        None => match (variable("AWS_ACCESS_KEY_ID"), variable("AWS_SECRET_ACCESS_KEY")) {
-            (Some(access), Some(secret)) => Some((access, secret, variable("AWS_SESSION_TOKEN"))),
-            _ => variable("AWS_PROFILE").as_deref().map(profile_key).transpose()?,
-        },
+    let region = region.or_else(|| config.get(name)?.get("region").cloned()).unwrap_or_else(|| "us-east-1".to_owned());
+    let key = match given.or_else(|| KeySource::of_web_identity().filter(|_| named.is_none())) {
+        Some(key) => Some(key),
+        None => KeySource::of_profile(&config, name)?,
     };
-    let signer = key.map(|(access, secret, token)| Signer { access, secret, region: region.clone(), token });
-    Ok((region, signer))
-}
-
-type SourceKey = (String, String, Option<String>);
-
-fn profile_key(name: &str) -> Result<SourceKey, Failure> {
-    let home = || std::env::var_os("HOME").map(|home| PathBuf::from(home).join(".aws/credentials"));
-    let file = std::env::var_os("AWS_SHARED_CREDENTIALS_FILE").map(PathBuf::from).or_else(home);
-    let file = file.ok_or_else(|| Failure::new(Exit::Usage, "it is not known where ~/.aws/credentials is"))?;
-    let text = read_text(&file).map_err(|error| Failure::local(&file, "read the keys", &error))?;
-    key_in(&text, name).ok_or_else(|| {
-        Failure::new(Exit::Usage, format!("there is no section [{name}] with a key in it")).at(file.display())
-    })
-}
-
-/// The key in a section of a file of credentials.
-fn key_in(text: &str, section: &str) -> Option<SourceKey> {
-    let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim);
-    let lines = lines.skip_while(|line| {
-        line.strip_prefix('[').and_then(|line| line.strip_suffix(']')).map(str::trim) != Some(section)
-    });
-    let pairs: Vec<(&str, &str)> =
-        lines.skip(1).take_while(|line| !line.starts_with('[')).filter_map(|line| line.split_once('=')).collect();
-    let value = |name| pairs.iter().find(|(key, _)| key.trim() == name).map(|(_, value)| value.trim().to_owned());
-    Some((value("aws_access_key_id")?, value("aws_secret_access_key")?, value("aws_session_token")))
+    if key.is_none() && named.is_some() {
+        let failure = Failure::new(Exit::Usage, format!("there is no profile {name} with a key in it")).at("~/.aws");
+        return Err(failure.advise("see which there are: aws configure list-profiles"));
+    }
+    Ok((region, key))
 }
 
 #[cfg(test)]
@@ -141,13 +206,5 @@ mod tests {
         assert_eq!(split("http://old:9000/").unwrap(), ("http://old:9000", None, ""));
         let failure = split("/mnt/minio").unwrap_err();
         assert!(failure.advice.unwrap().contains("start its server"));
-    }
-
-    #[test]
-    fn keys_are_read_as_other_programs_write_them() {
-        let text = "\u{feff}[default]\r\naws_access_key_id=A\r\n[ old ]\r\naws_access_key_id = B\r\naws_secret_access_key = c=\r\n";
-        assert_eq!(key_in(text, "old"), Some(("B".to_owned(), "c=".to_owned(), None)));
-        assert_eq!(key_in(text, "default"), None);
-        assert_eq!(key_in(text, "new"), None);
     }
 }

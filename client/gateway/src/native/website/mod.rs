@@ -23,6 +23,7 @@ use axum::extract::{Request, State};
 use axum::response::{IntoResponse as _, Response};
 use cairn_common::listen::Peer;
 use cairn_common::name::{BucketName, FilePath, Key};
+use cairn_common::policy::Action;
 use cairn_common::website::{RoutingRule, Scheme, Website, encode, on_same_host};
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
@@ -161,10 +162,11 @@ impl WebsiteRequest {
     async fn shows(&self, key: &str) -> bool {
         let Ok(key) = Key::new(key) else { return false };
         let path = FilePath { bucket: self.bucket.clone(), key };
-        if self.features.old_stores.settle(&path).await.is_err() {
+        let client = self.features.context.client_of(&self.visitor);
+        if self.features.old_stores.settle(&client, Action::GetObject, &path).await.is_err() {
             return false;
         }
-        self.features.context.client_of(&self.visitor).stat(&path, Default::default()).await.is_ok()
+        client.stat(&path, Default::default()).await.is_ok()
     }
 
     /// How the visitor came.
