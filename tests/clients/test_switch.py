@@ -107,6 +107,45 @@ def test_what_is_fetched_brings_its_earlier_versions_and_its_acl(stores):
     import_bucket(stores, "finish", "versions")
 
 
+def test_the_command_line_loses_nothing_that_was_not_fetched(stores, tmp_path):
+    old, new = (store.boto3() for store in stores)
+    old.create_bucket(Bucket="direct")
+    new.create_bucket(Bucket="direct")
+    for key in ["kept", "undone", "local"]:
+        old.put_object(Bucket="direct", Key=key, Body=b"old")
+    import_bucket(stores, "switch", f"{stores[0].s3}/direct")
+    file = tmp_path / "local"
+    file.write_bytes(b"new")
+    assert stores[1].cli("put", "--no-clobber", file, "cairn://direct/kept", check=False).returncode == 6
+    stores[1].cli("put", file, "cairn://direct/undone")
+    stores[1].cli("undo", "cairn://direct/undone")
+    assert [new.get_object(Bucket="direct", Key=key)["Body"].read() for key in ["kept", "undone"]] == [b"old", b"old"]
+    assert stores[1].cli("sync", "--delete", "cairn://direct", tmp_path, check=False).returncode == 6 and file.exists()
+    assert stores[1].cli("rm", "cairn://direct/nowhere", check=False).returncode == 5
+    # Without versions the change here wins, as ever, and the other one is named.
+    new.put_object(Bucket="direct", Key="both", Body=b"here")
+    old.put_object(Bucket="direct", Key="both", Body=b"there")
+    _, lines = import_bucket(stores, "finish", "direct")
+    assert [line["path"].rpartition("/")[2] for line in lines if line["type"] == "import_remark"] == ["both"]
+
+
+def test_the_finish_fetches_all_versions_and_fails_while_one_is_left_behind(stores):
+    old, new = (store.boto3() for store in stores)
+    old.create_bucket(Bucket="behind", ObjectLockEnabledForBucket=True)
+    import_bucket(stores, f"{stores[0].s3}/behind")
+    import_bucket(stores, "switch", f"{stores[0].s3}/behind")
+    old.put_object(Bucket="behind", Key="deleted", Body=b"held", ObjectLockLegalHoldStatus="ON")
+    old.delete_object(Bucket="behind", Key="deleted")
+    new.put_object(Bucket="behind", Key="both", Body=b"here")
+    late = old.put_object(Bucket="behind", Key="both", Body=b"there")["VersionId"]
+    status, lines = import_bucket(stores, "finish", "behind", check=False)
+    assert status == 8 and [line["path"].rpartition("/")[2] for line in lines if line["type"] == "error"] == ["both", "behind"], lines
+    held = new.list_object_versions(Bucket="behind", Prefix="deleted")["Versions"][0]["VersionId"]
+    assert new.get_object_legal_hold(Bucket="behind", Key="deleted", VersionId=held)["LegalHold"] == {"Status": "ON"}
+    old.delete_object(Bucket="behind", Key="both", VersionId=late)
+    import_bucket(stores, "finish", "behind")
+
+
 def test_mistakes_are_told_and_leave_nothing_behind(stores):
     old, new = (store.boto3() for store in stores)
     old.create_bucket(Bucket="mistaken")

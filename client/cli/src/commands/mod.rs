@@ -35,6 +35,7 @@ pub(crate) mod snap;
 mod sources;
 pub(crate) mod stat;
 mod store_args;
+mod switched;
 pub(crate) mod sync;
 pub(crate) mod tree;
 mod trees;

@@ -69,6 +69,9 @@ async fn address_of(session: &CommandContext, args: &RmArgs, filter: &Filter, te
         let failure = Failure::new(Exit::Usage, format!("this may remove {all} files of the bucket")).at(&remote);
         return Err(failure.advise("if that is meant: --yes; to see what it would remove: -n"));
     }
+    if source.descends() {
+        super::switched::note(session, &client, &remote).await?;
+    }
     let files = source.files(client.clone(), filter.clone());
     let mut batches = files.chunks(LIST_MAX_KEYS as usize);
     let mut tally = Tally::default();

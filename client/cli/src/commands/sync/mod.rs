@@ -13,6 +13,7 @@ use super::put;
 use super::reading::read;
 use super::records::{ActionRecord, address};
 use super::store_args::StoreArgs;
+use super::switched;
 use super::trees::{CompareOptions, Tree};
 use crate::address::Remote;
 use crate::compare::is_same;
@@ -70,6 +71,11 @@ pub(crate) async fn run(session: &CommandContext, args: SyncArgs) -> Result<Tall
     check(&source, &destination)?;
     if let Tree::Remote(remote, client) = &destination {
         client.bucket(&remote.bucket).await.at(remote)?;
+    }
+    match &source {
+        Tree::Remote(remote, client) if args.delete => switched::refuse_as_source(client, remote).await?,
+        Tree::Remote(remote, client) => switched::note(session, client, remote).await?,
+        Tree::Local(_) => {}
     }
     if !args.delete {
         source.must_be_there().await?;
