@@ -52,7 +52,7 @@ pub struct Client {
     /// If writes undo changes: the stamp they roll back to.
     back_to: Option<Stamp>,
     /// If writes import from another store: the version's origin there.
-    origin: Option<Origin>,
+    origin: Option<Box<Origin>>,
     /// Whether changes are only dry runs.
     dry_run: bool,
 }
@@ -282,7 +282,7 @@ impl Client {
     /// The same client for a version that comes from another store: the file that it stores, or the delete marker, gets the time and the ETag of
     /// `origin`, and no default lock. If the key has a later version, the condition does not hold. Requires admin rights on the bucket.
     pub fn importing(&self, origin: Origin) -> Client {
-        Client { origin: Some(origin), ..self.clone() }
+        Client { origin: Some(Box::new(origin)), ..self.clone() }
     }
 
     /// The same client for dry runs: the masters evaluate every change as if it were real, and change nothing. A reply is what they would return
@@ -365,7 +365,7 @@ impl Client {
         if self.at.is_some() && !matches!(command, Command::CopyFile(_)) {
             return Err(MasterError::BadRequest("what was cannot be changed".to_owned()));
         }
-        let command = match (self.back_to, self.origin) {
+        let command = match (self.back_to, self.origin.as_deref().copied()) {
             (Some(to), _) => command.taking_back(to),
             (None, Some(origin)) => command.importing(origin),
             (None, None) => command,
