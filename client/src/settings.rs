@@ -18,6 +18,7 @@
 use crate::options::ClientConfig;
 use cairn_common::error::ErrorKind;
 use cairn_common::seam::TlsTrust;
+use cairn_common::text::shell_path;
 use cairn_common::text::{curly_quotes, decode_text, read_text};
 use serde::{Deserialize, Deserializer};
 use std::collections::BTreeMap;
@@ -510,7 +511,7 @@ fn owned_by_one(path: &Path) -> Result<(), SettingsError> {
         return Ok(());
     }
     let failure = SettingsError::invalid("it holds a secret, and others may read it").at(path);
-    Err(failure.advise(format!("chmod 600 {}", path.display())))
+    Err(failure.advise(format!("chmod 600 {}", shell_path(path))))
 }
 
 /// Refuses a file with a command that another user could have put there: one who owns, or can write to, the file or a directory between it and
@@ -534,7 +535,7 @@ fn written_by_one(path: &Path) -> Result<(), SettingsError> {
         let is_open = found.mode() & others != 0 && !(found.is_dir() && found.mode() & 0o1000 != 0);
         if is_open || ![0, user].contains(&found.uid()) {
             let message = "a credential_command is set there, and others may write to it";
-            let advice = format!("look whether the command is yours, then: chmod go-w {}", place.display());
+            let advice = format!("look whether the command is yours, then: chmod go-w {}", shell_path(place));
             return Err(SettingsError::invalid(message).at(place).advise(advice));
         }
     }

@@ -5,6 +5,15 @@ use crate::ring::RingSpec;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
+/// Checks the name or the zone of a node; the error says what is allowed.
+pub fn check_name(text: &str) -> Result<(), String> {
+    if (1..=255).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_graphic()) {
+        return Ok(());
+    }
+    let shown: String = text.chars().take(64).collect();
+    Err(format!("{shown:?}: 1 to 255 printable ASCII characters without spaces are allowed"))
+}
+
 /// What a node does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Roles {

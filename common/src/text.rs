@@ -61,6 +61,21 @@ pub fn curly_quotes(text: &str) -> Option<String> {
     Some(format!("line {} has the quotation mark {quote}, where a plain \" or ' is needed", number + 1))
 }
 
+/// A text as one word of a shell's command line. Every name and path in a command that Cairn prints goes through this.
+pub fn shell_word(text: &str) -> String {
+    let is_plain = |character: char| character.is_ascii_alphanumeric() || "_-./:@%+=,".contains(character);
+    if !text.is_empty() && text.chars().all(is_plain) {
+        text.to_owned()
+    } else {
+        format!("'{}'", text.replace('\'', "'\\''"))
+    }
+}
+
+/// The same for a path.
+pub fn shell_path(path: &Path) -> String {
+    shell_word(&path.to_string_lossy())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

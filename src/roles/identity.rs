@@ -5,6 +5,7 @@ use anyhow::{Context as _, bail};
 use cairn_common::auth::{NodeKey, Secret};
 use cairn_common::ids::{ClusterId, Generation, NodeId};
 use cairn_common::seam::{Clock, Disk, OpenMode};
+use cairn_common::text::shell_path;
 use serde::{Deserialize, Serialize};
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
@@ -57,7 +58,7 @@ fn refuse_exposed(path: &Path) -> anyhow::Result<()> {
     let shown = path.display();
     match std::fs::metadata(path) {
         Ok(found) if found.mode() & 0o007 != 0 => {
-            bail!("{shown} holds a secret, and others may read it: chmod 600 {shown}")
+            bail!("{shown} holds a secret, and others may read it: chmod 600 {}", shell_path(path))
         }
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error).context(format!("cannot look at {shown}")),
         _ => Ok(()),

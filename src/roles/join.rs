@@ -10,7 +10,7 @@ use cairn_common::membership::Membership;
 use cairn_common::net::RemoteMaster;
 use cairn_common::net::handshake::PeerCredential;
 use cairn_common::seam::{Disk as _, RealDisk};
-use cairn_common::text::read_text;
+use cairn_common::text::{read_text, shell_word};
 use cairn_common::wire::command::Refusal;
 use cairn_common::wire::master::{Call as _, Caller, JoinResponse, MasterError, call};
 use std::path::Path;
@@ -70,8 +70,9 @@ pub(super) async fn join(shared: &Shared, masters: &[String]) -> anyhow::Result<
             settings.data.display()
         ),
         Err(MasterError::Refused(Refusal::NodeExists(name))) => bail!(
-            "there is a node named {name}. If it is gone and this one takes its place, run `cairn admin node replace {name}` and use the \
-             token that it prints; otherwise give this one another --name"
+            "there is a node named {name}. If it is gone and this one takes its place, run `cairn admin node replace {}` and use the \
+             token that it prints; otherwise give this one another --name",
+            shell_word(&name)
         ),
         Err(error) => {
             let advice = untrusted(&error.to_string(), path);

@@ -5,6 +5,7 @@
 //! cannot narrow, because it has another owner or is on a file system without modes, is logged and still used: such a volume is the
 //! operator's decision.
 
+use cairn_common::text::shell_path;
 use std::fs::{DirEntry, Metadata, Permissions};
 use std::io;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
@@ -143,7 +144,7 @@ pub(super) fn advice(told: &str, folders: &[PathBuf]) -> Option<String> {
             "{} belongs to user {owner}, and this process runs as user {user}: was it started as another user once? Type: \
              chown -R {user}:{group} {}",
             path.display(),
-            folder.display()
+            shell_path(folder)
         ))
     })
 }

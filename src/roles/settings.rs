@@ -1,16 +1,16 @@
 //! Settings, checked once and turned into what the roles need.
 
 use super::args::{LogFormat, RoleArgs};
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, anyhow, bail};
 use cairn_chunkserver::UpkeepSettings;
 use cairn_client::settings::{is_exposed, variable};
 use cairn_common::lifecycle::DayLength;
 use cairn_common::limits::{DEAD_AFTER_MS, REPLICAS_MAX};
 use cairn_common::listen::{TlsFiles, TrustedProxy};
-use cairn_common::membership::Roles;
+use cairn_common::membership::{Roles, check_name};
 use cairn_common::policy::ObjectOwnership;
 use cairn_common::seam::{Disk as _, RealDisk};
-use cairn_common::text::read_text;
+use cairn_common::text::{read_text, shell_path};
 use cairn_gateway::{NamedKeys, SignatureVersion2};
 use cairn_master::RoomPolicy;
 use std::net::ToSocketAddrs as _;
@@ -143,10 +143,7 @@ impl RoleSettings {
 
     fn check(&self, plain_allowed: bool) -> anyhow::Result<()> {
         for (what, text) in [("--name", &self.name), ("--zone", &self.zone)] {
-            let printable = text.chars().all(|c| c.is_ascii_graphic());
-            if text.is_empty() || text.len() > 255 || !printable {
-                bail!("{what} {text:?}: 1 to 255 printable ASCII characters without spaces are allowed");
-            }
+            check_name(text).map_err(|reason| anyhow!("{what} {reason}"))?;
         }
         if let Some(replicas) = self.replicas
             && !(1..=REPLICAS_MAX).contains(&replicas)
@@ -204,7 +201,11 @@ impl RoleSettings {
 fn read_named_keys(file: &Path) -> anyhow::Result<NamedKeys> {
     let context = || format!("--kms-keys {}", file.display());
     if is_exposed(file).with_context(context)? {
-        bail!("--kms-keys {0}: it holds secrets, and others may read it; type: chmod 600 {0}", file.display());
+        bail!(
+            "--kms-keys {}: it holds secrets, and others may read it; type: chmod 600 {}",
+            file.display(),
+            shell_path(file)
+        );
     }
     let text = read_text(file).with_context(context)?;
     NamedKeys::parse(&text).with_context(context)

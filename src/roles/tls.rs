@@ -22,7 +22,7 @@ use cairn_common::seam::{
     BodyStream, BoxedIo, CallError, Clock, Disk as _, HttpTransport, Random, RealDisk, TlsTrust, Transport,
     check_system_certificates,
 };
-use cairn_common::text::read_text;
+use cairn_common::text::{read_text, shell_word};
 use cairn_common::wire::master::{Call as _, Caller, Master, call};
 use serde::{Deserialize, Serialize};
 use std::os::unix::fs::PermissionsExt as _;
@@ -299,7 +299,8 @@ impl OwnCertificates {
             return;
         }
         if !missing.is_empty() {
-            let (node, names) = (&self.node_name, missing.join(" "));
+            let names = Vec::from_iter(missing.iter().map(|name| shell_word(name))).join(" ");
+            let node = shell_word(&self.node_name);
             tracing::warn!(
                 "clients that call this node {names} do not accept its certificate: an administrator has to approve these names. Type: \
                  cairn admin certificate approve {node} {names}"

@@ -11,6 +11,7 @@ use crate::store::volume::{FolderError, FolderState, VolumeFolder, VolumeIdentit
 use cairn_common::ids::VolumeId;
 use cairn_common::membership::Volume;
 use cairn_common::seam::{Disk, DurabilityWarning};
+use cairn_common::text::shell_path;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -56,7 +57,7 @@ const NEW_DISK: &str = "new-disk";
 
 /// What to type for that.
 pub(super) fn to_declare_new(disk: &Path) -> String {
-    format!("touch {}", disk.join(NEW_DISK).display())
+    format!("touch {}", shell_path(&disk.join(NEW_DISK)))
 }
 
 /// Forgets that a disk was declared new: the declaration counts once.

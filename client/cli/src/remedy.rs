@@ -1,7 +1,7 @@
 //! Remedies in the words of the command line: commands to type.
 
-use crate::commands::s3_config::shell;
 use cairn_common::remedy::{Remedy, Subject};
+use cairn_common::text::shell_word;
 
 /// The advice below an error. Names in it are quoted for the shell.
 pub(crate) fn advice(remedy: &Remedy) -> String {
@@ -14,7 +14,7 @@ pub(crate) fn advice(remedy: &Remedy) -> String {
         Remedy::ReplaceNode { node } => {
             format!(
                 "if this one takes its place: cairn admin node replace {}; else give this one another --name",
-                shell(node)
+                shell_word(node)
             )
         }
         Remedy::UpgradeMasters => {

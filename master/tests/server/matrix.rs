@@ -741,3 +741,17 @@ async fn a_stored_key_that_cannot_be_read_is_none_and_stops_no_start() {
     assert_eq!(read(&server, &admin(), &path()).await.unwrap(), b"mine");
     server.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_zone_holds_nothing_that_a_name_may_not() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = super::start(folder.path()).await;
+    let mut talk = Talk::open(&server, admin()).await;
+    let set = |zone: &str| Command::SetNode { node: NodeId(1), weight: None, zone: Some(zone.to_owned()) };
+    for zone in ["a b", "a\nb", "\u{1b}[2J"] {
+        let refused = talk.say(set(zone)).await.unwrap_err().to_string();
+        assert!(refused.contains("printable ASCII") && !refused.contains(char::is_control), "{refused}");
+    }
+    talk.say(set("rack-1")).await.unwrap();
+    server.stop().await;
+}

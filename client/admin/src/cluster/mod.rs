@@ -11,6 +11,7 @@ use crate::rebalance::eta_seconds;
 use crate::{AdminError, Operation};
 use cairn_client::Client;
 use cairn_common::membership::NodeState;
+use cairn_common::text::shell_word;
 use cairn_common::wire::master::Status;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -169,7 +170,8 @@ fn alarms(status: &Status) -> impl Iterator<Item = String> {
         let advice = match node.state {
             NodeState::Draining => "it is leaving, and its chunks are restored from other replicas".to_owned(),
             _ => format!(
-                "see whether it runs and reaches the masters, its log says why not. If it is permanently lost: cairn admin node replace {name}"
+                "see whether it runs and reaches the masters, its log says why not. If it is permanently lost: cairn admin node replace {}",
+                shell_word(name)
             ),
         };
         Some(format!("node {name} is silent for {seconds} s; {advice}"))

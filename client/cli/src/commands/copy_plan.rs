@@ -11,6 +11,7 @@ use crate::targets::refuse_shared_names;
 use crate::time_spec::AtArgs;
 use crate::transfer::{ItemOutcome, Tally, each};
 use cairn_common::name::FilePath;
+use cairn_common::text::shell_word;
 use std::ffi::OsString;
 
 /// One source, and where its files go.
@@ -110,9 +111,11 @@ impl DestinationMap {
                     Exit::Unsupported,
                     "it is a directory marker with content, and a bucket's root has no marker",
                 );
-                return Err(failure
-                    .at(&shown)
-                    .advise(format!("give it a name first: cairn mv {shown} {}", destination.with_key("NAME"))));
+                return Err(failure.at(&shown).advise(format!(
+                    "give it a name first: cairn mv {} {}",
+                    shell_word(&shown.to_string()),
+                    shell_word(&destination.with_key("NAME").to_string())
+                )));
             }
             let record = ActionRecord::from(self.verb, &shown, destination, file.length);
             return Ok(PlannedCopy { from: file.path.clone(), to: None, record });

@@ -8,6 +8,7 @@ use crate::filter::Filter;
 use crate::local::is_partial;
 use crate::targets::{Target, Targets};
 use crate::walk::{Links, WalkEntry, walk};
+use cairn_common::text::{shell_path, shell_word};
 use futures::future;
 use futures::stream::{self, BoxStream, StreamExt as _};
 use std::ffi::OsString;
@@ -55,7 +56,11 @@ impl Source {
         if !metadata.is_dir() {
             // A pipe or a device has a length only when it has been read.
             let failure = Failure::new(Exit::Usage, "it is neither a file nor a directory").at(path.display());
-            return Err(failure.advise(format!("cat {} | cairn put - {destination}", path.display())));
+            return Err(failure.advise(format!(
+                "cat {} | cairn put - {}",
+                shell_path(path),
+                shell_word(&destination.to_string())
+            )));
         }
         if !recursive {
             return Err(Failure::new(Exit::Usage, "it is a directory").at(path.display()).advise("to store it: -r"));

@@ -8,6 +8,7 @@ use crate::output::OutputRecord;
 use crate::profile::{ConfigFile, ConnectionArgs, ConnectionSettings, Credential, NewProfile, variable};
 use crate::transfer::{ItemOutcome, Tally};
 use crate::units::printable;
+use cairn_common::text::shell_word;
 use clap::{Args, Subcommand};
 use serde::Serialize;
 use std::path::{Path, PathBuf};
@@ -147,7 +148,7 @@ fn add(session: &CommandContext, mut editing: ConfigEditor, args: AddArgs) -> Re
     }
     editing.save()?;
     if !session.dry_run {
-        session.out.note(&format!("to see whether it works: cairn doctor --profile {}", args.name));
+        session.out.note(&format!("to see whether it works: cairn doctor --profile {}", shell_word(&args.name)));
     }
     Ok(args.name)
 }

@@ -9,6 +9,7 @@ use cairn_client::{Client, GetError, GetOptions};
 use cairn_common::file::{Condition, FileInfo};
 use cairn_common::name::FilePath;
 use cairn_common::system_attributes::ObjectInfo;
+use cairn_common::text::shell_word;
 use cairn_common::version::VersionSelector;
 use cairn_common::wire::master::ReadOutcome;
 use futures::TryStreamExt as _;
@@ -30,7 +31,9 @@ pub(super) async fn current(client: &Client, path: &FilePath) -> Result<FileInfo
 pub(super) fn folder_hint(failure: Failure, remote: &Remote) -> Failure {
     let failure = failure.at(remote);
     match failure.exit {
-        Exit::NotFound if remote.slash => failure.advise(format!("for what is below it: cairn ls {remote}")),
+        Exit::NotFound if remote.slash => {
+            failure.advise(format!("for what is below it: cairn ls {}", shell_word(&remote.to_string())))
+        }
         _ => failure,
     }
 }

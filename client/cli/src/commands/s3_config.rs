@@ -6,6 +6,7 @@ use crate::output::OutputRecord;
 use crate::profile::keep_output_private;
 use crate::sigv4::{RegionArgs, endpoint, signer};
 use crate::transfer::Tally;
+use cairn_common::text::shell_word;
 use clap::{Args, ValueEnum};
 use serde::Serialize;
 use std::path::PathBuf;
@@ -182,9 +183,9 @@ impl Values<'_> {
         let Values { scheme, host, access, secret, .. } = self;
         let ca = self
             .ca_file
-            .map(|file| format!("# once: mkdir -p ~/.mc/certs/CAs && cp {} ~/.mc/certs/CAs/\n", shell(file)));
+            .map(|file| format!("# once: mkdir -p ~/.mc/certs/CAs && cp {} ~/.mc/certs/CAs/\n", shell_word(file)));
         let (ca, url) = (ca.unwrap_or_default(), format!("{scheme}://{access}:{secret}@{host}"));
-        format!("{ca}export MC_HOST_cairn={}\n# then: mc ls cairn\n", shell(&url))
+        format!("{ca}export MC_HOST_cairn={}\n# then: mc ls cairn\n", shell_word(&url))
     }
 
     fn s5cmd(&self) -> String {
@@ -202,17 +203,12 @@ impl Values<'_> {
     /// Lines for a shell that set variables, and the one for certificates.
     fn exports(&self, settings: &[(&str, &str)]) -> String {
         let ca = self.ca_file.map(|file| ("SSL_CERT_FILE", file));
-        settings.iter().copied().chain(ca).map(|(name, value)| format!("export {name}={}\n", shell(value))).collect()
-    }
-}
-
-/// A text as a word of a shell.
-pub(crate) fn shell(text: &str) -> String {
-    let is_plain = |character: char| character.is_ascii_alphanumeric() || "_-./:@%+=,".contains(character);
-    if !text.is_empty() && text.chars().all(is_plain) {
-        text.to_owned()
-    } else {
-        format!("'{}'", text.replace('\'', "'\\''"))
+        settings
+            .iter()
+            .copied()
+            .chain(ca)
+            .map(|(name, value)| format!("export {name}={}\n", shell_word(value)))
+            .collect()
     }
 }
 
@@ -250,9 +246,9 @@ mod tests {
     #[test]
     fn a_secret_is_no_program() {
         assert_eq!(
-            (shell("a/b+c=="), shell("p$((6*7))"), shell("it's")),
+            (shell_word("a/b+c=="), shell_word("p$((6*7))"), shell_word("it's")),
             ("a/b+c==".into(), "'p$((6*7))'".into(), "'it'\\''s'".into())
         );
-        assert_eq!((shell(""), python("a\"+\"\\x41")), ("''".to_owned(), r#""a\"+\"\\x41""#.to_owned()));
+        assert_eq!((shell_word(""), python("a\"+\"\\x41")), ("''".to_owned(), r#""a\"+\"\\x41""#.to_owned()));
     }
 }

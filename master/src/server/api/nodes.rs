@@ -6,7 +6,7 @@ use crate::server::MasterServer;
 use cairn_common::auth::JoinToken;
 use cairn_common::ids::{NodeId, Stamp, TenantId};
 use cairn_common::limits::{ACCESS_KEY_MAX_BYTES, DOWN_AFTER_MS, JOIN_TOKEN_TTL_MS};
-use cairn_common::membership::{Membership, Node, NodeState, Roles};
+use cairn_common::membership::{Membership, Node, NodeState, Roles, check_name};
 use cairn_common::wire::command::{Command, CommandOutput, Grant, KeyRecord, Refusal, SecretChange};
 use cairn_common::wire::master::{
     Caller, Credential, Heartbeat, JoinResponse, KeyCursor, MasterError, MasterReply, NodeReport, Status, StatusDetails,
@@ -218,6 +218,8 @@ impl MasterServer {
         if !roles.are_among(JoinToken::roles_of(id)) {
             return Err(MasterError::BadRequest("the join token was not made for a node with these roles".to_owned()));
         }
+        check_node_text("name", &name)?;
+        check_node_text("zone", &zone)?;
         let row = self.read(|view| query::join_token(view, id))?.ok_or(Refusal::BadJoinToken)?;
         let join_token = Some(id.clone());
         let command = Command::AddNode { name, zone, weight, address: address.clone(), roles, join_token };
@@ -243,6 +245,11 @@ impl MasterServer {
             membership: Box::new(members.membership.clone()),
         }))
     }
+}
+
+/// Checks the name or the zone of a node. The state machine takes any text, as it did in earlier releases.
+pub(super) fn check_node_text(what: &str, text: &str) -> Result<(), Refusal> {
+    check_name(text).map_err(|reason| Refusal::Invalid(format!("{what} {reason}")))
 }
 
 /// Whether these can be the id and the secret of an access key.

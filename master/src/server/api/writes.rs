@@ -1,5 +1,6 @@
 //! Commands from outside: completed with what only a master knows, checked for what the log must be able to trust, proposed.
 
+use super::nodes::check_node_text;
 use super::payload::Payload;
 use super::request::Request;
 use crate::server::MasterServer;
@@ -72,7 +73,11 @@ impl MasterServer {
             Command::CreateBucket { name, tenant, .. } | Command::ForkBucket { name, tenant, .. } => {
                 *tenant = owner_of(name, request.principal)?;
             }
-            Command::Boot { node, .. } => self.check_not_running(*node).await?,
+            Command::Boot { node, zone, .. } => {
+                check_node_text("zone", zone)?;
+                self.check_not_running(*node).await?;
+            }
+            Command::SetNode { zone: Some(zone), .. } => check_node_text("zone", zone)?,
             _ => {}
         }
         let authorization = &*self.loggable(request, &mut command)?;

@@ -1,7 +1,6 @@
 //! `admin node drain`, `rm` and `set`: nodes that leave, rejoin, or change their place in the ring; and what that would do.
 
 use super::done;
-use crate::commands::s3_config::shell;
 use crate::context::{CommandContext, DryRun};
 use crate::failure::{AtPath as _, Exit, Failure};
 use crate::output::OutputRecord;
@@ -13,6 +12,7 @@ use cairn_admin::nodes::{DeleteNode, GetNode, ListNodes, MovementRecord, PatchNo
 use cairn_admin::{AdminError, Operation as _};
 use cairn_client::Client;
 use cairn_common::membership::Roles;
+use cairn_common::text::shell_word;
 use clap::Args;
 use serde::Serialize;
 
@@ -144,9 +144,9 @@ pub(super) async fn replace(session: &CommandContext, client: &Client, args: Rep
         Roles { chunkserver: true, .. } => "chunkserver",
         _ => "gateway",
     };
-    let join: Vec<String> = masters.iter().map(|master| format!("--join {}", shell(master))).collect();
+    let join: Vec<String> = masters.iter().map(|master| format!("--join {}", shell_word(master))).collect();
     let tls = if authority.is_some() { " --tls-self-signed" } else { "" };
-    let (name, zone) = (shell(&node.name), shell(&node.zone));
+    let (name, zone) = (shell_word(&node.name), shell_word(&node.zone));
     let command = format!("cairn {role} --name {name} --zone {zone} {}{tls} --join-token join-token", join.join(" "));
     keep_output_private();
     session.out.line(&ReplacementRecord { node: args.name, token, authority, command })?;

@@ -239,7 +239,9 @@ impl KeyFile<'_> {
         let file = opened.map_err(|error| Failure::local(path, "open the file for new keys", &error))?;
         if is_exposed(path).map_err(|error| Failure::local(path, "check its permissions", &error))? {
             let failure = Failure::new(Exit::Usage, "others can read it, and secrets are to be written to it");
-            return Err(failure.at(path.display()).advise(format!("chmod 600 {}", path.display())));
+            return Err(failure
+                .at(path.display())
+                .advise(format!("chmod 600 {}", cairn_common::text::shell_path(path))));
         }
         Ok(KeyFile { file, path })
     }

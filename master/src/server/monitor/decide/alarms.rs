@@ -3,6 +3,7 @@
 use super::{ClusterFacts, NodeReport, SilenceLimits, in_ring, may_hold_chunks};
 use cairn_common::ids::Stamp;
 use cairn_common::membership::{Membership, Node, NodeState, VolumeState};
+use cairn_common::text::shell_word;
 use cairn_common::wire::master::VolumeReport;
 
 /// A disk with less than this share free, in percent, is nearly full.
@@ -61,7 +62,9 @@ fn disk(node: &Node, report: &VolumeReport) -> Option<String> {
         }
         None if report.slow => Some(format!(
             "disk {label} of {name} takes seconds for every write: new chunks go to other disks. If that does not end, take it out \
-             with `cairn admin disk drain {name} {label}`"
+             with `cairn admin disk drain {} {}`",
+            shell_word(name),
+            shell_word(label)
         )),
         None if report.free_bytes < report.capacity_bytes / 100 * NEARLY_FULL_PERCENT => Some(format!(
             "disk {label} of {name} is nearly full: it can take {} MiB more. What does not fit there is written to other disks and nodes",
@@ -73,39 +76,39 @@ fn disk(node: &Node, report: &VolumeReport) -> Option<String> {
 
 /// A node that was not drained.
 fn left_silent(node: &Node, is_silent: bool) -> String {
-    let name = &node.name;
-    let take_back = format!("take it back in with `cairn admin node drain {name} --undo`");
+    let (name, word) = (&node.name, shell_word(&node.name));
+    let take_back = format!("take it back in with `cairn admin node drain {word} --undo`");
     match is_silent {
         true => format!(
             "node {name} is silent and has left the ring: the others re-replicate its chunks. Start it and {take_back}; or, \
-             if it will never return, replace it with `cairn admin node replace {name}`, or forget it with `cairn admin node rm {name} --force`"
+             if it will never return, replace it with `cairn admin node replace {word}`, or forget it with `cairn admin node rm {word} --force`"
         ),
         false => format!(
             "node {name} was silent, has left the ring, and is back: it serves what it has and gets nothing new. To use it again, \
-             {take_back}; to take it out, run `cairn admin node drain {name}`"
+             {take_back}; to take it out, run `cairn admin node drain {word}`"
         ),
     }
 }
 
 fn draining(membership: &Membership, facts: &ClusterFacts<'_>, limits: SilenceLimits, node: &Node) -> String {
-    let name = &node.name;
+    let (name, word) = (&node.name, shell_word(&node.name));
     let is_silent = facts.silence(node.id) >= limits.down_after;
     if facts.replaced.contains(&node.id) {
         return format!("node {name} was replaced: it is forgotten when the others have all that it held");
     }
     if is_silent && membership.rings.len() == 1 && facts.lost.is_empty() {
         return format!(
-            "node {name} is silent, and the others have all that it held: forget it with `cairn admin node rm {name} --force`"
+            "node {name} is silent, and the others have all that it held: forget it with `cairn admin node rm {word} --force`"
         );
     }
     let Some(heard) = facts.heard.get(&node.id) else {
         return format!(
-            "node {name} is out of the ring and silent; take it back with `cairn admin node drain {name} --undo`"
+            "node {name} is out of the ring and silent; take it back with `cairn admin node drain {word} --undo`"
         );
     };
     let upkeep = &heard.heartbeat.upkeep;
     if upkeep.emptied >= membership.epoch() && membership.rings.len() == 1 {
-        return format!("node {name} is drained: it can be unplugged, and forgotten with `cairn admin node rm {name}`");
+        return format!("node {name} is drained: it can be unplugged, and forgotten with `cairn admin node rm {word}`");
     }
     let waits_for = waits_for(membership, facts, limits, node);
     // A heartbeat from before the drain lacks the last writes: its number would rise.

@@ -314,3 +314,21 @@ fn a_drain_shows_no_number_from_before_it_began() {
     scene.upkeep(4).unreferenced.add(30);
     assert!(scene.alarm().contains("node-4 is draining: 4 chunks to go"), "{}", scene.alarm());
 }
+
+#[test]
+fn a_name_is_one_word_in_every_command_of_an_alarm() {
+    let mut scene = Scene::new(&[0, 0, 0, 0], 3, 1);
+    let node = scene.membership.nodes.get_mut(&NodeId(4)).unwrap();
+    (node.name, node.state) = ("a$(b)".to_owned(), NodeState::Draining);
+    let report = &mut scene.heartbeats.get_mut(&NodeId(4)).unwrap().1.volumes[0];
+    (report.label, report.slow) = ("my disk".to_owned(), true);
+    let mut alarms = scene.alarm();
+    assert!(alarms.contains("disk drain 'a$(b)' 'my disk'`"), "{alarms}");
+    for (silence, left_silent) in [(0, true), (600, true), (600, false)] {
+        scene.heartbeats.get_mut(&NodeId(4)).unwrap().0 = silence;
+        scene.left_silent = Vec::from_iter(left_silent.then_some(NodeId(4)));
+        alarms += &scene.alarm();
+    }
+    let commands: Vec<&str> = alarms.split('`').skip(1).step_by(2).collect();
+    assert!(commands.len() > 8 && commands.iter().all(|command| command.contains(" 'a$(b)'")), "{commands:?}");
+}
