@@ -2,9 +2,12 @@
 //!
 //! A remedy names an action and what it applies to, never words: the command line makes a command of it, and the HTTP API a
 //! request. Each does so in one `match`, so a new remedy does not compile until every interface can word it. Nodes and the like
-//! go by their names, which is what people type.
+//! go by their names, which is what people type. What is to be done on a node's machine is a [`NodeRemedy`].
 
+use crate::text::shell_path;
 use crate::wire::command::Refusal;
+use std::fmt;
+use std::path::Path;
 
 /// What to do next.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,6 +48,61 @@ pub enum Subject {
     Certificates,
     /// The progress of rebalancing.
     Rebalance,
+}
+
+/// What to do on the machine of a node that does not start, or about one of its disks. Only logs and alarms show it, so it has one
+/// wording.
+///
+/// A node cannot know whether its disks hold the last replica of something. So none of these gives up data, and no other message of a
+/// server may: the audit, which asks the masters, says when nothing is needed any more.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NodeRemedy<'a> {
+    /// Keep a disk that does not serve.
+    KeepDisk,
+    /// Continue without a disk that does not serve.
+    ReplaceDisk {
+        /// The file that declares its successor a new disk.
+        marker: &'a Path,
+    },
+    /// Find out whether the node was removed, and keep what it has.
+    CheckRemoval,
+    /// Continue without a master whose log or state cannot be used.
+    ReplaceMaster,
+    /// Restore a backup, if no master is left.
+    RestoreMasters {
+        /// The data directory of this node.
+        data: &'a Path,
+    },
+}
+
+impl fmt::Display for NodeRemedy<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        const UNTIL: &str = "until `cairn admin audit` has no findings: some files may have no other replica";
+        match self {
+            NodeRemedy::KeepDisk => write!(f, "Keep what is on it {UNTIL}"),
+            NodeRemedy::ReplaceDisk { marker } => write!(
+                f,
+                "{}. To continue without it, put another disk or directory in its place, type `touch {}`, and start the node again",
+                NodeRemedy::KeepDisk,
+                shell_path(marker)
+            ),
+            NodeRemedy::CheckRemoval => write!(
+                f,
+                "`cairn admin node ls` shows whether it was removed or replaced; then only a new node can join from this machine, with \
+                 a new token and other directories. Keep its data directory and its disks {UNTIL}"
+            ),
+            NodeRemedy::ReplaceMaster => write!(
+                f,
+                "If other masters vote, take this one out with `cairn admin master remove`, and let another node join with a new token. \
+                 Move the subdirectory `master` away, and this node starts with its other roles. Keep its data directory and its disks {UNTIL}"
+            ),
+            NodeRemedy::RestoreMasters { data } => write!(
+                f,
+                "If all masters are lost, leave the disks as they are, since they hold the backups: see `cairn master restore --data {} --help`",
+                shell_path(data)
+            ),
+        }
+    }
 }
 
 /// Ends the refusal that means [`Remedy::ForceRemoval`].
@@ -95,5 +153,12 @@ mod tests {
         ] {
             assert_eq!(explain(&Refusal::Invalid(text.to_owned())), (message.to_owned(), remedy));
         }
+    }
+
+    #[test]
+    fn paths_in_the_remedies_of_a_node_are_one_word() {
+        let path = Path::new("/my disk");
+        assert!(NodeRemedy::ReplaceDisk { marker: path }.to_string().contains("`touch '/my disk'`"));
+        assert!(NodeRemedy::RestoreMasters { data: path }.to_string().contains("--data '/my disk' "));
     }
 }

@@ -15,6 +15,7 @@ use cairn_client::settings::variable;
 use cairn_common::auth::{ClusterKey, Secret};
 use cairn_common::ids::{ClusterId, Generation, NodeId};
 use cairn_common::membership::Membership;
+use cairn_common::remedy::NodeRemedy;
 use cairn_common::seam::{Disk as _, RealDisk};
 use cairn_common::wire;
 use cairn_master::{Bootstrap, MasterServer};
@@ -73,10 +74,9 @@ pub(super) fn check_first_start(settings: &RoleSettings, data: &DataFolder) -> a
         if let Some(cluster) = owner.with_context(|| format!("cannot see whether {} is a new disk", disk.display()))? {
             bail!(
                 "the disk {} belongs to {cluster}, and the data directory {shown}, which should say which node of it this is, does not. If \
-                 {shown} is on a disk that is not mounted, mount it and start again; if it is lost, see `cairn master restore --help`. To \
-                 begin anew without what is on the disk, empty {} first",
+                 {shown} is on a disk that is not mounted, mount it and start again. {}. For a new cluster, name other disks",
                 disk.display(),
-                disk.display()
+                NodeRemedy::RestoreMasters { data: &settings.data }
             );
         }
     }
@@ -107,7 +107,7 @@ pub(super) fn joined(data: &DataFolder) -> anyhow::Result<Option<Membership>> {
     if !RealDisk.exists(&path)? {
         return Ok(None);
     }
-    let help = || format!("{} cannot be read; let this node join anew, with an empty directory", path.display());
+    let help = || format!("{} cannot be read; copy that of another node that has joined in its place", path.display());
     Ok(Some(wire::decode(&RealDisk.read(&path).with_context(help)?).with_context(help)?))
 }
 
@@ -157,8 +157,9 @@ pub(super) async fn make_if_new(shared: &Shared, data: &DataFolder, own: &Master
             let shown = settings.data.display();
             bail!(
                 "the disk {} belongs to {cluster}, and the state of its master is gone from {shown}/master. If that is on a disk that is not \
-                 mounted, mount it and start again; else bring the state back: cairn master restore BACKUP --data {shown}",
-                disk.display()
+                 mounted, mount it and start again. {}",
+                disk.display(),
+                NodeRemedy::RestoreMasters { data: &settings.data }
             );
         }
     }

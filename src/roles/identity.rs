@@ -119,7 +119,7 @@ impl DataFolder {
         if !disk.exists(&path)? {
             return Ok(None);
         }
-        let help = || format!("{} cannot be read; restore it from a copy, or let this node join anew", path.display());
+        let help = || format!("{} cannot be read; restore it from a copy", path.display());
         let stored: IdentityFile = serde_json::from_slice(&disk.read(&path).with_context(help)?).with_context(help)?;
         if ![FORMAT, FORMAT_OF_TWO].contains(&stored.format) {
             bail!("{} has format {}; this release knows up to {FORMAT_OF_TWO}", path.display(), stored.format);

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use cairn_common::auth::Secret;
 use cairn_common::ids::{ClusterId, Generation};
 use cairn_common::listen::{CertificateSlot, ListenOptions, Listener};
-use cairn_common::net::handshake::{SecretLookup, Verifier};
+use cairn_common::net::handshake::{SecretLookup, Verifier, VerifierUnavailable};
 use cairn_common::net::{FrameHandler, Peer};
 use cairn_common::wire::frame::Service;
 use cairn_common::wire::master::Caller;
@@ -120,6 +120,10 @@ impl FrameHandler for NodePort {
 impl Verifier for NodePort {
     /// Whichever role knows the identity vouches for it.
     async fn secret_of(&self, identity: &Caller) -> SecretLookup {
+        // A node takes this one for a master, which it is not, or not yet: that says nothing about the caller.
+        if matches!(identity, Caller::Node(_)) && self.master.get().is_none() {
+            return Err(VerifierUnavailable);
+        }
         let mut unknown = Ok(None);
         for role in [self.master.get(), self.chunkserver.get()].into_iter().flatten() {
             match role.verifier.secret_of(identity).await {
@@ -142,5 +146,18 @@ impl Verifier for NodePort {
 
     fn server(&self) -> (ClusterId, Generation) {
         self.identity
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use cairn_common::ids::NodeId;
+
+    #[tokio::test]
+    async fn a_port_without_a_master_refuses_no_node() {
+        let port = NodePort::new(ClusterId([1; 16]), Generation(1));
+        assert!(port.secret_of(&Caller::Node(NodeId(2))).await.is_err());
+        assert!(port.secret_of(&Caller::Master).await.unwrap().is_none());
     }
 }

@@ -1,11 +1,12 @@
 //! The boot handshake with the masters, and starting the volumes between its two halves.
 
-use super::disks::{Candidate, FailedDisk, forget_declared, set_apart, to_declare_new};
+use super::disks::{Candidate, FailedDisk, NEW_DISK, forget_declared, set_apart};
 use super::{ChunkserverConfig, ChunkserverIdentity, ChunkserverSeams, StartError};
 use crate::store::volume::{Admission, Volume, VolumeSeams, VolumeSettings};
 use crate::tasks::Signals;
 use cairn_common::error::ErrorKind;
 use cairn_common::ids::{BootCount, NodeId, Stamp, VolumeId};
+use cairn_common::remedy::NodeRemedy;
 use cairn_common::wire::command::{Command, CommandOutput, Refusal};
 use cairn_common::wire::master::{Call, Caller, Master, MasterError, call};
 use std::sync::Arc;
@@ -63,8 +64,7 @@ pub(super) async fn boot(
                     return Err(StartError::Refused(MasterError::Refused(refusal.clone())));
                 };
                 let path = disks.remove(index).config.path;
-                let declare = to_declare_new(&path);
-                let reason = format!("{refusal}; empty the directory to make it a new volume, then type: {declare}");
+                let reason = format!("{refusal}. {}", NodeRemedy::ReplaceDisk { marker: &path.join(NEW_DISK) });
                 faults.push(FailedDisk { path, volume: Some(volume), reason, retire: false });
                 if disks.is_empty() {
                     return Err(StartError::NoDisk(std::mem::take(faults)));

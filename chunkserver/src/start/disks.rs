@@ -53,10 +53,10 @@ impl Candidate {
 }
 
 /// The file by which an operator declares an empty directory a new disk. Removed once the disk has its identity.
-const NEW_DISK: &str = "new-disk";
+pub(super) const NEW_DISK: &str = "new-disk";
 
 /// What to type for that.
-pub(super) fn to_declare_new(disk: &Path) -> String {
+fn to_declare_new(disk: &Path) -> String {
     format!("touch {}", shell_path(&disk.join(NEW_DISK)))
 }
 

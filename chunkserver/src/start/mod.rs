@@ -22,6 +22,7 @@ use cairn_common::auth::{NodeKey, TokenKeys};
 use cairn_common::ids::{BootCount, ClusterId, Generation, NodeId, VolumeId};
 use cairn_common::net::FrameHandler;
 use cairn_common::net::handshake::Verifier;
+use cairn_common::remedy::NodeRemedy;
 use cairn_common::seam::{Clock, Pool, Shortage};
 use cairn_common::wire::master::{Master, MasterError};
 use std::path::PathBuf;
@@ -35,9 +36,7 @@ pub enum StartError {
     #[error(transparent)]
     Folder(#[from] FolderError),
     /// A disk belongs to another cluster.
-    #[error(
-        "{path} belongs to cluster {found}, not to {ours}: take it off this node's list of disks, or empty it to make it a new disk"
-    )]
+    #[error("{path} belongs to cluster {found}, not to {ours}: take it off this node's list of disks")]
     OtherCluster {
         /// Its directory.
         path: PathBuf,
@@ -48,7 +47,7 @@ pub enum StartError {
     },
     /// A disk belongs to another node.
     #[error(
-        "{path} belongs to node {found}, not to {ours}: put it back there, or empty it to make it a new disk of this node"
+        "{path} belongs to node {found}, not to {ours}: put it back there, or take it off this node's list of disks"
     )]
     OtherNode {
         /// Its directory.
@@ -71,7 +70,7 @@ pub enum StartError {
         ours: Generation,
     },
     /// Two disks say that they are the same volume.
-    #[error("{first} and {second} are copies of one volume: empty one of them")]
+    #[error("{first} and {second} are copies of one volume: take one of them off this node's list of disks")]
     Twice {
         /// One directory.
         first: PathBuf,
@@ -85,10 +84,7 @@ pub enum StartError {
     #[error("a disk could not be opened. {0}")]
     Short(FailedDisk),
     /// The masters do not admit the node.
-    #[error(
-        "the masters do not admit this node: {0}. If it was removed or replaced, it cannot rejoin: empty its data directory and its disks, \
-         and join with a new token"
-    )]
+    #[error("the masters do not admit this node: {0}. {remedy}", remedy = NodeRemedy::CheckRemoval)]
     Refused(MasterError),
 }
 

@@ -25,6 +25,12 @@ fn identity_on(node: &TestNode, disk: &str) -> VolumeIdentity {
     VolumeIdentity::decode(&node.disk.read(&Path::new(disk).join("volume.identity")).unwrap()).unwrap()
 }
 
+/// No master has said that the chunks are elsewhere.
+fn keeps_the_data(error: &StartError) {
+    let text = error.to_string();
+    assert!(text.contains("until `cairn admin audit` has no findings") && !text.contains("empty"), "{text}");
+}
+
 /// Copies every file of a disk's directory, as `cp -a` does.
 fn copy(node: &TestNode, from: &str, to: &str) {
     node.disk.create_dir_all(&Path::new(to).join("packs")).unwrap();
@@ -142,7 +148,9 @@ async fn a_clone_of_a_whole_node_does_not_start() {
     copy(&node, "/disk-1", "/clone");
     node.stop(node.start(&master).await.unwrap()).await;
     node.config.disks[0].path = "/clone".into();
-    assert!(matches!(node.start(&master).await.err().unwrap(), StartError::NoDisk(faults) if faults.len() == 1));
+    let error = node.start(&master).await.err().unwrap();
+    assert!(matches!(&error, StartError::NoDisk(faults) if faults.len() == 1));
+    keeps_the_data(&error);
 }
 
 #[tokio::test]
@@ -249,7 +257,9 @@ async fn a_start_waits_for_the_masters_and_survives_lost_answers() {
     assert_eq!(server.volumes().len(), 2);
     kill(&node, server).await;
     master.answer_next_with(MasterError::Denied);
-    assert!(matches!(node.start(&master).await.err().unwrap(), StartError::Refused(MasterError::Denied)));
+    let error = node.start(&master).await.err().unwrap();
+    assert!(matches!(error, StartError::Refused(MasterError::Denied)));
+    keeps_the_data(&error);
 }
 
 #[tokio::test]

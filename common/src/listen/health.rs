@@ -41,8 +41,7 @@ impl fmt::Display for Readiness {
                 "not ready: this node reaches no majority of the masters; `cairn doctor` says which nodes answer"
             }
             Readiness::Removed => {
-                "not ready: the masters refuse this node, because it was removed from the cluster; to add it again, start it with an empty \
-                 data directory and a new join token"
+                "not ready: the masters refuse this node; `cairn admin node ls` shows whether it was removed from the cluster"
             }
             Readiness::Stopping => "not ready: this node is stopping",
         })

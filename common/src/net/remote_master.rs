@@ -16,7 +16,7 @@ use crate::wire::master::{Actor, Caller, Master, MasterCall, MasterError, Master
 use crate::wire::{decode, encode};
 use async_trait::async_trait;
 use bytes::Bytes;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -143,6 +143,15 @@ impl RemoteMaster {
         let state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let is_first = self.fails_early && !state.clients.values().any(|client| client.was_reached());
         Duration::from_millis(if is_first { FIRST_SEARCH_MS } else { SEARCH_MS })
+    }
+
+    /// How many masters must refuse the caller for that to be the cluster's answer. A master checks access keys and tokens after a read
+    /// barrier, but nodes by what it alone knows: it may have missed a change of the cluster key.
+    fn refusals_needed(&self) -> usize {
+        match self.credential.identity {
+            Caller::Node(_) => BTreeSet::from_iter(self.order()).len() / 2 + 1,
+            _ => 1,
+        }
     }
 
     fn is_suspect(&self, address: &str) -> bool {
@@ -283,7 +292,7 @@ impl Master for RemoteMaster {
         let patience = Duration::from_millis(call.request.answer_ms());
         let begun = self.clock.monotonic();
         loop {
-            let (mut hint, mut reasons) = (None, Vec::new());
+            let (mut hint, mut reasons, mut refusing) = (None, Vec::new(), BTreeSet::new());
             let (addresses, connect_limit) = self.round();
             for address in addresses {
                 let mut at = address;
@@ -302,7 +311,13 @@ impl Master for RemoteMaster {
                             self.prefer(&at);
                             return answer;
                         }
-                        Err(CallError::Refused { reason, .. }) => return Err(refused(&reason)),
+                        Err(CallError::Refused { reason, .. }) => {
+                            reasons.push(format!("{at}: {reason}"));
+                            refusing.insert(at.clone());
+                            if refusing.len() >= self.refusals_needed() {
+                                return Err(refused(&reason));
+                            }
+                        }
                         Err(error) if error.nothing_was_sent() => reasons.push(error.to_string()),
                         Err(error) => {
                             tracing::debug!(%error, "a call to a master was lost");
@@ -327,7 +342,9 @@ mod tests {
     use super::super::testing::{QuickClock, StoppableServer};
     use super::super::{FrameHandler, Peer};
     use super::*;
-    use crate::net::handshake::PeerCredential;
+    use crate::auth::Secret;
+    use crate::ids::{Generation, NodeId};
+    use crate::net::handshake::{PeerCredential, SecretLookup, Verifier, accept};
     use crate::seam::{BodyStream, BoxedIo, OsRandom};
     use crate::wire::DecodeError;
     use crate::wire::master::{CallContext, MasterRequest, Subject};
@@ -517,5 +534,52 @@ mod tests {
         assert_eq!(call(&user).await.0, Err(MasterError::Unknown));
         let (answer, took) = call(&user).await;
         assert!(answer.is_err() && took >= SEARCH_MS, "{took} ms");
+    }
+
+    /// Masters that know another key than their callers, or are down.
+    struct Rotated;
+
+    struct KeyOf(u8);
+
+    #[async_trait]
+    impl Verifier for KeyOf {
+        async fn secret_of(&self, _: &Caller) -> SecretLookup {
+            Ok(Some(Secret::new([self.0; 32])))
+        }
+
+        fn server(&self) -> (ClusterId, Generation) {
+            (ClusterId([1; 16]), Generation(1))
+        }
+    }
+
+    #[async_trait]
+    impl Transport for Rotated {
+        async fn connect(&self, address: &str) -> Result<BoxedIo, CallError> {
+            if address.starts_with("down") {
+                return Err(CallError::Unreachable { address: address.to_owned(), reason: "refused".to_owned() });
+            }
+            let (ours, theirs) = tokio::io::duplex(1 << 16);
+            tokio::spawn(async move { accept(Box::new(theirs), &OsRandom, &KeyOf(1)).await.map(drop) });
+            Ok(Box::new(ours))
+        }
+
+        async fn http(&self, _: &str, _: http::Request<Bytes>) -> Result<http::Response<BodyStream>, CallError> {
+            unreachable!("these tests send frames only")
+        }
+    }
+
+    #[tokio::test]
+    async fn a_node_is_refused_only_by_a_majority_of_the_masters() {
+        let ask = async |identity, addresses: [&str; 3]| {
+            let credential = PeerCredential { identity, secret: Secret::new([2; 32]) };
+            let (addresses, clock) = (addresses.map(str::to_owned).to_vec(), Arc::new(QuickClock::default()));
+            let masters = RemoteMaster::new(addresses, Arc::new(Rotated), clock, Arc::new(OsRandom), credential, None);
+            let call = MasterCall { actor: None, request: MasterRequest::Membership { revision: 0 } };
+            masters.call(&Caller::Anonymous, call).await.unwrap_err()
+        };
+        let (node, key) = (Caller::Node(NodeId(1)), Caller::Key("k".to_owned()));
+        assert!(matches!(ask(node.clone(), ["a", "down-1", "down-2"]).await, MasterError::Unavailable(_)));
+        assert_eq!(ask(node, ["a", "down-1", "b"]).await, MasterError::Denied);
+        assert_eq!(ask(key, ["a", "down-1", "down-2"]).await, MasterError::Denied);
     }
 }

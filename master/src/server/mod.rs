@@ -43,6 +43,7 @@ use cairn_common::limits::BARRIER_TIMEOUT_MS;
 use cairn_common::membership::{Membership, NodeState, Roles};
 use cairn_common::name::BucketName;
 use cairn_common::net::handshake::PeerCredential;
+use cairn_common::remedy::NodeRemedy;
 use cairn_common::seam::{Clock, Disk, Pool, Random, Transport};
 use cairn_common::wire::command::{Command, CommandOutput, CommandResult, Envelope, Grant, KeyRecord, Refusal, Rights};
 use cairn_common::wire::feature_level;
@@ -170,9 +171,8 @@ pub enum StartError {
     /// Other masters know that this one had more.
     #[error(
         "the log in {folder} ends with entry {} of term {}, and other masters know that this one had entry {} and was in term {}: an \
-         old copy was put in its place. Bring the right directory back; or take this master out with `cairn admin master remove`, and let a node \
-         with an empty data directory and a new join token take its place",
-        .has.0, .has.1, .had.0, .had.1
+         old copy was put in its place. Bring the right directory back if you can. {}",
+        .has.0, .has.1, .had.0, .had.1, NodeRemedy::ReplaceMaster
     )]
     StaleCopy {
         /// Where.
@@ -185,7 +185,7 @@ pub enum StartError {
     /// Another process runs with the same identity.
     #[error(
         "another process runs as node {called}, says {witness}: a data directory was copied, or is used in two places. Run one of \
-         both. For one more master, start one with an empty data directory and a new join token; if you cannot find the \
+         both. For one more master, start one with a new data directory and a new join token; if you cannot find the \
          other process, take this node out with `cairn admin master remove` and let a new one take its place"
     )]
     DuplicateProcess {

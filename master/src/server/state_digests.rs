@@ -12,6 +12,7 @@ use crate::server::peers::{PeerReply, PeerRequest};
 use crate::server::{MasterServer, PeerConnections, periodic};
 use crate::store::Position;
 use cairn_common::ids::{NodeId, Stamp};
+use cairn_common::remedy::NodeRemedy;
 use cairn_common::wire::level::LEVEL_OF_0_2_0;
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
@@ -196,8 +197,8 @@ fn act_on(server: &MasterServer, verdict: DigestCheck, defeat: &mut Option<Defea
             let at = server.clock.monotonic();
             if defeat.replace(Defeat { place, at }).is_some_and(|last| at.saturating_sub(last.at) < PROBATION) {
                 return server.end_process(format!(
-                    "{found}, for the second time within an hour. Check this machine's memory and disk. Take it out with `cairn admin master \
-                     remove`, and let a node with an empty directory and a new join token take its place; keep its directory for finding out why"
+                    "{found}, for the second time within an hour. Check this machine's memory and disk. {}",
+                    NodeRemedy::ReplaceMaster
                 ));
             }
             tracing::error!(found, "this master answers nothing until it has taken over the state of the others");

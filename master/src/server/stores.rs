@@ -6,6 +6,7 @@
 
 use crate::store::{MetaStore as _, RocksMemory, RocksStore, StoreError};
 use arc_swap::ArcSwap;
+use cairn_common::remedy::NodeRemedy;
 use cairn_common::seam::Disk;
 use serde::{Deserialize, Serialize};
 use std::io;
@@ -162,10 +163,11 @@ fn check_not_wiped(disk: &dyn Disk, folder: &Path) -> Result<(), StoreError> {
     }
     Err(StoreError::Damaged(format!(
         "{} holds nothing, and {} says that this node was a member of the Raft group. If it is on a disk that is not mounted, \
-         mount it. Else the state is lost here: take this master out with `cairn admin master remove`, and let a node with an \
-         empty data directory and a new join token take its place",
+         mount it. If other masters run, take this one out with `cairn admin master remove`; with --join URL of one of them this node \
+         serves with its disks. {}",
         folder.display(),
-        witness.display()
+        witness.display(),
+        NodeRemedy::RestoreMasters { data: folder.parent().unwrap_or(folder) }
     )))
 }
 

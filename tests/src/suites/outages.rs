@@ -142,7 +142,7 @@ pub fn put_back() -> Result<()> {
         copy(&old, &disk)?;
         ensure!(!cluster.comes_up_within(name, 20)?, "a disk of an earlier day was taken for today's");
         let log = std::fs::read_to_string(cluster.folder().join(name).join("log"))?;
-        ensure!(log.contains("empty the directory to make it a new volume"), "nobody is told what to do");
+        ensure!(log.contains("put another disk or directory in its place"), "nobody is told what to do");
         std::fs::remove_dir_all(&disk)?;
         std::fs::create_dir(&disk)?;
         declare_new(&disk)?;

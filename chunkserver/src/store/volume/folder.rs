@@ -17,6 +17,7 @@ use super::super::pack::PackNumber;
 use super::identity::{CleanMark, IdentityBytesError, VolumeIdentity};
 use super::scrub_state::SlotScrubTimes;
 use cairn_common::ids::VolumeId;
+use cairn_common::remedy::NodeRemedy;
 use cairn_common::seam::{Disk, DiskFile, OpenMode};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -53,13 +54,13 @@ pub enum FolderError {
     #[error("{0} is in use by another process")]
     Locked(PathBuf),
     /// Its identity is damaged.
-    #[error("{0}/volume.identity is damaged: restore it from a copy, or empty the directory to make it a new volume")]
+    #[error("{0}/volume.identity is damaged: restore it from a copy, or replace the disk. {remedy}", remedy = NodeRemedy::KeepDisk)]
     IdentityDamaged(PathBuf),
     /// Its identity is of another release.
     #[error("{0}/volume.identity has format {1}, which this release does not know: use the newer release")]
     IdentityNewer(PathBuf, u8),
     /// There are packs, but no identity.
-    #[error("{0} holds packs but no volume.identity: restore it, or empty the directory to make it a new volume")]
+    #[error("{0} holds packs but no volume.identity: restore it from a copy, or replace the disk. {remedy}", remedy = NodeRemedy::KeepDisk)]
     IdentityLost(PathBuf),
     /// The disk failed.
     #[error("{0}: {1}")]

@@ -12,6 +12,7 @@ use super::worker::VolumeWorker;
 use super::{Volume, reserve, space};
 use cairn_common::ids::{BootCount, ClusterId, Generation, NodeId, Stamp, VolumeId};
 use cairn_common::limits::APPEND_QUEUE_MAX;
+use cairn_common::remedy::NodeRemedy;
 use cairn_common::seam::{Clock, DiskErrorKind, PoolMode, Random, seeded_bug};
 use std::io;
 use std::sync::Arc;
@@ -55,7 +56,7 @@ pub enum VolumeError {
     #[error(transparent)]
     Folder(#[from] FolderError),
     /// It was retired permanently.
-    #[error("it was retired ({0}): replace the disk, or empty the directory to make it a new volume")]
+    #[error("it was retired ({0}): replace the disk. {remedy}", remedy = NodeRemedy::KeepDisk)]
     Retired(String),
     /// It is another volume than the one that was admitted.
     #[error("it is volume {found}, not {admitted}")]

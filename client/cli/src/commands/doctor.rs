@@ -243,7 +243,7 @@ impl Doctor<'_> {
                     Some(fault) => (
                         CheckState::Fail,
                         fault.clone(),
-                        Some("replace the disk; its chunks are re-replicated elsewhere"),
+                        Some("replace the disk, and keep the old one until `cairn admin audit` has no findings"),
                     ),
                     None => room(volume.free_bytes, volume.capacity_bytes),
                 };

@@ -104,7 +104,8 @@ fn open<L: LogStore>(config: &CoreConfig, mut log: L) -> Result<RawNode<CachedLo
     if applied > last || applied + 1 < first {
         return Err(LogError(format!(
             "it holds entries {first} to {last}, and the state is at {applied}: one of both is an old copy. Restore both \
-             together, or let this master join anew"
+             together. {}",
+            cairn_common::remedy::NodeRemedy::ReplaceMaster
         )));
     }
     let mut hard_state = log.hard_state()?;

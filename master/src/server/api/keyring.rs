@@ -83,7 +83,7 @@ impl Keyring {
         let Some(row) = view.row(&ClusterKeysKey)? else { return Ok(()) };
         let keys = self.opened(&row).ok_or_else(|| {
             let reason = "the cluster's key was replaced, and this master has an older one: put a copy of another master's cluster.key in \
-                          the place of its own, or let it join anew, with an empty directory and a new token";
+                          the place of its own";
             StoreError::Failed(reason.to_owned())
         })?;
         self.keys.store(Arc::new(keys));

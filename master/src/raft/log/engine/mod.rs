@@ -6,6 +6,7 @@
 use super::guarded_fs::{FreeReserve, GuardedFs};
 use super::marker::Marker;
 use super::{LogError, LogStore};
+use cairn_common::remedy::NodeRemedy;
 use cairn_common::seam::{Disk as _, OpenMode, RealDisk, seeded_bug};
 use raft::eraftpb::{Entry, HardState};
 use raft_engine::{Config, Engine, LogBatch, MessageExt, ReadableSize, RecoveryMode};
@@ -100,7 +101,7 @@ fn open_engine(folder: &Path, watched: &Arc<GuardedFs>) -> Result<Engine<Guarded
         ..Config::default()
     };
     Engine::open_with_file_system(config, Arc::clone(watched))
-        .map_err(|error| LogError(format!("{} is damaged: {error}. {HELP}", folder.display())))
+        .map_err(|error| LogError(format!("{} is damaged: {error}. {}", folder.display(), help())))
 }
 
 /// Number of the last write that the log has.
@@ -113,15 +114,20 @@ fn written(engine: &Engine<GuardedFs>) -> Result<u64, LogError> {
     }
 }
 
-const HELP: &str = "Nothing was changed. If other masters vote, take this one out with `cairn admin master remove`, and let a node \
-                    with an empty data directory and a new join token take its place. If it is the only one, bring the right files \
-                    back, or else a backup with `cairn master restore`";
+/// Ends the error about a log that cannot be used.
+fn help() -> String {
+    format!(
+        "Nothing was changed. {}. If it is the only master, bring the right files back, or else a backup with `cairn master restore`",
+        NodeRemedy::ReplaceMaster
+    )
+}
 
 fn lacks(folder: &Path, written: u64, synced: u64) -> String {
     format!(
         "{} ends behind write {written}, and write {synced} was on disk: the disk has damaged or lost what it had taken, or an old \
-         copy was put in its place. {HELP}",
-        folder.display()
+         copy was put in its place. {}",
+        folder.display(),
+        help()
     )
 }
 
