@@ -8,6 +8,7 @@ use anyhow::{Context as _, bail};
 use cairn_common::auth::ClusterKey;
 use cairn_common::backup::{BackupHeader, BackupReader};
 use cairn_common::ids::NodeId;
+use cairn_common::seam::{Clock as _, SystemClock};
 use cairn_common::seam::{Disk as _, HttpTransport, OpenMode, RealDisk, TlsTrust, Transport};
 use cairn_master::{RestoredMaster, restore};
 use clap::Parser;
@@ -62,13 +63,14 @@ pub(super) fn run(args: RestoreArgs) -> anyhow::Result<()> {
     }
     let host = || rustix::system::uname().nodename().to_string_lossy().into_owned();
     let master = match (&known, &args.as_node) {
-        (Some(known), _) => RestoredMaster::Known(known.node),
+        (Some(known), _) => RestoredMaster::Known { id: known.node, name: args.name.clone().unwrap_or_else(host) },
         (None, Some(name)) => RestoredMaster::Again(name.clone()),
-        (None, None) => RestoredMaster::New { name: args.name.clone().unwrap_or_else(host), address: String::new() },
+        (None, None) => RestoredMaster::New(args.name.clone().unwrap_or_else(host)),
     };
     let cluster_key = backup.header.cluster_key();
     write_key(&data, cluster_key.expose())?;
-    let restored = restore(&data.file("master"), &RealDisk, &backup, &master).context("the state was not restored")?;
+    let restored = restore(&data.file("master"), &RealDisk, &backup, &master, SystemClock::new().wall_ms())
+        .context("the state was not restored")?;
     if known.is_none() {
         data.store_identity(&RealDisk, &identity(&backup.header, &cluster_key, restored.node))?;
     }
@@ -77,7 +79,7 @@ pub(super) fn run(args: RestoreArgs) -> anyhow::Result<()> {
          Start this master, then the other nodes again. Then see `cairn admin audit --unreferenced`: it names every chunk that is \
          missing, and those that nothing refers to, of files that were written after the backup. Nothing is removed before \
          `cairn admin collect resume`. Let further masters join with new tokens and empty directories",
-        restored.generation.0, backup.header.cluster, restored.name, restored.node, backup.header.stamp
+        restored.membership.generation.0, backup.header.cluster, restored.name, restored.node, backup.header.stamp
     );
     Ok(())
 }

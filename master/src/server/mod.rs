@@ -69,7 +69,7 @@ use webhooks::Webhooks;
 pub use api::{MasterFrames, check_key_pair};
 pub use monitor::RoomPolicy;
 pub(crate) use peer_connections::PeerConnections;
-pub use restore::{RestoreError, Restored, RestoredMaster, restore};
+pub use restore::{RestoreError, Restored, RestoredMaster, membership_of, restore};
 
 /// Memory for blocks, indexes and filters of the state.
 const CACHE_BYTES: usize = 24 << 20;

@@ -55,6 +55,8 @@ pub use membership_index::MembershipIndex;
 pub(crate) use past::is_in_snapshot;
 pub use release_0_2_0::add_deletions_of_0_2_0;
 
+pub(crate) use membership::unused_name;
+
 use crate::store::key::{ClockKey, JoinSecret};
 use crate::store::{MetaView, StoreError, WriteBatch};
 use cairn_common::ids::Stamp;

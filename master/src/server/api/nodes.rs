@@ -41,10 +41,13 @@ impl MasterServer {
     pub(super) fn heard(&self, request: &Request<'_>, heartbeat: Heartbeat) -> Result<MasterReply, MasterError> {
         let Caller::Node(node) = request.caller else { return Err(MasterError::Denied) };
         self.check_leading()?;
-        // Before anything is said about its run: an old state knows an older one.
-        self.check_position(*node, heartbeat.state)?;
         let members = self.members()?;
         let known = members.membership.nodes.get(node).ok_or(Refusal::NoSuchNode(*node))?;
+        // Before anything is said about its run: an old state knows an older one. A run from before a restore remembers another state, which
+        // has the same generation if one backup was restored twice.
+        if heartbeat.boot >= known.boot {
+            self.check_position(*node, heartbeat.state)?;
+        }
         if known.boot != heartbeat.boot {
             return Err(Refusal::StaleBoot { node: *node, boot: heartbeat.boot }.into());
         }

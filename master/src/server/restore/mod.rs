@@ -4,15 +4,18 @@
 //! revision of the membership, the ring's epoch, the runs of nodes, and the numbers of nodes. Whatever was given out in
 //! between and is lost with the masters is never reused for something else. Nothing that chunkservers hold is removed until an
 //! operator has checked: collection is paused.
+//!
+//! One backup may be restored any number of times, and nothing remembers the attempts before. So the counters also follow the time of
+//! the restore, which is what tells two attempts apart.
 
 use crate::server::machine::{FIRST, members_of_one};
 use crate::server::peers::batch_of_page;
 use crate::server::stores;
-use crate::state::MembershipIndex;
+use crate::state::{MembershipIndex, unused_name};
 use crate::store::key::{
     ClockKey, CollectionKey, LevelKey, MembershipKey, MembershipStampKey, RaftMembersKey, Record, RowKey, TotalsKey,
 };
-use crate::store::{MetaStore, MetaView, Position, RocksMemory, StoreError, WriteBatch};
+use crate::store::{MemoryStore, MetaStore, MetaView, Position, RocksMemory, StoreError, WriteBatch};
 use cairn_common::backup::{BackupError, BackupHeader, BackupReader};
 use cairn_common::ids::{BootCount, Epoch, Generation, NodeId, Stamp, VolumeId};
 use cairn_common::limits::EPOCHS_KEPT_MAX;
@@ -22,6 +25,7 @@ use cairn_common::wire::DecodeError;
 use cairn_common::wire::feature_level;
 use cairn_common::wire::level::LEVEL_OF_0_2_0;
 use std::collections::BTreeMap;
+use std::ops::Add;
 use std::path::Path;
 
 /// How far stamps jump ahead.
@@ -31,6 +35,15 @@ const CHANGES: u64 = 1 << 20;
 /// How far the runs of nodes and their numbers jump ahead.
 const RUNS: u32 = 1 << 16;
 const NODES: u32 = 1 << 12;
+
+/// The first of January 2026, in milliseconds since 1970: counters of 32 bits follow the seconds since then.
+const SECONDS_FROM_MS: u64 = 1_767_225_600_000;
+/// A clock that is absurdly far ahead uses up no more of them.
+const SECONDS_MAX: u32 = 1 << 30;
+/// How far a restore moves the cluster's time beyond that of the backup, at most: 30 days. A master's start judges a clock that is further ahead.
+const TIME_AHEAD_MAX_MS: u64 = 30 * 86_400_000;
+/// Stamps that are left out for each millisecond of the backup's age. While the cluster's time is ahead, each command takes just one.
+const STAMPS_PER_MS: u64 = 1 << 10;
 
 const CACHE_BYTES: usize = 16 << 20;
 const BUFFER_BYTES: usize = 16 << 20;
@@ -50,11 +63,6 @@ pub enum RestoreError {
     /// There is something already.
     #[error("{0} holds a master\'s state already; restore into an empty directory, or move that one away")]
     NotEmpty(String),
-    /// The node joined after the backup was made.
-    #[error(
-        "the backup does not know the node whose identity this directory holds: it joined later. Restore into an empty directory"
-    )]
-    UnknownNode(NodeId),
     /// No node has the name that was given.
     #[error("the backup knows no node {0}; it knows {known}", known = .1.join(", "))]
     UnknownName(String, Vec<String>),
@@ -70,16 +78,16 @@ pub enum RestoreError {
 #[derive(Clone, Debug)]
 pub enum RestoredMaster {
     /// A node of the cluster, with the disks and the identity that it had.
-    Known(NodeId),
+    Known {
+        /// Its number.
+        id: NodeId,
+        /// Its name, if it joined after the backup was made.
+        name: String,
+    },
     /// A node of the cluster by its name, whose identity is lost: its disks are there.
     Again(String),
-    /// A new node.
-    New {
-        /// Its name.
-        name: String,
-        /// Where it is reached; it says so itself when it starts.
-        address: String,
-    },
+    /// A new node of this name. It says where it is reached when it starts.
+    New(String),
 }
 
 /// What was brought back.
@@ -89,24 +97,38 @@ pub struct Restored {
     pub node: NodeId,
     /// Its name. A new node whose name is taken gets its number appended.
     pub name: String,
-    /// The generation that has begun.
-    pub generation: Generation,
+    /// The membership with which the new generation begins.
+    pub membership: Membership,
     /// No command that is in the state has a later stamp.
     pub stamp: Stamp,
 }
 
-/// Creates a master's directory from a backup. Durable on return; an unfinished directory has no current state. Blocks.
+/// The membership in a backup. Blocks.
+pub fn membership_of(backup: &BackupReader) -> Result<Membership, RestoreError> {
+    let found = MemoryStore::default();
+    backup.pages::<RestoreError>(|page| {
+        let batch = batch_of_page(page)?;
+        if batch.get(MembershipKey::TABLE, &MembershipKey.encode()).is_some() {
+            found.write(&batch, &Position::default())?;
+        }
+        Ok(())
+    })?;
+    (&found as &dyn MetaView).row(&MembershipKey)?.ok_or(RestoreError::NoCluster)
+}
+
+/// Creates a master's directory from a backup, at the time `now_ms`. Durable on return; an unfinished directory has no current state. Blocks.
 pub fn restore(
     folder: &Path,
     disk: &dyn Disk,
     backup: &BackupReader,
     master: &RestoredMaster,
+    now_ms: u64,
 ) -> Result<Restored, RestoreError> {
     let memory = RocksMemory::new(CACHE_BYTES, BUFFER_BYTES);
     let made = stores::make_first(folder, disk, &memory, |store| {
         let nowhere = Position::default();
         backup.pages::<RestoreError>(|page| Ok(store.write(&batch_of_page(page)?, &nowhere)?))?;
-        let (batch, restored) = begin_generation(store, &backup.header, master)?;
+        let (batch, restored) = begin_generation(store, &backup.header, master, now_ms)?;
         store.write(&batch, &nowhere.after(FIRST.0, FIRST.1, restored.stamp, &batch))?;
         Ok::<Restored, RestoreError>(restored)
     })?;
@@ -118,6 +140,7 @@ fn begin_generation(
     view: &dyn MetaView,
     header: &BackupHeader,
     master: &RestoredMaster,
+    now_ms: u64,
 ) -> Result<(WriteBatch, Restored), RestoreError> {
     let mut membership = view.row(&MembershipKey)?.ok_or(RestoreError::NoCluster)?;
     let level = view.row(&LevelKey)?.unwrap_or(1);
@@ -126,18 +149,21 @@ fn begin_generation(
     }
     let clock = view.row(&ClockKey)?.unwrap_or(Stamp::ZERO).max(header.stamp);
     let gap = if seeded_bug("restore-without-gap") { 0 } else { STAMPS };
-    let stamp = Stamp(clock.0.saturating_add(gap)).max(Stamp::from_ms(header.made_ms));
+    let age_ms = now_ms.saturating_sub(header.made_ms).min(TIME_AHEAD_MAX_MS);
+    let stamp =
+        Stamp(clock.0.saturating_add(gap + age_ms * STAMPS_PER_MS)).max(Stamp::from_ms(header.made_ms + age_ms));
+    let seconds = u32::try_from(now_ms.saturating_sub(SECONDS_FROM_MS) / 1000).unwrap_or(u32::MAX).min(SECONDS_MAX);
     membership.generation = Generation(membership.generation.0 + 1);
-    membership.revision += CHANGES;
-    let node = take_over(&mut membership, master)?;
-    move_on(&mut membership);
+    membership.revision = above(membership.revision, now_ms, CHANGES);
+    let node = take_over(&mut membership, master, seconds)?;
+    move_on(&mut membership, seconds);
     let mut collection = view.row(&CollectionKey)?.unwrap_or_default();
     collection.paused = true;
     let mut totals = view.row(&TotalsKey)?.unwrap_or_default();
     totals.last_volume = VolumeId(totals.last_volume.0.max(stamp.0));
     // Must be readable as a whole, or the master would not start.
     let name = membership.nodes[&node].name.clone();
-    let restored = Restored { node, name, generation: membership.generation, stamp };
+    let restored = Restored { node, name, membership: membership.clone(), stamp };
     MembershipIndex::new(membership.clone(), stamp, None)?;
     let mut batch = WriteBatch::new();
     put(&mut batch, &ClockKey, &stamp);
@@ -155,8 +181,22 @@ fn put<K: RowKey>(batch: &mut WriteBatch, key: &K, row: &K::Row) {
     batch.put(K::TABLE, key.encode(), row.to_bytes(&mut Vec::new()));
 }
 
+/// Where a counter resumes: at the time, which no earlier restore has reached; or `gap` further, if it is beyond that already.
+fn above<T: Ord + Add<Output = T>>(known: T, time: T, gap: T) -> T {
+    if time > known { time } else { known + gap }
+}
+
 /// Makes one node the only master. The others are lost: those that were nothing else are removed.
-fn take_over(membership: &mut Membership, master: &RestoredMaster) -> Result<NodeId, RestoreError> {
+fn take_over(membership: &mut Membership, master: &RestoredMaster, seconds: u32) -> Result<NodeId, RestoreError> {
+    let there = || membership.nodes.values().filter(|node| node.state != NodeState::Removed);
+    let (known, name) = match master {
+        RestoredMaster::New(name) => (None, name),
+        RestoredMaster::Known { id, name } => (Some(*id), name),
+        RestoredMaster::Again(name) => {
+            let unknown = || RestoreError::UnknownName(name.clone(), there().map(|node| node.name.clone()).collect());
+            (Some(there().find(|node| node.name == *name).ok_or_else(unknown)?.id), name)
+        }
+    };
     for node in membership.nodes.values_mut().filter(|node| node.roles.master) {
         node.roles.master = false;
         if !node.roles.chunkserver && !node.roles.gateway {
@@ -164,58 +204,40 @@ fn take_over(membership: &mut Membership, master: &RestoredMaster) -> Result<Nod
         }
     }
     // Nodes may have joined since: their numbers are not given out again.
-    let next = NodeId(membership.nodes.last_key_value().map_or(1, |(last, _)| last.0) + NODES);
-    let only_master = Roles { master: true, chunkserver: false, gateway: false };
-    let blank = |name: &str, address: &str, state| Node {
-        id: next,
-        name: name.to_owned(),
-        zone: name.to_owned(),
+    let last = membership.nodes.keys().copied().chain(known).max().map_or(1, |last| last.0);
+    let next = NodeId(above(last, seconds, NODES));
+    let blank = |id, name: String, state| Node {
+        id,
+        zone: name.clone(),
+        name,
         weight: 0,
-        address: address.to_owned(),
-        roles: only_master,
+        address: String::new(),
+        roles: Roles { master: true, chunkserver: false, gateway: false },
         state,
         boot: BootCount(0),
         volumes: BTreeMap::new(),
     };
-    let again = match master {
-        RestoredMaster::New { .. } => None,
-        RestoredMaster::Known(id) => Some(*id),
-        RestoredMaster::Again(name) => {
-            let is_there = |node: &&Node| node.state != NodeState::Removed;
-            let named = membership.nodes.values().filter(is_there).find(|node| node.name == *name);
-            let known = || membership.nodes.values().filter(is_there).map(|node| node.name.clone()).collect();
-            Some(named.ok_or_else(|| RestoreError::UnknownName(name.clone(), known()))?.id)
-        }
-    };
-    match (master, again) {
-        (RestoredMaster::New { name, address }, _) => {
-            // It declares its other roles when it starts.
-            let is_taken = membership.nodes.values().any(|node| node.name == *name && node.state != NodeState::Removed);
-            let name = if is_taken { format!("{name}-{}", next.0) } else { name.clone() };
-            membership.nodes.insert(next, blank(&name, address, NodeState::Joining));
-            Ok(next)
-        }
-        (_, id) => {
-            let id = id.unwrap_or(next);
-            let node = membership.nodes.get_mut(&id).ok_or(RestoreError::UnknownNode(id))?;
-            node.roles.master = true;
-            if node.state == NodeState::Removed {
-                node.state = NodeState::Live;
-            }
-            membership.nodes.insert(next, blank("restored", "", NodeState::Removed));
-            Ok(id)
-        }
+    let id = known.unwrap_or(next);
+    let name = unused_name(membership, name, id);
+    // One that the backup does not know declares its other roles when it starts.
+    let node = membership.nodes.entry(id).or_insert_with(|| blank(id, name, NodeState::Joining));
+    node.roles.master = true;
+    if node.state == NodeState::Removed {
+        node.state = NodeState::Live;
     }
+    membership.nodes.entry(next).or_insert_with(|| blank(next, "restored".to_owned(), NodeState::Removed));
+    Ok(id)
 }
 
 /// Raises what only grows.
-fn move_on(membership: &mut Membership) {
+fn move_on(membership: &mut Membership, seconds: u32) {
     for node in membership.nodes.values_mut() {
         // Disks may have served in runs that the backup does not know: those between the two are taken for known.
-        node.boot = BootCount(node.boot.0 + RUNS);
+        node.boot = BootCount(above(node.boot.0, seconds, RUNS));
     }
     if let Some(newest) = membership.rings.last() {
-        let next = newest.followed_by(Epoch(newest.epoch.0 + CHANGES), newest.members.clone());
+        let epoch = Epoch(above(newest.epoch.0, u64::from(seconds), CHANGES));
+        let next = newest.followed_by(epoch, newest.members.clone());
         membership.rings.push(next);
         let over = membership.rings.len().saturating_sub(EPOCHS_KEPT_MAX + 1);
         membership.rings.drain(..over);

@@ -132,6 +132,14 @@ fn rename_replaced(membership: &mut Membership, id: NodeId) {
     }
 }
 
+/// `name`, or if a node has it, the same with the number `id`.
+pub(crate) fn unused_name(membership: &Membership, name: &str, id: NodeId) -> String {
+    if !membership.nodes.values().any(|node| node.name == name && node.state != NodeState::Removed) {
+        return name.to_owned();
+    }
+    format!("{}-{}", name.chars().take(REPLACED_NAME_CHARS).collect::<String>(), id.0)
+}
+
 /// A node that is not removed.
 fn find_node(membership: &mut Membership, id: NodeId) -> Result<&mut Node, Refusal> {
     let node = membership.nodes.get_mut(&id).filter(|node| node.state != NodeState::Removed);
