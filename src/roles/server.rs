@@ -4,6 +4,7 @@
 //! the others can ask it; the node port, without which masters do not hear each other; the chunkserver, which needs a master to
 //! start; the gateway, which is a client of both. Shutdown runs in reverse: no call reaches a part that has ended.
 
+use super::admission;
 use super::announce::announce;
 use super::backups::BackupTask;
 use super::cluster;
@@ -21,7 +22,7 @@ use super::report;
 use super::settings::RoleSettings;
 use super::tls::{self, OwnCertificates, Slots, TrustingTransport};
 use cairn_chunkserver::store::index::RocksIndexes;
-use cairn_chunkserver::{Chunkserver, DiskConfig};
+use cairn_chunkserver::{Chunkserver, DiskConfig, StartError};
 use cairn_client::{Client, ClientConfig, LocalNode};
 use cairn_common::auth::NodeKey;
 use cairn_common::ids::{BootCount, KeyId, NodeId};
@@ -34,7 +35,7 @@ use cairn_common::net::RemoteMaster;
 use cairn_common::net::handshake::{PeerCredential, SecretSlot};
 use cairn_common::seam::{Clock, Disk, OsRandom, Pool, Random, RealDisk, SystemClock, Transport};
 use cairn_common::wire::chunk::ChunkService;
-use cairn_common::wire::master::{Call as _, Caller, Master, MasterMember, MasterRole, call};
+use cairn_common::wire::master::{Call as _, Caller, Master, MasterError, MasterMember, MasterRole, call};
 use cairn_gateway::{Gateway, GatewayOptions};
 use cairn_master::{MasterConfig, MasterSeams, MasterServer};
 use std::path::Path;
@@ -195,11 +196,17 @@ async fn run(
         Some(own) => Arc::new(LocalMaster::new(Arc::clone(own), Arc::clone(&remote))),
         None => Arc::clone(&remote) as Arc<_>,
     };
-    let started = start_with_masters(shared, identity, &master, own.as_ref());
+    let started = start_with_masters(shared, data, identity, &master, own.as_ref());
+    // A start may wait for the end of an upgrade, which waits for this node's report.
+    let late_reports = async {
+        shared.clock.sleep(START_PATIENCE).await;
+        report::run(shared.clock.as_ref(), &*master, identity.node).await
+    };
     let (chunkserver, boot) = tokio::select! {
         biased;
         started = started => started?,
         () = shared.shutdown.begun() => (None, None),
+        never = late_reports => match never {},
     };
     if let Some(chunkserver) = &chunkserver {
         chunkserver.set_keys(&identity.key, identity.next_key.as_ref());
@@ -379,6 +386,7 @@ fn remote_masters(
 /// that its group is as it should be. Returns the run of a node without a chunkserver.
 async fn start_with_masters(
     shared: &Shared,
+    data: &DataFolder,
     identity: &Identity,
     master: &Arc<dyn Master>,
     own: Option<&Arc<MasterServer>>,
@@ -386,7 +394,15 @@ async fn start_with_masters(
     if let Some(own) = own {
         own.declare_roles(shared.settings.roles).await;
     }
-    let chunkserver = start_chunkserver(shared, identity, master).await?;
+    let chunkserver = match start_chunkserver(shared, identity, master).await {
+        Err(error)
+            if matches!(error.downcast_ref(), Some(StartError::Refused(MasterError::Denied)))
+                && admission::take_in(shared, data, identity, master.as_ref()).await =>
+        {
+            start_chunkserver(shared, identity, master).await?
+        }
+        started => started?,
+    };
     let boot = match chunkserver {
         Some(_) => None,
         None => Some(announce(shared, identity.node, master.as_ref()).await?),

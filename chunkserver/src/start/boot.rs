@@ -2,18 +2,21 @@
 
 use super::disks::{Candidate, FailedDisk, NEW_DISK, forget_declared, set_apart};
 use super::{ChunkserverConfig, ChunkserverIdentity, ChunkserverSeams, StartError};
-use crate::store::volume::{Admission, Volume, VolumeSeams, VolumeSettings};
+use crate::store::volume::{Admission, Volume, VolumeIdentity, VolumeSeams, VolumeSettings};
 use crate::tasks::Signals;
 use cairn_common::error::ErrorKind;
-use cairn_common::ids::{BootCount, NodeId, Stamp, VolumeId};
+use cairn_common::ids::{BootCount, Generation, NodeId, Stamp, VolumeId};
 use cairn_common::remedy::NodeRemedy;
-use cairn_common::wire::command::{Command, CommandOutput, Refusal};
+use cairn_common::wire::Extensible;
+use cairn_common::wire::command::{Command, CommandOutput, NewerDisk, Refusal, TakeIn};
 use cairn_common::wire::master::{Call, Caller, Master, MasterError, call};
 use std::sync::Arc;
 use std::time::Duration;
 
 /// Pause before the masters are asked again.
 const RETRY: Duration = Duration::from_millis(500);
+/// The same while they wait for an upgrade to be finished.
+const UPGRADE_PAUSE: Duration = Duration::from_secs(5);
 
 /// What the masters admitted.
 pub(super) struct Booted {
@@ -21,8 +24,8 @@ pub(super) struct Booted {
     pub(super) admitted: Vec<(Candidate, VolumeId, Stamp)>,
 }
 
-/// Asks for a new run with these disks. A disk that is not mounted, or that the masters do not want, is taken out, and they are asked
-/// again.
+/// Asks for a new run with these disks. A disk that is newer than their state is taken in; one that is not mounted, or that the masters do
+/// not want, is taken out; then they are asked again.
 pub(super) async fn boot(
     identity: &ChunkserverIdentity,
     config: &ChunkserverConfig,
@@ -41,6 +44,7 @@ pub(super) async fn boot(
             return Err(StartError::NoDisk(std::mem::take(faults)));
         }
     }
+    let mut offered = Vec::new();
     loop {
         let known = disks.iter().filter_map(|disk| disk.identity.as_ref());
         let command = Command::Boot {
@@ -63,14 +67,64 @@ pub(super) async fn boot(
                 let Some(index) = disks.iter().position(unwanted) else {
                     return Err(StartError::Refused(MasterError::Refused(refusal.clone())));
                 };
+                let mut obstacle = String::new();
+                if !offered.contains(&volume) && !is_behind(refusal) {
+                    offered.push(volume);
+                    match take_in(identity.node, seams, master, &disks[index], disks.len() == 1).await {
+                        Ok(()) => continue,
+                        Err(MasterError::Refused(Refusal::Unsupported(reason))) => {
+                            obstacle = format!(" (it cannot be taken in yet: {reason})");
+                        }
+                        Err(error) => tracing::debug!(%volume, %error, "the masters do not take a disk in"),
+                    }
+                }
                 let path = disks.remove(index).config.path;
-                let reason = format!("{refusal}. {}", NodeRemedy::ReplaceDisk { marker: &path.join(NEW_DISK) });
+                let reason =
+                    format!("{refusal}{obstacle}. {}", NodeRemedy::ReplaceDisk { marker: &path.join(NEW_DISK) });
                 faults.push(FailedDisk { path, volume: Some(volume), reason, retire: false });
                 if disks.is_empty() {
                     return Err(StartError::NoDisk(std::mem::take(faults)));
                 }
             }
             Err(error) => return Err(StartError::Refused(error)),
+        }
+    }
+}
+
+/// Whether a disk is refused as an older copy of itself.
+fn is_behind(refusal: &Refusal) -> bool {
+    matches!(refusal, Refusal::StaleVolume { stored, current, .. } if stored < current)
+}
+
+/// Offers a disk to masters that were restored from a backup which is older. `is_last`: the node has no other disk, so it waits if they
+/// cannot take it in before an upgrade is finished.
+async fn take_in(
+    node: NodeId,
+    seams: &ChunkserverSeams,
+    master: &dyn Master,
+    disk: &Candidate,
+    is_last: bool,
+) -> Result<(), MasterError> {
+    let membership = until_answered(seams, master, node, call::Membership { revision: 0 }).await?;
+    let membership = membership.ok_or_else(MasterError::wrong_reply)?;
+    let Some(&VolumeIdentity { volume, boot, .. }) = disk.identity.as_ref() else { return Ok(()) };
+    let known = membership.nodes.get(&node).and_then(|node| node.volumes.get(&volume));
+    if membership.generation == Generation(1) || known.is_some_and(|known| !known.state.is_in_service()) {
+        return Err(Refusal::NoSuchVolume { node, volume }.into());
+    }
+    let disks = vec![NewerDisk { volume, boot, label: disk.folder.label() }];
+    let command = Command::TakeIn(Extensible(TakeIn { node, chunkserver: None, disks }));
+    loop {
+        match command_until_answered(seams, master, node, command.clone()).await {
+            Ok(_) => {
+                tracing::warn!(disk = %disk.config.path.display(), "a disk is newer than the restored state, and was taken in");
+                return Ok(());
+            }
+            Err(MasterError::Refused(Refusal::Unsupported(reason))) if is_last => {
+                tracing::warn!(reason, "a disk is newer than the restored state, and waits to be taken in");
+                seams.clock.sleep(UPGRADE_PAUSE).await;
+            }
+            Err(error) => return Err(error),
         }
     }
 }

@@ -178,6 +178,7 @@ fn brings(command: &Command) -> bool {
         | Command::AddNode { .. }
         | Command::Boot { .. }
         | Command::ConfirmBoot { .. }
+        | Command::TakeIn(_)
         | Command::RetireVolume { .. }
         | Command::SetNode { .. }
         | Command::RetireEpochs { .. }

@@ -240,6 +240,7 @@ fn dispatch(tx: &mut Tx<'_>, command: &Command) -> ApplyResult<CommandOutput> {
             let boot = membership::Booting { node: *node, address, weight: *weight, zone, volumes, new_disks };
             membership::boot(tx, &boot)
         }
+        Command::TakeIn(newer) => membership::take_in(tx, newer),
         Command::ConfirmBoot { node, boot, volumes } => membership::serve(tx, *node, *boot, volumes),
         Command::RetireVolume { node, volume, reason: _ } => membership::retire_volume(tx, *node, *volume),
         Command::SetNode { node, weight, zone } => membership::set_node(tx, *node, *weight, zone.as_deref()),

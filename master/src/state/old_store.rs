@@ -213,6 +213,7 @@ pub(crate) fn named(command: &Command) -> Option<(&BucketName, Vec<&Key>)> {
         | Command::AddNode { .. }
         | Command::Boot { .. }
         | Command::ConfirmBoot { .. }
+        | Command::TakeIn(_)
         | Command::RetireVolume { .. }
         | Command::SetNode { .. }
         | Command::RetireEpochs { .. }

@@ -28,6 +28,7 @@ use cairn_common::policy::{Action, ObjectOwnership};
 use cairn_common::version::{LockChange, VersionId, VersionSelector};
 use cairn_common::wire::Extensible;
 use cairn_common::wire::bucket_setting::{GetSetting, SetSetting};
+use cairn_common::wire::command::TakeIn;
 use cairn_common::wire::command::{
     AclChange, BatchItem, Command, CommitPart, CompleteMultipart, CopyFile, Grant, KeyRecord, MultipartRef, NewContent,
     Origin, Rights, SecretChange, TakeBack, TakeBackStep,
@@ -182,7 +183,7 @@ fn command_needs(command: &Command) -> Needs {
         | C::CopyPart { .. }
         | C::CompleteMultipart(_)
         | C::AbortMultipart { .. } => Needs::Files,
-        C::Boot { .. } | C::ConfirmBoot { .. } | C::RetireVolume { .. } => Needs::ThatNode,
+        C::Boot { .. } | C::ConfirmBoot { .. } | C::RetireVolume { .. } | C::TakeIn(_) => Needs::ThatNode,
         C::SetNode { .. }
         | C::SetReplicas { .. }
         | C::SetMaster { .. }
@@ -339,6 +340,7 @@ fn commands(session: SessionId) -> Vec<Command> {
         Command::Init { cluster: ClusterId([9; 16]), replicas: 1, rise: false },
         Command::SetMaster { node: THERE, master: false },
         Command::SetVoters { voters: 5 },
+        Command::TakeIn(Extensible(TakeIn { node: THERE, chunkserver: None, disks: vec![] })),
         Command::SetBucketSetting(Extensible(SetSetting { bucket: photos(), value: Tags::new().into() })),
         Command::SetBucket {
             name: photos(),
@@ -516,7 +518,7 @@ fn check_complete(requests: &[MasterRequest]) {
         _ => None,
     });
     let kinds: BTreeSet<u8> = commands.collect();
-    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..69).collect::<Vec<u8>>());
+    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..70).collect::<Vec<u8>>());
 }
 
 /// Somebody, and what of all this somebody may do.

@@ -9,6 +9,7 @@ mod outcome;
 mod ruling;
 mod secret;
 mod take_back;
+mod take_in;
 
 pub use acl::AclChange;
 pub use authorization::{AuthorizationSnapshot, TagsDigest};
@@ -22,6 +23,7 @@ pub use outcome::{CommandOutput, CommandResult, Committed, DeleteOutcome, Refusa
 pub use ruling::{Ruling, SystemDigest};
 pub use secret::{CertificateName, ResealedSecret, SealedClusterKeys, SecretChange, SecretPlace};
 pub use take_back::{TakeBack, TakeBackStep};
+pub use take_in::{NewerDisk, NewerNode, TakeIn};
 
 use crate::bucket::{BucketChange, Tags};
 use crate::chunk::{ChunkAddress, Chunking};
@@ -553,6 +555,8 @@ pub enum Command {
     UpdateImportJob(Box<ImportJob>),
     /// Replaces one setting of a bucket. Answer: [`CommandOutput::Nothing`].
     SetBucketSetting(Extensible<SetSetting>),
+    /// Takes in a node or disks that are newer than a restored state, and pauses collection. Answer: [`CommandOutput::Nothing`].
+    TakeIn(Extensible<TakeIn>),
 }
 
 impl Command {
@@ -563,6 +567,7 @@ impl Command {
         match self {
             Command::SetLevel { level } => *level,
             Command::SetBucketSetting(set) => set.level(),
+            Command::TakeIn(_) => 4,
             Command::SetLost { .. } | Command::DrainVolume { .. } => 2,
             Command::ChangeSecret(_)
             | Command::TakeBack(_)

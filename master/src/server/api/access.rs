@@ -481,6 +481,7 @@ fn need_of_command(command: &Command, stated: Option<Action>) -> Requirement<'_>
         Command::AbortMultipart { upload } => {
             vec![Demand::file(&upload.path, &[Action::AbortMultipartUpload])]
         }
+        Command::TakeIn(newer) => return Requirement::Node(Some(newer.node)),
         Command::Boot { node, .. } | Command::ConfirmBoot { node, .. } | Command::RetireVolume { node, .. } => {
             return Requirement::Node(Some(*node));
         }

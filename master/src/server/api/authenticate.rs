@@ -8,8 +8,8 @@ use cairn_common::ids::{ClusterId, Generation, NodeId, Stamp};
 use cairn_common::membership::{NodeState, Roles};
 use cairn_common::net::handshake::{SecretLookup, Verifier, VerifierUnavailable, key_secret};
 use cairn_common::policy::Principal;
-use cairn_common::wire::command::KeyRecord;
-use cairn_common::wire::master::{Caller, MasterError, MasterReply, Subject};
+use cairn_common::wire::command::{Command, KeyRecord};
+use cairn_common::wire::master::{Caller, MasterError, MasterReply, MasterRequest, Subject};
 
 impl MasterServer {
     /// Identifies the caller. A deleted or expired key counts as anonymous, also on a connection opened while it was valid.
@@ -32,6 +32,19 @@ impl MasterServer {
             // Only gateways act on behalf of others.
             _ => Err(MasterError::Denied),
         }
+    }
+
+    /// A node that the state does not know counts as a node without roles for one request: to be taken in.
+    pub(super) fn newer_node(
+        &self,
+        caller: &Caller,
+        request: &MasterRequest,
+    ) -> Result<Option<Principal>, MasterError> {
+        let (Caller::Node(node), MasterRequest::Write { command: Command::TakeIn(_), .. }) = (caller, request) else {
+            return Ok(None);
+        };
+        let is_known = self.members()?.membership.nodes.contains_key(node);
+        Ok((!is_known).then(|| Principal::node(*node, Roles::default())))
     }
 
     fn holder_of(&self, access: &str) -> Result<Principal, MasterError> {

@@ -140,7 +140,10 @@ impl MasterServer {
     ) -> Result<Judgement, MasterError> {
         // Before reading anything that the decision is based on.
         let at = self.seen.stamp();
-        let who = self.authenticate(caller, &call.subject)?;
+        let who = match self.newer_node(caller, request)? {
+            Some(node) => node,
+            None => self.authenticate(caller, &call.subject)?,
+        };
         let question = AccessQuery { who: &who, asking: context, call, request };
         let mut grounds = Grounds::default();
         let decision = self.decide(question, &mut grounds)?;

@@ -73,6 +73,7 @@ impl<'a> Payload<'a> {
             | Command::AddNode { .. }
             | Command::Boot { .. }
             | Command::ConfirmBoot { .. }
+            | Command::TakeIn(_)
             | Command::RetireVolume { .. }
             | Command::SetNode { .. }
             | Command::RetireEpochs { .. }

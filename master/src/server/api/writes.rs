@@ -15,7 +15,7 @@ use cairn_common::net::handshake::PeerCredential;
 use cairn_common::policy::Principal;
 use cairn_common::wire;
 use cairn_common::wire::chunk::ChunkService as _;
-use cairn_common::wire::command::{ChunkReceipts, Command, CommandOutput, Refusal, SessionSequence};
+use cairn_common::wire::command::{ChunkReceipts, Command, CommandOutput, Refusal, SessionSequence, TakeIn};
 use cairn_common::wire::master::{Caller, MasterError};
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
@@ -40,6 +40,7 @@ impl MasterServer {
                 Command::OpenSession { .. }
                     | Command::Boot { .. }
                     | Command::ConfirmBoot { .. }
+                    | Command::TakeIn(_)
                     | Command::RetireVolume { .. }
             )
         {
@@ -76,6 +77,10 @@ impl MasterServer {
             Command::Boot { node, zone, .. } => {
                 check_node_text("zone", zone)?;
                 self.check_not_running(*node).await?;
+            }
+            Command::TakeIn(newer) => {
+                self.check_newer_node(newer)?;
+                self.check_not_running(newer.node).await?;
             }
             Command::SetNode { zone: Some(zone), .. } => check_node_text("zone", zone)?,
             _ => {}
@@ -116,6 +121,14 @@ impl MasterServer {
             self.keyring.check_receipt(receipt, address).map_err(|_| forged(receipt))?;
         }
         Ok(())
+    }
+
+    /// What a node says of itself that the state does not know.
+    fn check_newer_node(&self, newer: &TakeIn) -> Result<(), MasterError> {
+        let Some(node) = &newer.chunkserver else { return Ok(()) };
+        check_node_text("name", &node.name)?;
+        let proof = TakeIn::gateway_proof(&self.cluster_key().masters(self.generation), newer.node);
+        if node.gateway.is_some_and(|given| given != proof) { Err(MasterError::Denied) } else { Ok(()) }
     }
 
     /// A second process under the name of one that runs (a clone, or a restart that overlaps) may not take its place.

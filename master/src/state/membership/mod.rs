@@ -5,9 +5,11 @@
 
 mod boot;
 mod leave;
+mod take_in;
 
 pub(super) use boot::{Booting, boot, serve};
 pub(super) use leave::{drain, drain_volume, forget_node, remove_node};
+pub(super) use take_in::take_in;
 
 use super::tx::{ApplyResult, Tx};
 use super::{MembershipIndex, authorization, bucket, ring};

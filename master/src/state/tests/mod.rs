@@ -25,6 +25,7 @@ mod room;
 mod sessions;
 mod settings;
 mod staging;
+mod take_in;
 mod together;
 mod versions;
 
