@@ -34,9 +34,7 @@ pub(super) async fn identity(shared: &Shared, data: &DataFolder) -> anyhow::Resu
                 write_key(data, key.expose())?;
             }
             // Before the identity: a node that has one and not this would make a cluster of its own.
-            RealDisk
-                .replace(&data.file("joined"), &wire::encode(&joined.membership))
-                .context("cannot write `joined`")?;
+            write_joined(data, &joined.membership)?;
             joined.identity
         }
         None if settings.roles.master => new_cluster(shared, data)?,
@@ -111,15 +109,18 @@ pub(super) fn joined(data: &DataFolder) -> anyhow::Result<Option<Membership>> {
     Ok(Some(wire::decode(&RealDisk.read(&path).with_context(help)?).with_context(help)?))
 }
 
+/// Keeps the membership that this node joins. Durable on return.
+pub(super) fn write_joined(data: &DataFolder, membership: &Membership) -> anyhow::Result<()> {
+    RealDisk.replace(&data.file("joined"), &wire::encode(membership)).context("cannot write `joined`")
+}
+
 /// Keys and identity of a new cluster. Its state is made when its first master has started.
 fn new_cluster(shared: &Shared, data: &DataFolder) -> anyhow::Result<Identity> {
     let secret = Secret::random(shared.random.as_ref());
     write_key(data, secret.expose())?;
     let mut id = [0; 16];
     shared.random.fill(&mut id);
-    let (cluster, generation, node) = (ClusterId(id), Generation(1), NodeId(1));
-    let key = ClusterKey::new(secret).node_key(generation, node);
-    Ok(Identity { cluster, generation, node, key, next_key: None })
+    Ok(Identity::derive(&ClusterKey::new(secret), ClusterId(id), Generation(1), NodeId(1)))
 }
 
 /// Keeps the cluster's key. Durable on return.

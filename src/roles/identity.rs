@@ -2,7 +2,7 @@
 
 use super::modes;
 use anyhow::{Context as _, bail};
-use cairn_common::auth::{NodeKey, Secret};
+use cairn_common::auth::{ClusterKey, NodeKey, Secret};
 use cairn_common::ids::{ClusterId, Generation, NodeId};
 use cairn_common::seam::{Clock, Disk, OpenMode};
 use cairn_common::text::shell_path;
@@ -21,6 +21,13 @@ pub(super) struct Identity {
     pub(super) key: NodeKey,
     /// The key that follows it, while the cluster's key is being replaced.
     pub(super) next_key: Option<NodeKey>,
+}
+
+impl Identity {
+    /// The identity that masters with `key` give to a node.
+    pub(super) fn derive(key: &ClusterKey, cluster: ClusterId, generation: Generation, node: NodeId) -> Identity {
+        Identity { cluster, generation, node, key: key.node_key(generation, node), next_key: None }
+    }
 }
 
 /// The identity as it is stored, in `node.json`.

@@ -6,6 +6,7 @@ use super::tls::Slots;
 use anyhow::Context as _;
 use async_trait::async_trait;
 use bytes::Bytes;
+use cairn_chunkserver::api::BackupFrames;
 use cairn_common::auth::Secret;
 use cairn_common::ids::{ClusterId, Generation};
 use cairn_common::listen::{CertificateSlot, ListenOptions, Listener};
@@ -74,6 +75,8 @@ pub(super) struct NodePort {
     identity: (ClusterId, Generation),
     master: OnceLock<RoleHandler>,
     chunkserver: OnceLock<RoleHandler>,
+    /// The backups on this node's disks, which can be read before its chunkserver has started.
+    backups: OnceLock<RoleHandler>,
 }
 
 /// What a role answers with.
@@ -85,7 +88,8 @@ pub(super) struct RoleHandler {
 
 impl NodePort {
     pub(super) fn new(cluster: ClusterId, generation: Generation) -> NodePort {
-        NodePort { identity: (cluster, generation), master: OnceLock::new(), chunkserver: OnceLock::new() }
+        let (master, chunkserver, backups) = Default::default();
+        NodePort { identity: (cluster, generation), master, chunkserver, backups }
     }
 
     pub(super) fn set_master(&self, role: RoleHandler) {
@@ -96,10 +100,19 @@ impl NodePort {
         let _ = self.chunkserver.set(role);
     }
 
+    pub(super) fn set_backups(&self, role: RoleHandler) {
+        let _ = self.backups.set(role);
+    }
+
+    /// The roles that may know an identity. Masters prove themselves as such to chunkservers only.
+    fn verifiers(&self, identity: &Caller) -> impl Iterator<Item = &RoleHandler> {
+        self.master.get().filter(|_| *identity != Caller::Master).into_iter().chain(self.role(Service::Chunk))
+    }
+
     fn role(&self, service: Service) -> Option<&RoleHandler> {
         match service {
             Service::Master | Service::Raft => self.master.get(),
-            Service::Chunk => self.chunkserver.get(),
+            Service::Chunk => self.chunkserver.get().or(self.backups.get()),
             Service::Connection => None,
         }
     }
@@ -108,7 +121,9 @@ impl NodePort {
 #[async_trait]
 impl FrameHandler for NodePort {
     async fn request(&self, caller: &Caller, peer: Option<Peer>, service: Service, body: Bytes) -> Option<Bytes> {
-        self.role(service)?.handler.request(caller, peer, service, body).await
+        let is_search = service == Service::Chunk && BackupFrames::takes(caller, &body);
+        let role = if is_search { self.backups.get() } else { self.role(service) };
+        role?.handler.request(caller, peer, service, body).await
     }
 
     async fn message(&self, caller: &Caller, service: Service, body: Bytes) -> Option<()> {
@@ -125,7 +140,7 @@ impl Verifier for NodePort {
             return Err(VerifierUnavailable);
         }
         let mut unknown = Ok(None);
-        for role in [self.master.get(), self.chunkserver.get()].into_iter().flatten() {
+        for role in self.verifiers(identity) {
             match role.verifier.secret_of(identity).await {
                 Ok(None) => {}
                 Err(not_now) => unknown = Err(not_now),
@@ -136,7 +151,7 @@ impl Verifier for NodePort {
     }
 
     async fn next_secret_of(&self, identity: &Caller) -> Option<Secret> {
-        for role in [self.master.get(), self.chunkserver.get()].into_iter().flatten() {
+        for role in self.verifiers(identity) {
             if let Some(secret) = role.verifier.next_secret_of(identity).await {
                 return Some(secret);
             }

@@ -6,6 +6,7 @@
 
 use super::admission;
 use super::announce::announce;
+use super::backup_sources;
 use super::backups::BackupTask;
 use super::cluster;
 use super::identity::{DataFolder, Identity};
@@ -174,6 +175,9 @@ async fn run(
         }
     }
     let node_port = Arc::new(NodePort::new(identity.cluster, identity.generation));
+    if shared.settings.roles.chunkserver {
+        node_port.set_backups(backup_sources::handler(identity, &shared.settings.disks));
+    }
     let own = start_master(shared, data, identity).await?;
     let remote = remote_masters(shared, data, identity, own.as_deref())?;
     if let Some(own) = &own {
@@ -368,7 +372,8 @@ fn remote_masters(
     let mut addresses = own.map(MasterServer::other_masters).unwrap_or_default();
     addresses.extend(shared.settings.join.iter().flatten().cloned());
     if let Some(joined) = cluster::joined(data)? {
-        addresses.extend(joined.nodes.into_values().filter(|node| node.roles.master).map(|node| node.address));
+        let others = joined.nodes.into_values().filter(|node| node.roles.master && node.id != identity.node);
+        addresses.extend(others.map(|node| node.address));
     }
     let credential = PeerCredential { identity: Caller::Node(identity.node), secret: identity.key.handshake() };
     let masters = RemoteMaster::new(

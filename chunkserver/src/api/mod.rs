@@ -1,11 +1,13 @@
 //! The chunkserver on the network: bodies over HTTP, small calls in frames, and who may open frame connections.
 
+mod backups;
 mod error;
 mod frames;
 mod get_chunk;
 mod put_chunk;
 mod verifier;
 
+pub use backups::{BackupFrames, BackupShelf};
 pub use frames::ChunkFrames;
 pub use verifier::NodeVerifier;
 

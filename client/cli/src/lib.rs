@@ -40,6 +40,7 @@ mod units;
 mod walk;
 mod wildcards;
 
+pub use cairn_admin::moment;
 pub use run::main;
 pub use units::{parse_age, parse_size};
 

@@ -7,12 +7,13 @@ use crate::chunk::{ChunkAddress, VerifiedChunk};
 use crate::ids::{BootCount, ClusterId, NodeId, Slot};
 use crate::limits::{CHUNK_MAX_BYTES, CHUNK_STALL_MS, GROUP_BYTES};
 use crate::seam::{BodyStream, CallError, Clock, Random, Transport};
+use crate::wire::backup_search::{BackupAnswer, BackupQuery};
 use crate::wire::chunk::{
     ChunkError, ChunkReply, ChunkRequest, ChunkService, ChunkSlice, ChunkStat, ConfirmChunk, GetChunk, HeldChunk,
     PutChunk, SlotDigest, StatChunk, header,
 };
 use crate::wire::frame::Service;
-use crate::wire::{decode, encode};
+use crate::wire::{Extensible, decode, encode};
 use async_trait::async_trait;
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
@@ -52,6 +53,18 @@ impl RemoteChunkserver {
     /// Its base URL.
     pub fn address(&self) -> &str {
         self.frames.address()
+    }
+
+    /// Asks for the backups on its disks, as a master. A node that has lost an index reads all its packs for that, hence `patience`.
+    pub async fn backups(&self, query: BackupQuery, patience: Duration) -> Result<BackupAnswer, ChunkError> {
+        let request = encode(&ChunkRequest::Backup(Extensible(query))).into();
+        let answer = self.frames.call_within(Service::Chunk, request, patience).await.map_err(call_error)?;
+        match decode::<Result<ChunkReply, ChunkError>>(&answer)
+            .map_err(|error| ChunkError::Unknown(error.to_string()))??
+        {
+            ChunkReply::Backup(answer) => Ok(answer.0),
+            _ => wrong_reply(),
+        }
     }
 
     async fn frame(&self, request: ChunkRequest) -> Result<ChunkReply, ChunkError> {

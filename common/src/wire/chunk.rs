@@ -3,6 +3,8 @@
 //! Small ones travel in frames, chunk bodies over HTTP (`PUT` and `GET /v1/chunks/ADDRESS`); inside one process both are plain
 //! calls of this trait, and a chunk passes by reference.
 
+use super::Extensible;
+use super::backup_search::{BackupAnswer, BackupQuery};
 use crate::auth::{ReadToken, Receipt, TokenError, WriteToken};
 use crate::chunk::{ChunkAddress, Outboard, VerifiedChunk};
 use crate::error::ErrorKind;
@@ -248,6 +250,8 @@ pub enum ChunkRequest {
     Whoami,
     /// [`ChunkService::confirm`].
     Confirm(ConfirmChunk),
+    /// For masters only: the backups on the node's disks. Nodes of 0.2.0 refuse it as one that they cannot read.
+    Backup(Extensible<BackupQuery>),
 }
 
 /// Their answers.
@@ -267,6 +271,8 @@ pub enum ChunkReply {
     Node(NodeId, BootCount),
     /// To `Confirm`: the chunk's length, in bytes.
     Confirmed(u32),
+    /// To `Backup`.
+    Backup(Extensible<BackupAnswer>),
 }
 
 /// Names of the HTTP headers of chunk bodies.

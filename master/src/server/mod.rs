@@ -70,6 +70,7 @@ pub use api::{MasterFrames, check_key_pair};
 pub use monitor::RoomPolicy;
 pub(crate) use peer_connections::PeerConnections;
 pub use restore::{RestoreError, Restored, RestoredMaster, membership_of, restore};
+pub use stores::has_state;
 
 /// Memory for blocks, indexes and filters of the state.
 const CACHE_BYTES: usize = 24 << 20;

@@ -124,10 +124,8 @@ pub(crate) fn make_first<T, E: From<StoreError>>(
 ) -> Result<Option<T>, E> {
     let failed = |error: io::Error| StoreError::Failed(format!("{}: {error}", folder.display()));
     disk.create_dir_all(folder).map_err(failed)?;
-    for name in ["state.current", "log"] {
-        if disk.exists(&folder.join(name)).map_err(failed)? {
-            return Ok(None);
-        }
+    if has_state(disk, folder).map_err(failed)? {
+        return Ok(None);
     }
     let number = 1;
     remove_others(folder, number + 1).map_err(failed)?;
@@ -139,6 +137,11 @@ pub(crate) fn make_first<T, E: From<StoreError>>(
     let named = Current { number, taken_over: Some((position.index, position.term)) };
     write(disk, folder, named).map_err(failed)?;
     Ok(Some(made))
+}
+
+/// Whether a master's directory holds a state or a log.
+pub fn has_state(disk: &dyn Disk, folder: &Path) -> io::Result<bool> {
+    Ok(disk.exists(&folder.join("state.current"))? || disk.exists(&folder.join("log"))?)
 }
 
 /// Beside the directory, not in it: exists before this node can first vote, so that a member whose directory is empty (wiped, or not

@@ -172,4 +172,9 @@ impl Indexes for MemoryIndexes {
         indexes.insert(folder.to_owned(), (volume, index.clone()));
         Ok(Arc::new(index))
     }
+
+    fn open_read_only(&self, folder: &Path, volume: VolumeId) -> Result<Arc<dyn ChunkIndex>, IndexError> {
+        let known = self.lock().get(folder).filter(|(of, _)| *of == volume).map(|(_, index)| index.clone());
+        Ok(Arc::new(known.ok_or_else(|| IndexError("there is none".to_owned()))?))
+    }
 }

@@ -89,4 +89,7 @@ pub trait Indexes: Send + Sync {
     /// The index in `folder`, whatever it covers. One that cannot be opened, or is another volume's, is thrown away and begun
     /// anew.
     fn open(&self, folder: &Path, volume: VolumeId) -> Result<Arc<dyn ChunkIndex>, IndexError>;
+
+    /// The index in `folder` as it was last flushed, or newer. Changes nothing, and may be used while a process serves the volume.
+    fn open_read_only(&self, folder: &Path, volume: VolumeId) -> Result<Arc<dyn ChunkIndex>, IndexError>;
 }

@@ -110,6 +110,16 @@ impl Indexes for RocksIndexes {
             Err(OpenError::Now(error)) => Err(error),
         }
     }
+
+    fn open_read_only(&self, folder: &Path, volume: VolumeId) -> Result<Arc<dyn ChunkIndex>, IndexError> {
+        let mut options = self.options();
+        options.create_if_missing(false);
+        let db = DB::open_for_read_only(&options, folder, false)?;
+        if db.get(OWNER)?.is_some_and(|owner| owner != volume.0.to_be_bytes()) {
+            return Err(IndexError("it belongs to another volume".to_owned()));
+        }
+        Ok(Arc::new(RocksIndex { db }))
+    }
 }
 
 /// An index that cannot be opened.

@@ -27,7 +27,7 @@ use std::sync::Arc;
 pub struct VolumeFolder {
     disk: Arc<dyn Disk>,
     root: PathBuf,
-    _lock: Box<dyn DiskFile>,
+    _lock: Option<Box<dyn DiskFile>>,
 }
 
 impl std::fmt::Debug for VolumeFolder {
@@ -79,10 +79,15 @@ impl VolumeFolder {
         }
         .map_err(failed)?;
         match lock.lock() {
-            Ok(()) => Ok(VolumeFolder { disk, root: root.to_owned(), _lock: lock }),
+            Ok(()) => Ok(VolumeFolder { disk, root: root.to_owned(), _lock: Some(lock) }),
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => Err(FolderError::Locked(root.to_owned())),
             Err(error) => Err(failed(error)),
         }
+    }
+
+    /// The same directory for reading only, whoever serves it.
+    pub(super) fn unlocked(disk: Arc<dyn Disk>, root: &Path) -> VolumeFolder {
+        VolumeFolder { disk, root: root.to_owned(), _lock: None }
     }
 
     /// What the directory is now.

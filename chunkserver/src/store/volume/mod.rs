@@ -8,6 +8,7 @@
 
 mod active;
 mod append;
+mod backups;
 mod changes;
 mod classify;
 mod compact;
@@ -30,6 +31,7 @@ mod stall;
 mod start;
 mod worker;
 
+pub use backups::{StoredBackups, identity_of};
 pub use compact::{CompactError, Compaction};
 pub use folder::{FolderError, FolderState, VolumeFolder};
 pub use identity::VolumeIdentity;

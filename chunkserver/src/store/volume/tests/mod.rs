@@ -1,5 +1,6 @@
 //! Tests of a whole volume, on the simulated disk and on the real one.
 
+mod backups;
 mod basics;
 mod compaction;
 mod crash;

@@ -1,0 +1,92 @@
+//! What a restore says before it changes anything: which time it goes back to, and what it does not have.
+
+use cairn_cli::moment;
+use cairn_common::backup::BackupHeader;
+use cairn_common::ids::{NodeId, Stamp};
+use cairn_common::membership::{Membership, Node, NodeState};
+use std::fmt;
+
+/// What is about to be restored.
+pub(super) struct Plan<'a> {
+    pub(super) header: &'a BackupHeader,
+    /// As the backup has it.
+    pub(super) membership: &'a Membership,
+    pub(super) now_ms: u64,
+    /// The disks and nodes that were searched, each with its node; none, if the backup is a file.
+    pub(super) searched: &'a [(NodeId, String)],
+    /// All backups of which a piece was found.
+    pub(super) stamps: &'a [Stamp],
+}
+
+impl fmt::Display for Plan<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (header, nodes) = (self.header, &self.membership.nodes);
+        let minutes = self.now_ms.saturating_sub(header.made_ms) / 60_000;
+        writeln!(
+            f,
+            "The backup is of cluster {} as it was at {}, {} h {} min ago. Every change after that is lost.",
+            header.cluster,
+            moment(header.made_ms),
+            minutes / 60,
+            minutes % 60
+        )?;
+        for stamp in self.stamps.iter().filter(|stamp| **stamp != header.stamp) {
+            writeln!(f, "There are also pieces of a backup of {}: --stamp {}", moment(stamp.ms()), stamp.0)?;
+        }
+        let holds_chunks =
+            |node: &&Node| node.roles.chunkserver && matches!(node.state, NodeState::Live | NodeState::Draining);
+        let is_unseen = |node: &&Node| !self.searched.iter().any(|(searched, _)| *searched == node.id);
+        for node in nodes.values().filter(holds_chunks).filter(is_unseen) {
+            let newer =
+                if self.searched.is_empty() { "" } else { " It was not searched, and may hold a newer backup." };
+            writeln!(
+                f,
+                "Node {} ({}) holds chunks of its files, and has to come back.{newer}",
+                node.name, node.address
+            )?;
+        }
+        for (_, called) in self.searched.iter().filter(|(node, _)| !nodes.contains_key(node)) {
+            writeln!(f, "{called} joined after the backup, and is taken in with its chunks when it starts.")?;
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use cairn_common::ids::{BootCount, ClusterId, Generation};
+    use cairn_common::membership::Roles;
+
+    #[test]
+    fn a_plan_names_the_time_and_what_is_missing() {
+        let node = |id| Node {
+            id: NodeId(id),
+            name: format!("n{id}"),
+            zone: String::new(),
+            weight: 1,
+            address: format!("http://n{id}"),
+            roles: Roles { chunkserver: true, ..Roles::default() },
+            state: NodeState::Live,
+            boot: BootCount(1),
+            volumes: Default::default(),
+        };
+        let (cluster, generation, made_ms) = (ClusterId([1; 16]), Generation(1), 1_795_391_999_000);
+        let nodes = [1, 2].map(|id| (NodeId(id), node(id))).into();
+        let rings = Vec::new();
+        let membership =
+            Membership { cluster, generation, revision: 1, nodes, rings, replicas: 1, replicas_rise: false, voters: 1 };
+        let plan = Plan {
+            header: &BackupHeader::new(cluster, (generation, generation), Stamp(9), made_ms, [0; 32]),
+            membership: &membership,
+            now_ms: made_ms + 65 * 60_000,
+            searched: &[(NodeId(1), "/disk".to_owned()), (NodeId(3), "http://n3".to_owned())],
+            stamps: &[Stamp(9), Stamp(5)],
+        };
+        let text = plan.to_string();
+        for part in ["2026-11-22T23:59:59Z, 1 h 5 min ago", "--stamp 5\n", "Node n2 (", "http://n3 joined after"] {
+            assert!(text.contains(part), "{part} is not in {text}");
+        }
+        assert_eq!(text.lines().count(), 4, "{text}");
+    }
+}
