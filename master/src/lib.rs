@@ -19,5 +19,5 @@ mod server;
 #[cfg(feature = "rocks")]
 pub use server::{
     Bootstrap, MasterConfig, MasterFrames, MasterSeams, MasterServer, RestoreError, Restored, RestoredMaster,
-    RoomPolicy, StartError, check_key_pair, has_state, membership_of, restore,
+    RoomPolicy, StartError, check_key_pair, forget_member, has_state, membership_of, note_member, restore, was_member,
 };

@@ -7,6 +7,7 @@
 use super::first::First;
 use super::identity::{DataFolder, Identity};
 use super::join;
+use super::lost_state;
 use super::server::Shared;
 use super::settings::RoleSettings;
 use anyhow::{Context as _, bail};
@@ -27,6 +28,9 @@ pub(super) async fn identity(shared: &Shared, data: &DataFolder) -> anyhow::Resu
         return Ok(identity);
     }
     let settings = &shared.settings;
+    if let Some(identity) = lost_state::recover_identity(settings, data)? {
+        return Ok(identity);
+    }
     let identity = match &settings.join {
         Some(join) => {
             let joined = join::join(shared, join).await?;
@@ -67,12 +71,14 @@ pub(super) fn check_first_start(settings: &RoleSettings, data: &DataFolder) -> a
         return Ok(());
     }
     let shown = settings.data.display();
-    for disk in &settings.disks {
+    let is_known = lost_state::identity_from_disks(settings, data).is_some();
+    for disk in settings.disks.iter().filter(|_| !is_known) {
         let owner = owner_of(&RealDisk, disk);
         if let Some(cluster) = owner.with_context(|| format!("cannot see whether {} is a new disk", disk.display()))? {
             bail!(
                 "the disk {} belongs to {cluster}, and the data directory {shown}, which should say which node of it this is, does not. If \
-                 {shown} is on a disk that is not mounted, mount it and start again. {}. For a new cluster, name other disks",
+                 {shown} is on a disk that is not mounted, mount it and start again. If it is lost and other masters run, put a copy of cluster.key into it, and \
+                 give --join URL of one of them. {}. For a new cluster, name other disks",
                 disk.display(),
                 NodeRemedy::RestoreMasters { data: &settings.data }
             );
@@ -107,6 +113,17 @@ pub(super) fn joined(data: &DataFolder) -> anyhow::Result<Option<Membership>> {
     }
     let help = || format!("{} cannot be read; copy that of another node that has joined in its place", path.display());
     Ok(Some(wire::decode(&RealDisk.read(&path).with_context(help)?).with_context(help)?))
+}
+
+/// The masters that were given, and the others that were there when this node joined.
+pub(super) fn other_masters(
+    settings: &RoleSettings,
+    data: &DataFolder,
+    identity: &Identity,
+) -> anyhow::Result<Vec<String>> {
+    let joined = joined(data)?.into_iter().flat_map(|joined| joined.nodes.into_values());
+    let others = joined.filter(|node| node.roles.master && node.id != identity.node).map(|node| node.address);
+    Ok(settings.join.iter().flatten().cloned().chain(others).collect())
 }
 
 /// Keeps the membership that this node joins. Durable on return.

@@ -17,6 +17,7 @@ mod join;
 mod late_routes;
 mod local_master;
 mod logging;
+mod lost_state;
 mod modes;
 mod node_keys;
 mod node_metrics;

@@ -13,6 +13,7 @@ use super::identity::{DataFolder, Identity};
 use super::join;
 use super::late_routes::LateRoutes;
 use super::local_master::{LocalMaster, LocalMasterFrames};
+use super::lost_state;
 use super::modes;
 use super::node_keys::NodeKeysFollower;
 use super::node_metrics::NodeMetrics;
@@ -40,7 +41,7 @@ use cairn_common::wire::master::{Call as _, Caller, Master, MasterError, MasterM
 use cairn_gateway::{Gateway, GatewayOptions};
 use cairn_master::{MasterConfig, MasterSeams, MasterServer};
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
@@ -178,19 +179,34 @@ async fn run(
     if shared.settings.roles.chunkserver {
         node_port.set_backups(backup_sources::handler(identity, &shared.settings.disks));
     }
-    let own = start_master(shared, data, identity).await?;
+    let is_lost = lost_state::is_lost(&shared.settings, data, identity)?;
+    let mut own = if is_lost { None } else { start_master(shared, data, identity).await? };
     let remote = remote_masters(shared, data, identity, own.as_deref())?;
-    if let Some(own) = &own {
+    let serving_master = Arc::new(OnceLock::new());
+    let serve_master = |own: &Arc<MasterServer>| {
         let frames = Arc::new(LocalMasterFrames::new(Arc::clone(own), Arc::clone(&remote), identity.node));
         node_port.set_master(RoleHandler { handler: Arc::clone(&frames) as Arc<_>, verifier: frames });
-    }
+        let _ = serving_master.set(Arc::clone(own));
+    };
+    own.iter().for_each(serve_master);
     let chunk_routes = LateRoutes::default();
     let master_url = shared.node_url.clone().filter(|_| own.is_some());
     let figures = NodeMetrics::new(metrics, Arc::clone(&shared.clock), master_url);
     if let Some(listener) = ports.node {
-        let router = node_router(shared, &node_port, &chunk_routes, own.clone());
+        let router = node_router(shared, &node_port, &chunk_routes, Arc::clone(&serving_master));
         let router = router.merge(figures.router());
         serving.spawn(listener.serve(router, shared.shutdown.clone(), GRACE));
+    }
+    if is_lost {
+        let may_begin = tokio::select! {
+            biased;
+            () = shared.shutdown.begun() => false,
+            may_begin = lost_state::may_begin_anew(shared, data, identity, &*remote) => may_begin?,
+        };
+        if may_begin {
+            own = start_master(shared, data, identity).await?;
+            own.iter().for_each(serve_master);
+        }
     }
     if let Some(own) = &own {
         cluster::make_if_new(shared, data, own).await?;
@@ -213,6 +229,10 @@ async fn run(
         never = late_reports => match never {},
     };
     if let Some(chunkserver) = &chunkserver {
+        if data.identity(&RealDisk)?.is_none() {
+            // It was taken from the disks, and the masters have accepted it.
+            data.store_identity(&RealDisk, identity)?;
+        }
         chunkserver.set_keys(&identity.key, identity.next_key.as_ref());
         chunk_routes.set(chunkserver.router());
         node_port.set_chunkserver(RoleHandler { handler: chunkserver.frames(), verifier: chunkserver.verifier() });
@@ -370,11 +390,7 @@ fn remote_masters(
     own: Option<&MasterServer>,
 ) -> anyhow::Result<Arc<RemoteMaster>> {
     let mut addresses = own.map(MasterServer::other_masters).unwrap_or_default();
-    addresses.extend(shared.settings.join.iter().flatten().cloned());
-    if let Some(joined) = cluster::joined(data)? {
-        let others = joined.nodes.into_values().filter(|node| node.roles.master && node.id != identity.node);
-        addresses.extend(others.map(|node| node.address));
-    }
+    addresses.extend(cluster::other_masters(&shared.settings, data, identity)?);
     let credential = PeerCredential { identity: Caller::Node(identity.node), secret: identity.key.handshake() };
     let masters = RemoteMaster::new(
         addresses,
@@ -425,7 +441,12 @@ async fn start_with_masters(
 async fn wait_for_group(shared: &Shared, own: &MasterServer, node: NodeId, master: &dyn Master) -> bool {
     let until = shared.clock.monotonic() + SETTLE_PATIENCE;
     while shared.clock.monotonic() < until {
-        if let Ok(group) = call::Masters.send(master, &Caller::Node(node)).await
+        let group = call::Masters.send(master, &Caller::Node(node)).await;
+        if matches!(group, Err(MasterError::Denied)) {
+            // It is not one of the masters.
+            return true;
+        }
+        if let Ok(group) = group
             && group.settled
         {
             let waits = |member: &MasterMember| member.node == node && member.role == MasterRole::Waiting;
@@ -504,7 +525,7 @@ fn node_router(
     shared: &Shared,
     node_port: &Arc<NodePort>,
     chunk_routes: &LateRoutes,
-    own: Option<Arc<MasterServer>>,
+    own: Arc<OnceLock<Arc<MasterServer>>>,
 ) -> axum::Router {
     let service = FrameService {
         handler: Arc::clone(node_port) as Arc<_>,
@@ -514,6 +535,6 @@ fn node_router(
     };
     let chunks = chunk_routes.router(&shared.health, Duration::ZERO);
     // Only callers that can reach this port learn which masters are missing.
-    let health = detailed_health_routes(shared.health.clone(), move || own.as_ref()?.missing_majority());
+    let health = detailed_health_routes(shared.health.clone(), move || own.get()?.missing_majority());
     frames_route(service).merge(health).merge(chunks)
 }

@@ -70,7 +70,7 @@ pub use api::{MasterFrames, check_key_pair};
 pub use monitor::RoomPolicy;
 pub(crate) use peer_connections::PeerConnections;
 pub use restore::{RestoreError, Restored, RestoredMaster, membership_of, restore};
-pub use stores::has_state;
+pub use stores::{forget_member, has_state, note_member, was_member};
 
 /// Memory for blocks, indexes and filters of the state.
 const CACHE_BYTES: usize = 24 << 20;

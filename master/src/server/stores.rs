@@ -151,7 +151,19 @@ fn witness(folder: &Path) -> PathBuf {
     folder.with_extension("member")
 }
 
-fn note_member(disk: &dyn Disk, folder: &Path) -> io::Result<()> {
+/// Whether the node of a master's directory is a member of its group, or was one.
+pub fn was_member(disk: &dyn Disk, folder: &Path) -> io::Result<bool> {
+    disk.exists(&witness(folder))
+}
+
+/// Lets a master whose state is lost begin with none. Only for a group that it was never in: that of a later generation.
+pub fn forget_member(disk: &dyn Disk, folder: &Path) -> io::Result<()> {
+    disk.remove(&witness(folder))?;
+    disk.sync_dir(folder.parent().unwrap_or(folder))
+}
+
+/// Records that the node of a master's directory is, or may have been, a member of its group. Durable on return.
+pub fn note_member(disk: &dyn Disk, folder: &Path) -> io::Result<()> {
     let witness = witness(folder);
     if disk.exists(&witness)? {
         return Ok(());

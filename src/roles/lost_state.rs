@@ -1,0 +1,93 @@
+//! A node with disks that has lost its master's state, or its whole data directory.
+//!
+//! Its disks may hold the only backup and the only replicas, so it must not simply refuse to start. It answers a restore, and waits for other
+//! masters. It never votes in the group that it was in, as it would break what it promised there; in that of a restored cluster it
+//! has promised nothing, and becomes a standby.
+
+use super::admission;
+use super::cluster;
+use super::identity::{DataFolder, Identity};
+use super::server::Shared;
+use super::settings::RoleSettings;
+use cairn_chunkserver::store::volume::identity_of;
+use cairn_common::error::ErrorKind;
+use cairn_common::ids::Generation;
+use cairn_common::remedy::NodeRemedy;
+use cairn_common::seam::RealDisk;
+use cairn_common::wire::master::{Call as _, Caller, Master, MasterError, call};
+use cairn_master::{forget_member, has_state, note_member, was_member};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Pause before the masters are asked again.
+const RETRY: Duration = Duration::from_millis(500);
+
+/// The identity of a node without `node.json` that was given `--join`, from its disks and a `cluster.key` in its data directory.
+pub(super) fn identity_from_disks(settings: &RoleSettings, data: &DataFolder) -> Option<Identity> {
+    let key = cluster::read_key(data).ok().filter(|_| settings.join.is_some())?;
+    let disk = settings.disks.iter().find_map(|disk| identity_of(Arc::new(RealDisk), disk).ok().flatten())?;
+    Some(Identity::derive(&key, disk.cluster, disk.generation, disk.node))
+}
+
+/// The same, to start with. It is not stored: the key may be the wrong one.
+pub(super) fn recover_identity(settings: &RoleSettings, data: &DataFolder) -> anyhow::Result<Option<Identity>> {
+    let Some(identity) = identity_from_disks(settings, data) else { return Ok(None) };
+    note_member(&RealDisk, &data.file("master"))?;
+    tracing::warn!(node = %identity.node, "this node has its identity from its disks and cluster.key");
+    if !settings.roles.master {
+        tracing::warn!("only masters need cluster.key: remove it from this data directory when the node is ready");
+    }
+    Ok(Some(identity))
+}
+
+/// Whether this node starts without its master, for now.
+pub(super) fn is_lost(settings: &RoleSettings, data: &DataFolder, identity: &Identity) -> anyhow::Result<bool> {
+    let folder = data.file("master");
+    let is_combined = settings.roles.master && settings.roles.chunkserver;
+    if !is_combined || has_state(&RealDisk, &folder)? || !was_member(&RealDisk, &folder)? {
+        return Ok(false);
+    }
+    Ok(!cluster::other_masters(settings, data, identity)?.is_empty())
+}
+
+/// Waits for other masters, and answers whether this node may be one again.
+pub(super) async fn may_begin_anew(
+    shared: &Shared,
+    data: &DataFolder,
+    identity: &Identity,
+    masters: &dyn Master,
+) -> anyhow::Result<bool> {
+    let folder = data.file("master");
+    tracing::error!(
+        "the state of this node's master is gone from {}. If that is on a disk that is not mounted, mount it and start again. Meanwhile \
+         this node waits for other masters. {}",
+        folder.display(),
+        NodeRemedy::RestoreMasters { data: &shared.settings.data }
+    );
+    let mut is_offered = false;
+    let membership = loop {
+        match (call::Membership { revision: 0 }).send(masters, &Caller::Node(identity.node)).await {
+            Ok(Some(membership)) => break membership,
+            Err(MasterError::Denied) if !is_offered => {
+                is_offered = true;
+                admission::take_in(shared, data, identity, masters).await;
+            }
+            Err(error) if matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::Unknown) => {
+                tracing::info!(%error, "waiting for the masters");
+                shared.clock.sleep(RETRY).await;
+            }
+            // The chunkserver's start says what it means.
+            Ok(None) | Err(_) => return Ok(false),
+        }
+    };
+    let joined = cluster::joined(data)?.map_or(Generation(1), |joined| joined.generation);
+    if membership.generation <= joined || membership.nodes.get(&identity.node).is_none_or(|node| node.roles.master) {
+        tracing::error!("this node serves without its master. {}", NodeRemedy::ReplaceMaster);
+        return Ok(false);
+    }
+    // In this order: with neither, this node would begin a cluster of its own.
+    cluster::write_joined(data, &membership)?;
+    forget_member(&RealDisk, &folder)?;
+    tracing::warn!("the masters were restored; this node votes again after `cairn admin master add`");
+    Ok(true)
+}
