@@ -18,6 +18,7 @@ mod server;
 
 #[cfg(feature = "rocks")]
 pub use server::{
-    Bootstrap, MasterConfig, MasterFrames, MasterSeams, MasterServer, RestoreError, Restored, RestoredMaster,
-    RoomPolicy, StartError, check_key_pair, forget_member, has_state, membership_of, note_member, restore, was_member,
+    BackupStatus, Bootstrap, MasterConfig, MasterFrames, MasterSeams, MasterServer, RestoreError, Restored,
+    RestoredMaster, RoomPolicy, StartError, check_key_pair, forget_member, has_state, membership_of, note_member,
+    restore, was_member,
 };

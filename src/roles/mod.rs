@@ -7,6 +7,7 @@
 mod admission;
 mod announce;
 mod args;
+mod backup_file;
 mod backup_finder;
 mod backup_sources;
 mod backups;

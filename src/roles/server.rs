@@ -41,7 +41,7 @@ use cairn_common::wire::master::{Call as _, Caller, Master, MasterError, MasterM
 use cairn_gateway::{Gateway, GatewayOptions};
 use cairn_master::{MasterConfig, MasterSeams, MasterServer};
 use std::path::Path;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
@@ -244,8 +244,6 @@ async fn run(
             remote: Arc::clone(&remote),
             node: identity.node,
             transport: Arc::clone(&shared.transport),
-            // Known from the start: this master may lead only after the key was replaced.
-            last_key: Mutex::new(Some(*own.cluster_key().expose())),
             clock: Arc::clone(&shared.clock),
             random: Arc::clone(&shared.random),
             pause,

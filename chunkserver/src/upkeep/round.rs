@@ -9,6 +9,7 @@ use super::compare::{SlotDiff, SlotRange, combined, difference, differing, group
 use super::drop_unowned::PlacementVersion;
 use super::fetch::FetchOutcome;
 use crate::store::index::IndexError;
+use cairn_common::backup::pieces;
 use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::{Epoch, Slot, Stamp};
 use cairn_common::limits::{FETCHES_MAX, INVENTORY_PAGE_MAX, LOST_NAMED_MAX, PLACEMENT_MAX};
@@ -146,6 +147,8 @@ impl Context {
             match fetched {
                 FetchOutcome::Stored => {}
                 FetchOutcome::Deferred => round.missing.add(chunk.length),
+                // A restored state refers to backups that were removed since. The leader reads the newest back, and replaces it.
+                FetchOutcome::Lost if chunk.address.domain == pieces::domain() => {}
                 FetchOutcome::Lost => {
                     tracing::error!(address = %chunk.address, "a referenced chunk is good on no node");
                     if round.lost.len() < LOST_NAMED_MAX {

@@ -21,6 +21,8 @@ pub(super) struct ClusterFacts<'a> {
     pub(super) silent: &'a [NodeId],
     pub(super) masters: &'a MastersStatus,
     pub(super) alarms: usize,
+    /// When the newest automatic backup was made, and whether all is well with them; `None`: they are switched off.
+    pub(super) backup: Option<(Option<u64>, bool)>,
     pub(super) lost_chunks: usize,
     pub(super) misplaced_chunks: u64,
     pub(super) bucket_count: u64,
@@ -34,6 +36,10 @@ pub(super) fn render(facts: &ClusterFacts<'_>) -> String {
     metrics.set("cairn_cluster_lost_chunks", &[], facts.lost_chunks as f64);
     metrics.set("cairn_cluster_misplaced_chunks", &[], facts.misplaced_chunks as f64);
     metrics.set("cairn_cluster_buckets", &[], facts.bucket_count as f64);
+    if let Some((newest_ms, is_ok)) = facts.backup {
+        metrics.set("cairn_cluster_backup_ok", &[], f64::from(u8::from(is_ok)));
+        metrics.set("cairn_cluster_backup_timestamp_seconds", &[], (newest_ms.unwrap_or(0) / 1000) as f64);
+    }
     masters(&mut metrics, facts.masters);
     let holds_chunks =
         |node: &&Node| node.roles.chunkserver && matches!(node.state, NodeState::Live | NodeState::Draining);
@@ -193,6 +199,7 @@ mod tests {
             silent: &[NodeId(3)],
             masters: &masters,
             alarms: 2,
+            backup: Some((Some(7_000), false)),
             lost_chunks: 1,
             misplaced_chunks: 0,
             bucket_count: 61,
@@ -205,6 +212,8 @@ mod tests {
         let text = text();
         for line in [
             "cairn_cluster_alarms 2",
+            "cairn_cluster_backup_ok 0",
+            "cairn_cluster_backup_timestamp_seconds 7",
             "cairn_cluster_buckets 61",
             "cairn_cluster_leader{node=\"n1\"} 1",
             "cairn_cluster_voters 3",

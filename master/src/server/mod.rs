@@ -3,6 +3,7 @@
 //! in [`tasks`].
 
 mod api;
+mod backup_status;
 mod cluster_metrics;
 mod disk_reserve;
 mod fetches;
@@ -67,6 +68,7 @@ use stores::Stores;
 use webhooks::Webhooks;
 
 pub use api::{MasterFrames, check_key_pair};
+pub use backup_status::BackupStatus;
 pub use monitor::RoomPolicy;
 pub(crate) use peer_connections::PeerConnections;
 pub use restore::{RestoreError, Restored, RestoredMaster, membership_of, restore};
@@ -261,6 +263,8 @@ pub struct MasterServer {
     pub(crate) disk: Arc<ReservedDisk>,
     /// The alarm that this master's state differs from another's.
     divergence: ArcSwapOption<String>,
+    /// How the automatic backups are, while this master makes them.
+    pub(crate) backups: ArcSwapOption<BackupStatus>,
     background: BackgroundTasks,
 }
 
@@ -359,6 +363,7 @@ impl MasterServer {
             runs: ProcessFence::default(),
             disk,
             divergence: ArcSwapOption::empty(),
+            backups: ArcSwapOption::empty(),
             background: BackgroundTasks::default(),
         });
         server.background.spawn(tasks::run(Arc::downgrade(&server)));
@@ -486,6 +491,11 @@ impl MasterServer {
     /// The cluster's key, under which backups are sealed.
     pub fn cluster_key(&self) -> ClusterKey {
         ClusterKey::new(Secret::new(self.keyring.cluster_key()))
+    }
+
+    /// The time that this master trusts, in milliseconds since 1970.
+    pub fn now_ms(&self) -> u64 {
+        self.clock.wall_ms()
     }
 
     /// This member's Raft status.

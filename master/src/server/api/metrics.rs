@@ -59,6 +59,7 @@ impl MasterServer {
             silent: &silent,
             masters: &masters,
             alarms,
+            backup: self.backups.load().as_ref().map(|status| (status.newest_ms, self.backup_alarm().is_none())),
             lost_chunks,
             misplaced_chunks: totals.misplaced,
             bucket_count: totals.buckets,
