@@ -7,12 +7,14 @@
 //!
 //! Where it is more than a part of the node (the fuse, P7), the masters are first asked which of it was released because files were deleted.
 //! That is removed, however much it is. The rest waits for an operator if it alone is too much: references may have been lost.
+//! Pieces of backups do not count for that, since every backup that is cut off leaves some; but they wait with the rest.
 //!
 //! Nothing else deletes for want of a reference. No write waits for it: a write that comes in between touches the chunk first
 //! and keeps it, or comes after and writes it again.
 
 use super::Context;
 use crate::store::volume::{RemoveOutcome, ReplicaTimes};
+use cairn_common::backup::pieces;
 use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::Stamp;
 use cairn_common::limits::{COLLECT_FUSE_PERCENT, COLLECTED_MAX, PLACEMENT_MAX};
@@ -73,7 +75,8 @@ impl Context {
         let (released, unexplained) = self.explained(chunks).await?;
         self.collect_all(&released).await?;
         let mut left = ChunkTotals::default();
-        unexplained.iter().for_each(|(_, length)| left.add(*length));
+        let of_files = unexplained.iter().filter(|(address, _)| address.domain != pieces::domain());
+        of_files.for_each(|(_, length)| left.add(*length));
         if within_collect_limit(left, live) {
             // With more to come it is not known yet whether all of that together is too much.
             if is_all {

@@ -129,3 +129,19 @@ async fn a_node_that_was_away_brings_nothing_back_that_was_collected() {
     }
     assert!(!world.has(1, &collected).await && !world.has(2, &collected).await);
 }
+
+#[tokio::test]
+async fn pieces_of_an_unfinished_backup_wait_for_nobody_unless_other_chunks_do() {
+    use cairn_common::backup::pieces;
+    use cairn_common::chunk::VerifiedChunk;
+    let world = World::new(1, &[1]).await;
+    world.furnish(1).await;
+    let piece = |byte| VerifiedChunk::hash(pieces::domain(), vec![byte; 900_000].into(), |_| ());
+    world.put(1, &piece(1), 1).await;
+    world.round(1).await;
+    assert!(!world.has(1, &piece(1)).await && world.upkeep(1).fused == Stamp::ZERO);
+    world.put(1, &piece(2), 1).await;
+    world.put(1, &chunk(100, 900_000), 1).await;
+    world.round(1).await;
+    assert!(world.has(1, &piece(2)).await && world.upkeep(1).fused > Stamp::ZERO, "the state may be an old one");
+}
