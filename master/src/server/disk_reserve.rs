@@ -9,6 +9,7 @@
 use crate::server::{MasterServer, periodic};
 use cairn_common::bucket::BucketChange;
 use cairn_common::ids::NodeId;
+use cairn_common::seam::DiskErrorKind;
 use cairn_common::seam::{Disk, OpenMode};
 use cairn_common::wire::command::{BatchItem, Command};
 use cairn_common::wire::master::MasterError;
@@ -94,8 +95,11 @@ impl ReservedDisk {
             let mut room = self.lock();
             let had = *room;
             *room = had.now(free);
-            if *room == SpaceLevel::Enough && had < SpaceLevel::Enough && !self.make_reserve()? {
+            if *room == SpaceLevel::Enough && had < SpaceLevel::Enough {
                 *room = had;
+                if self.make_reserve()? {
+                    *room = SpaceLevel::Enough;
+                }
             }
             (had, *room)
         };
@@ -115,11 +119,10 @@ impl ReservedDisk {
     /// Whether there was space for it after all.
     fn make_reserve(&self) -> io::Result<bool> {
         let file = self.disk.open(&self.reserve(), OpenMode::CreateNew)?;
-        let is_made = file.allocate(RESERVE_BYTES).is_ok();
-        if !is_made {
-            self.disk.remove(&self.reserve())?;
-        }
-        Ok(is_made)
+        let Err(error) = file.allocate(RESERVE_BYTES) else { return Ok(true) };
+        self.disk.remove(&self.reserve())?;
+        // Any other error would be reported as a full disk.
+        if DiskErrorKind::of(&error) == DiskErrorKind::Full { Ok(false) } else { Err(error) }
     }
 
     fn reserve(&self) -> PathBuf {

@@ -133,6 +133,19 @@ pub trait DiskFile: Send + Sync {
     fn lock(&self) -> io::Result<()>;
 }
 
+/// [`DiskFile::allocate`] on a file system without `fallocate`, such as NFS 3 or many through FUSE. On failure the file is as it was.
+fn fill_with_zeros(file: &dyn DiskFile, bytes: u64) -> io::Result<()> {
+    const STEP_BYTES: usize = 1 << 20;
+    let (length, zeros) = (file.len()?, vec![0; STEP_BYTES]);
+    if length >= bytes {
+        return Ok(());
+    }
+    let write = |at: u64| file.write_all_at(&zeros[..(bytes - at).min(STEP_BYTES as u64) as usize], at);
+    // Some say only at the sync that there is no space.
+    let filled = (length..bytes).step_by(STEP_BYTES).try_for_each(write).and_then(|()| file.sync_data());
+    filled.or_else(|error| file.set_len(length).and(Err(error)))
+}
+
 /// [`DiskFile::read_from_disk`] through the page cache: right but for pages that are in use at this moment.
 fn read_after_dropping(file: &(impl DiskFile + ?Sized), length: usize, offset: u64) -> io::Result<Bytes> {
     file.drop_cache(offset, length as u64)?;
@@ -340,7 +353,10 @@ impl DiskFile for RealFile {
     }
 
     fn allocate(&self, bytes: u64) -> io::Result<()> {
-        Ok(rustix::fs::fallocate(&self.file, rustix::fs::FallocateFlags::empty(), 0, bytes)?)
+        match rustix::fs::fallocate(&self.file, rustix::fs::FallocateFlags::empty(), 0, bytes) {
+            Err(rustix::io::Errno::OPNOTSUPP | rustix::io::Errno::NOSYS) => fill_with_zeros(self, bytes),
+            allocated => Ok(allocated?),
+        }
     }
 
     fn set_len(&self, bytes: u64) -> io::Result<()> {

@@ -111,3 +111,16 @@ fn a_refused_permission_names_the_path_and_other_errors_stay_what_they_are() {
     assert!(told(Errno::ACCESS).to_string().starts_with("/data/raft: permission denied to user "));
     assert_eq!(DiskErrorKind::of(&told(Errno::IO)), DiskErrorKind::Broken);
 }
+
+#[test]
+fn without_fallocate_space_is_reserved_by_zeros_behind_what_is_there() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("file");
+    let file = RealDisk.open(&path, OpenMode::CreateNew).unwrap();
+    file.write_all_at(b"kept", 0).unwrap();
+    for bytes in [3_000_000, 10] {
+        super::fill_with_zeros(&*file, bytes).unwrap();
+        let found = RealDisk.read(&path).unwrap();
+        assert!(found.len() == 3_000_000 && found.starts_with(b"kept") && found[4..].iter().all(|byte| *byte == 0));
+    }
+}
