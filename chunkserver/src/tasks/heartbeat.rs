@@ -19,6 +19,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+/// A node that no master has heard for so long may have missed writes.
+const AWAY: Duration = Duration::from_millis(3 * HEARTBEAT_MS);
+
 /// The task's parts.
 pub(crate) struct Heartbeats {
     pub(crate) node: NodeId,
@@ -42,7 +45,7 @@ impl Heartbeats {
         let mut retired: Vec<VolumeId> = Vec::new();
         let mut out: Vec<VolumeId> = Vec::new();
         let failed = self.signals.failed();
-        let mut state = StatePosition::default();
+        let (mut state, mut heard_at) = (StatePosition::default(), self.clock.monotonic());
         loop {
             for volume in self.service.store().volumes() {
                 let health = volume.health();
@@ -65,7 +68,7 @@ impl Heartbeats {
                     retired.push(volume);
                 }
             }
-            if self.beat(&mut state).await {
+            if self.beat(&mut state, &mut heard_at).await {
                 self.service.fence();
                 self.signals.fence();
                 return;
@@ -74,6 +77,7 @@ impl Heartbeats {
                 biased;
                 () = self.signals.stopped() => return,
                 () = failed.notified() => {}
+                () = self.progress.completed() => {}
                 () = self.clock.sleep(Duration::from_millis(HEARTBEAT_MS)) => {}
             }
         }
@@ -116,8 +120,9 @@ impl Heartbeats {
         }
     }
 
-    /// Returns whether this run has ended. `state`: the masters' last reported state position, sent back to them.
-    async fn beat(&self, state: &mut StatePosition) -> bool {
+    /// Returns whether this run has ended. `state`: the masters' last reported state position, sent back to them. `heard_at`: when they last
+    /// answered, on the monotonic clock.
+    async fn beat(&self, state: &mut StatePosition, heard_at: &mut Duration) -> bool {
         let store = self.service.store();
         // A disk that hangs must not make the node look dead: then the masters get the last known values.
         tokio::select! {
@@ -127,10 +132,18 @@ impl Heartbeats {
         }
         let mut volumes = store.reports();
         volumes.extend(self.faults.iter().filter_map(report_of));
+        let was_away = |heard_at: Duration| self.clock.monotonic().saturating_sub(heard_at) > AWAY;
+        if was_away(*heard_at) {
+            self.progress.doubt();
+        }
         let (boot, upkeep) = (self.boot, self.progress.now());
         let request = MasterRequest::Heartbeat(Heartbeat { boot, volumes, upkeep, state: *state });
         match self.ask(request).await {
             Ok(MasterReply::HeartbeatAck { revision, orders, state: position }) => {
+                if was_away(std::mem::replace(heard_at, self.clock.monotonic())) {
+                    self.progress.doubt();
+                    self.view.kick();
+                }
                 *state = position;
                 self.view.set_orders(orders);
                 if revision > self.view.revision() {

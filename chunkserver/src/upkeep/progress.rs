@@ -2,11 +2,18 @@
 
 use cairn_common::ids::{Epoch, Stamp};
 use cairn_common::wire::repair::{ChunkTotals, UpkeepReport};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use tokio::sync::Notify;
 
 /// Shared by the parts of upkeep and the heartbeat.
 #[derive(Debug, Default)]
-pub(crate) struct UpkeepProgress(Mutex<UpkeepReport>);
+pub(crate) struct UpkeepProgress {
+    report: Mutex<UpkeepReport>,
+    /// How often it came into doubt that this node has all its chunks. Changed under the lock of the report.
+    doubts: AtomicU64,
+    completed: Notify,
+}
 
 impl UpkeepProgress {
     /// As it is now.
@@ -20,7 +27,36 @@ impl UpkeepProgress {
 
     /// A volume is gone, and what it held with it: nothing is complete until a round has shown it again.
     pub(crate) fn volume_lost(&self) {
-        self.change(|upkeep| (upkeep.complete, upkeep.emptied) = (Epoch(0), Epoch(0)));
+        self.doubt();
+        self.change(|upkeep| upkeep.emptied = Epoch(0));
+    }
+
+    /// Chunks may be missing: only a round that begins from now on can show that none is.
+    pub(crate) fn doubt(&self) {
+        self.change(|upkeep| {
+            self.doubts.fetch_add(1, Ordering::Relaxed);
+            upkeep.complete = Epoch(0);
+        });
+    }
+
+    /// For [`UpkeepProgress::set_complete`], before a round.
+    pub(super) fn doubts(&self) -> u64 {
+        self.doubts.load(Ordering::Relaxed)
+    }
+
+    /// A round has ended, and found all chunks of this ring here; zero: not all. `doubts`: as they were before it.
+    pub(super) fn set_complete(&self, epoch: Epoch, doubts: u64) {
+        self.change(|upkeep| {
+            let epoch = if doubts == self.doubts() { epoch } else { Epoch(0) };
+            if std::mem::replace(&mut upkeep.complete, epoch) == Epoch(0) && epoch > Epoch(0) {
+                self.completed.notify_one();
+            }
+        });
+    }
+
+    /// Waits until a round has ended a doubt, which the masters should hear at once. Cancel-safe.
+    pub(crate) async fn completed(&self) {
+        self.completed.notified().await;
     }
 
     /// When a pass of collection was stopped; zero: none is.
@@ -55,6 +91,22 @@ impl UpkeepProgress {
     }
 
     fn lock(&self) -> MutexGuard<'_, UpkeepReport> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.report.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_round_that_began_before_a_doubt_does_not_end_it() {
+        let progress = UpkeepProgress::default();
+        let before = progress.doubts();
+        progress.volume_lost();
+        progress.set_complete(Epoch(3), before);
+        assert_eq!(progress.now().complete, Epoch(0));
+        progress.set_complete(Epoch(3), progress.doubts());
+        assert_eq!(progress.now().complete, Epoch(3));
     }
 }

@@ -65,6 +65,7 @@ impl Context {
         let (Some(ring), Some(membership)) = (self.view.ring(), self.view.membership()) else {
             return Err(RoundError::Epoch);
         };
+        let doubts = self.progress.doubts();
         let Placement { stamp: began, horizon, .. } = self.peers.placement(Vec::new()).await?;
         let mut round = Round { epoch: ring.epoch(), began, horizon, ..Round::default() };
         for group in groups(&ring, membership.replicas, &self.view.orders().down) {
@@ -75,13 +76,13 @@ impl Context {
             return Err(RoundError::Epoch);
         }
         let round_ms = self.clock.wall_ms();
+        let at_epoch_if = |so: bool| if so { round.epoch } else { Epoch(0) };
         self.progress.change(|upkeep| {
             upkeep.round_ms = round_ms;
             upkeep.lost = round.lost.clone();
-            let at_epoch_if = |so: bool| if so { round.epoch } else { Epoch(0) };
-            upkeep.complete = at_epoch_if(round.missing.chunks == 0);
             upkeep.emptied = at_epoch_if(round.foreign.chunks == 0);
         });
+        self.progress.set_complete(at_epoch_if(round.missing.chunks == 0), doubts);
         round.more_to_collect = self.collect(std::mem::take(&mut round.candidates), round.began).await?;
         Ok(round)
     }

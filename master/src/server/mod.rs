@@ -7,6 +7,7 @@ mod backup_status;
 mod cluster_metrics;
 mod disk_reserve;
 mod fetches;
+mod group_alarms;
 mod levels;
 mod lifecycle;
 mod machine;

@@ -152,6 +152,7 @@ pub(crate) async fn run(server: Weak<MasterServer>) {
         if server.voters() > 0 {
             let clocks: Vec<u64> = answered.values().map(|(_, wall_ms)| *wall_ms).collect();
             server.time.compare(&clocks, quorum);
+            server.time.note_others(answered.iter().map(|(node, (_, wall_ms))| (*node, *wall_ms)));
         }
         let checkpoints = answered.into_iter().map(|(node, (checkpoints, _))| (node, checkpoints)).collect();
         match defeat.as_ref().filter(|_| server.checkpoints.is_outvoted()) {

@@ -141,6 +141,14 @@ fn removed_node_counts(status: &Status) -> bool {
     earlier.iter().flat_map(|ring| &ring.members).any(|member| is_removed(member.node))
 }
 
+/// A node of the ring that has not compared what it holds since it started, was away, lost a disk, or got a new ring.
+fn unchecked(status: &Status) -> Option<String> {
+    let ring = status.membership.ring()?;
+    let is_complete = |node| status.heartbeats.get(node).is_some_and(|(_, heard)| heard.upkeep.complete >= ring.epoch);
+    let node = ring.members.iter().map(|member| &member.node).find(|node| !is_complete(*node))?;
+    Some(node_name(&status.membership, *node))
+}
+
 /// The worst that is known, in a line; what to do about it stands in the alarms.
 fn health(status: &Status) -> String {
     let upkeep = || status.heartbeats.values().map(|(_, heartbeat)| &heartbeat.upkeep);
@@ -158,6 +166,8 @@ fn health(status: &Status) -> String {
         "healing: the nodes look for replicas that a removed node had".to_owned()
     } else if !status.alarms.is_empty() || silent_nodes(status).next().is_some() {
         "needs attention".to_owned()
+    } else if let Some(name) = unchecked(status) {
+        format!("checking: {name} has yet to confirm that it has all its replicas")
     } else {
         "good".to_owned()
     }

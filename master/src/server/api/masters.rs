@@ -59,7 +59,13 @@ impl MasterServer {
         let divergence = self.divergence().map(|found| found.as_ref().clone());
         let own = [divergence, self.time.alarm(), self.room_alarm(), self.backup_alarm()];
         let others = self.webhook_alarms().into_iter().chain(self.website_alarms().await).chain(self.release_alarms());
-        self.watch.alarms().into_iter().chain(own.into_iter().flatten()).chain(others).collect()
+        self.watch
+            .alarms()
+            .into_iter()
+            .chain(own.into_iter().flatten())
+            .chain(self.group_alarms())
+            .chain(others)
+            .collect()
     }
 
     /// Websites whose hosts show another tenant's, because it is not configured which part of a host names a bucket.

@@ -4,6 +4,7 @@
 //! masters do not trust their own wall clocks: they ask each other, and use what most of them agree on. Between two comparisons
 //! time runs by the monotonic clock, which does not jump. See docs/decisions/0014-masters-that-cannot-be-lost.md.
 
+use cairn_common::ids::NodeId;
 use cairn_common::limits::CLOCKS_APART_MAX_MS;
 use cairn_common::seam::{Clock, seeded_bug};
 use futures::future::BoxFuture;
@@ -15,6 +16,8 @@ use std::time::Duration;
 pub(crate) struct TrustedClock {
     machine: Arc<dyn Clock>,
     state: Mutex<Anchored>,
+    /// The other masters whose clocks were off at the last comparison.
+    wrong_clocks: Mutex<Vec<NodeId>>,
 }
 
 #[derive(Clone, Debug)]
@@ -58,7 +61,7 @@ impl TrustedClock {
         let own_ms = machine.wall_ms();
         let wall_ms = last_ms.map_or(own_ms, |last_ms| last_ms.min(own_ms));
         let anchored = Anchored { wall_ms, at: machine.monotonic(), agreed: last_ms.is_none(), alarm: None };
-        TrustedClock { machine, state: Mutex::new(anchored) }
+        TrustedClock { machine, state: Mutex::new(anchored), wrong_clocks: Mutex::default() }
     }
 
     /// The machine's own time.
@@ -102,6 +105,18 @@ impl TrustedClock {
             tracing::warn!(alarm, "alarm");
         }
         *state = Anchored { wall_ms, at: self.machine.monotonic(), agreed: true, alarm };
+    }
+
+    /// Notes which of the clocks that were just compared are off.
+    pub(crate) fn note_others(&self, clocks: impl Iterator<Item = (NodeId, u64)>) {
+        let now_ms = self.wall_ms();
+        let wrong = clocks.filter(|(_, wall_ms)| self.is_agreed() && wall_ms.abs_diff(now_ms) > CLOCKS_APART_MAX_MS);
+        *self.wrong_clocks.lock().unwrap_or_else(PoisonError::into_inner) = wrong.map(|(node, _)| node).collect();
+    }
+
+    /// The other masters whose clocks are off.
+    pub(crate) fn wrong_clocks(&self) -> Vec<NodeId> {
+        self.wrong_clocks.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     fn lock(&self) -> std::sync::MutexGuard<'_, Anchored> {

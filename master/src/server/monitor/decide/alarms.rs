@@ -16,7 +16,7 @@ pub(super) fn alarms(
     limits: SilenceLimits,
     alarms: &mut Vec<String>,
 ) {
-    alarms.extend(shared_zones(membership));
+    alarms.extend(shared_zones(membership).into_iter().chain(too_few_nodes(membership)));
     for node in membership.nodes.values().filter(|node| may_hold_chunks(node)) {
         let name = &node.name;
         if node.state == NodeState::Draining {
@@ -51,8 +51,11 @@ fn disk(node: &Node, report: &VolumeReport) -> Option<String> {
     let (label, name) = (&report.label, &node.name);
     let state = node.volumes.get(&report.volume)?.state;
     match &report.fault {
-        _ if !state.is_in_service() => None,
-        Some(fault) => Some(format!("disk {label} of {name} is out of service: {fault}")),
+        Some(fault) if state.is_in_service() => Some(format!("disk {label} of {name} is out of service: {fault}")),
+        Some(fault) => Some(format!(
+            "disk {label} of {name} is out of service for good: {fault}. Replace it, or take it off the node's list of disks"
+        )),
+        None if !state.is_in_service() => None,
         // Until its node knows, it may get more.
         None if state == VolumeState::Draining && !report.draining => {
             Some(format!("disk {label} of {name} begins draining"))
@@ -147,5 +150,13 @@ fn shared_zones(membership: &Membership) -> Option<String> {
             "some of the {copies} replicas share a zone, for the nodes are in {zones}: add a node in another one, or say where nodes \
              really are with `cairn admin node set NAME --zone ZONE`"
         )
+    })
+}
+
+/// Warns that no chunk can have all its replicas.
+fn too_few_nodes(membership: &Membership) -> Option<String> {
+    let (nodes, copies) = (membership.ring()?.members.len(), usize::from(membership.replicas));
+    (nodes < copies).then(|| {
+        format!("{copies} replicas are required, and the ring has only {nodes} of the nodes for them: add a node")
     })
 }

@@ -332,3 +332,18 @@ fn a_name_is_one_word_in_every_command_of_an_alarm() {
     let commands: Vec<&str> = alarms.split('`').skip(1).step_by(2).collect();
     assert!(commands.len() > 8 && commands.iter().all(|command| command.contains(" 'a$(b)'")), "{commands:?}");
 }
+
+#[test]
+fn a_dead_disk_is_an_alarm_for_as_long_as_its_node_has_it() {
+    let mut scene = Scene::new(&[0, 0, 0], 3, 1);
+    let disk = scene.membership.nodes.get_mut(&NodeId(2)).unwrap().volumes.get_mut(&VolumeId(7)).unwrap();
+    disk.state = VolumeState::Retired;
+    assert_eq!(scene.decide().alarms, [""; 0], "it was drained");
+    scene.heartbeats.get_mut(&NodeId(2)).unwrap().1.volumes[0].fault = Some("it burnt".to_owned());
+    assert!(scene.alarm().contains("disk disk-1 of node-2 is out of service for good: it burnt"), "{}", scene.alarm());
+}
+
+#[test]
+fn fewer_nodes_than_replicas_are_an_alarm() {
+    assert!(Scene::new(&[0, 0], 3, 1).alarm().contains("3 replicas are required, and the ring has only 2"));
+}

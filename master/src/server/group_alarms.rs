@@ -1,0 +1,112 @@
+//! The leader's alarms about the other masters and about the cluster's time. A cluster serves well while any of them holds, and stops at the
+//! next failure.
+
+use super::MasterServer;
+use crate::query;
+use cairn_common::limits::DOWN_AFTER_MS;
+use cairn_common::text::shell_word;
+use std::sync::PoisonError;
+use std::time::Duration;
+
+const DOWN_AFTER: Duration = Duration::from_millis(DOWN_AFTER_MS);
+/// A voter that lacks more entries of the log is far behind.
+const LAG_MAX: u64 = 10_000;
+/// The cluster's time may be ahead by this much without an alarm. A restore moves it ahead by less.
+const AHEAD_MAX_MS: u64 = 30 * 60_000;
+
+/// What the leader knows of another voter.
+#[derive(Clone, Copy, Debug, Default)]
+struct Voter {
+    /// Its master has shown no sign of life for long.
+    is_silent: bool,
+    /// Its node still sends heartbeats; if not, there is an alarm about the node.
+    runs: bool,
+    lag: u64,
+    is_full: bool,
+    has_wrong_clock: bool,
+}
+
+fn voter_alarm(name: &str, voter: Voter) -> Option<String> {
+    Some(match voter {
+        Voter { is_silent: true, runs: false, .. } => return None,
+        Voter { is_silent: true, .. } => format!(
+            "node {name} runs, and its master does not answer: its log says why. If its state is lost, take it out with `cairn admin master remove {}`",
+            shell_word(name)
+        ),
+        Voter { is_full: true, .. } => {
+            format!("the disk of master {name} is nearly full: it cannot take the lead until it has free space")
+        }
+        Voter { has_wrong_clock: true, .. } => {
+            format!("the clock of master {name} is off and is not gone by: set it right")
+        }
+        Voter { lag, .. } if lag > LAG_MAX => {
+            format!("master {name} is {lag} entries behind: do not stop another one until it has caught up")
+        }
+        Voter { .. } => return None,
+    })
+}
+
+/// Stamps never go back, so after a start with a wrong clock they stay ahead until the right time has reached them.
+fn time_alarm(newest_ms: u64, now_ms: u64) -> Option<String> {
+    let ahead_ms = newest_ms.saturating_sub(now_ms);
+    (ahead_ms > AHEAD_MAX_MS).then(|| {
+        format!(
+            "the cluster's time is ahead of the clock, and stands still for {} h {} min more: until then changes bear that time, and nothing \
+             expires. If the clock is wrong, set it right and restart the masters",
+            ahead_ms / 3_600_000,
+            ahead_ms / 60_000 % 60
+        )
+    })
+}
+
+impl MasterServer {
+    /// Alarms for operators, one line each.
+    pub(crate) fn group_alarms(&self) -> Vec<String> {
+        let Ok(members) = self.members() else { return Vec::new() };
+        let (group, now, wrong_clocks) = (self.group_members(), self.clock.monotonic(), self.time.wrong_clocks());
+        let leading_for = now.saturating_sub(self.leading_since(now));
+        let of_voters = self.other_voters().into_iter().filter_map(|node| {
+            let heard_at = self.heartbeats.lock().unwrap_or_else(PoisonError::into_inner).get(&node).map(|(at, _)| *at);
+            let matched = group.progress.iter().find(|member| member.node == node).map_or(0, |member| member.matched);
+            let silence = self.silence_of_master(node);
+            let is_heard = silence.is_some_and(|silence| silence < DOWN_AFTER / 2);
+            let voter = Voter {
+                is_silent: silence.unwrap_or(leading_for) >= DOWN_AFTER,
+                runs: heard_at.is_some_and(|at| now.saturating_sub(at) < DOWN_AFTER / 2),
+                // A new leader does not know yet how far the others are.
+                lag: if is_heard && leading_for >= DOWN_AFTER { group.last.saturating_sub(matched) } else { 0 },
+                is_full: is_heard && !self.has_room(node),
+                has_wrong_clock: wrong_clocks.contains(&node),
+            };
+            voter_alarm(&members.membership.nodes.get(&node)?.name, voter)
+        });
+        let paused = self.read(query::collection).is_ok_and(|collection| collection.paused).then(|| {
+            "collection is paused, so deleted files free no space. After a restore, see `cairn admin audit` first; then run `cairn admin collect resume`"
+                .to_owned()
+        });
+        of_voters.chain(time_alarm(self.status().stamp.ms(), self.now_ms())).chain(paused).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_voter_that_could_not_take_over_is_an_alarm() {
+        let fine = Voter { runs: true, lag: LAG_MAX, ..Voter::default() };
+        let alarm = |voter| voter_alarm("m", voter).unwrap_or_default();
+        assert_eq!(alarm(fine), "");
+        assert_eq!(alarm(Voter { is_silent: true, runs: false, ..fine }), "", "its node has one");
+        assert!(alarm(Voter { is_silent: true, ..fine }).contains("does not answer"));
+        assert!(alarm(Voter { lag: LAG_MAX + 1, ..fine }).contains("entries behind"));
+        assert!(alarm(Voter { is_full: true, ..fine }).contains("nearly full"));
+        assert!(alarm(Voter { has_wrong_clock: true, ..fine }).contains("clock"));
+    }
+
+    #[test]
+    fn a_time_that_is_far_ahead_is_an_alarm_which_says_for_how_long() {
+        assert_eq!(time_alarm(1_000 + AHEAD_MAX_MS, 1_000), None);
+        assert!(time_alarm(1_000 + 125 * 60_000, 1_000).unwrap().contains("for 2 h 5 min more"));
+    }
+}
