@@ -8,7 +8,7 @@ use cairn_common::name::WebhookName;
 use cairn_common::wire::Extensible;
 use cairn_common::wire::command::{CertificateName, Command, Grant};
 use cairn_common::wire::master::{
-    AuditCursor, AuditPage, ClusterKeyStatus, ClusterStatus, Credential, KeyCursor, KeyInfo, MastersStatus, Status,
+    AuditCursor, AuditPage, ClusterKeyStatus, ClusterStatus, ClusterTime, Credential, KeyCursor, KeyInfo, MastersStatus, Status,
     StatusDetails, UpgradeOrder, UpgradeStatus, WebhookInfo, call,
 };
 use std::time::Duration;
@@ -43,6 +43,14 @@ impl Client {
                 Ok(ClusterStatus { status: self.status().await?, details: StatusDetails::default() })
             }
             answer => Ok(answer?),
+        }
+    }
+
+    /// What time it is to the masters; `None`: they are of 0.2.0 or earlier, and do not say.
+    pub async fn cluster_time(&self) -> Result<Option<ClusterTime>, Error> {
+        match self.call(call::Time).await {
+            Err(error) if error.is_unknown_request() => Ok(None),
+            answer => Ok(Some(answer?)),
         }
     }
 

@@ -413,12 +413,12 @@ async fn start_with_masters(
     if let Some(own) = own {
         own.declare_roles(shared.settings.roles).await;
     }
-    let chunkserver = match start_chunkserver(shared, identity, master).await {
+    let chunkserver = match start_chunkserver(shared, identity, master, own).await {
         Err(error)
             if matches!(error.downcast_ref(), Some(StartError::Refused(MasterError::Denied)))
                 && admission::take_in(shared, data, identity, master.as_ref()).await =>
         {
-            start_chunkserver(shared, identity, master).await?
+            start_chunkserver(shared, identity, master, own).await?
         }
         started => started?,
     };
@@ -461,6 +461,7 @@ async fn start_chunkserver(
     shared: &Shared,
     identity: &Identity,
     master: &Arc<dyn Master>,
+    own: Option<&Arc<MasterServer>>,
 ) -> anyhow::Result<Option<Chunkserver>> {
     let settings = &shared.settings;
     if !settings.roles.chunkserver {
@@ -484,7 +485,7 @@ async fn start_chunkserver(
         upkeep: settings.upkeep,
     };
     let seams = cairn_chunkserver::ChunkserverSeams {
-        clock: Arc::clone(&shared.clock),
+        clock: own.map_or_else(|| Arc::clone(&shared.clock), |own| own.corrected_clock()),
         random: Arc::clone(&shared.random),
         transport: Arc::clone(&shared.transport),
         disk: Arc::new(RealDisk),

@@ -2,12 +2,14 @@
 
 use crate::address::Remote;
 use crate::context::CommandContext;
-use crate::failure::{AtPath as _, Failure};
-use crate::units::parse_age;
+use crate::failure::{AtPath as _, Exit, Failure};
+use crate::units::{moment, parse_age};
 use cairn_client::{Client, ParsePointInTimeError, PointInTime};
 use cairn_common::ids::Stamp;
+use cairn_common::limits::CLOCKS_APART_MAX_MS;
 use cairn_common::name::BucketName;
 use cairn_common::seam::{Clock as _, SystemClock};
+use cairn_common::wire::master::ClusterTime;
 use clap::Args;
 use std::str::FromStr;
 use std::time::Duration;
@@ -31,16 +33,38 @@ impl FromStr for TimeSpec {
 }
 
 impl TimeSpec {
-    /// Its stamp in a bucket.
+    /// Its stamp in a bucket. An age counts from the masters' time, since this machine's clock may be wrong.
     pub(crate) async fn stamp(&self, client: &Client, bucket: &BucketName) -> Result<Stamp, Failure> {
         match self {
-            TimeSpec::Ago(age) => {
-                let ms = u64::try_from(age.as_millis()).unwrap_or(u64::MAX);
-                Ok(Stamp::before_ms(SystemClock::new().wall_ms().saturating_sub(ms)))
-            }
+            TimeSpec::Ago(age) => Ok(ago(*age, client.cluster_time().await?)),
             TimeSpec::Moment(moment) => Ok(client.stamp_of(bucket, moment).await?),
         }
     }
+
+    /// The same for taking back all changes since. While the cluster's time is ahead, no age tells them apart.
+    pub(crate) async fn stamp_to_undo(&self, client: &Client, bucket: &BucketName) -> Result<Stamp, Failure> {
+        let TimeSpec::Ago(age) = self else { return self.stamp(client, bucket).await };
+        let time = client.cluster_time().await?;
+        if let Some(until_ms) = time.and_then(stands_until_ms) {
+            let message =
+                format!("the cluster's time is ahead until {}, so an age would take back too much", moment(until_ms));
+            return Err(
+                Failure::new(Exit::Usage, message).advise("leave --since out to take back one change at a time")
+            );
+        }
+        Ok(ago(*age, time))
+    }
+}
+
+/// `time`: that of the masters, if they say it.
+fn ago(age: Duration, time: Option<ClusterTime>) -> Stamp {
+    let now_ms = time.map_or_else(|| SystemClock::new().wall_ms(), |time| time.now_ms);
+    Stamp::before_ms(now_ms.saturating_sub(u64::try_from(age.as_millis()).unwrap_or(u64::MAX)))
+}
+
+/// The time that all changes get, if that is further ahead than the clocks of masters may be apart.
+fn stands_until_ms(time: ClusterTime) -> Option<u64> {
+    Some(time.newest.ms()).filter(|newest_ms| *newest_ms > time.now_ms + CLOCKS_APART_MAX_MS)
 }
 
 /// The option of verbs that read.
@@ -72,5 +96,12 @@ mod tests {
         assert!(matches!("d7".parse(), Ok(TimeSpec::Moment(PointInTime::Snapshot(_)))));
         assert!(matches!("2026-12-24T18:00:00Z".parse(), Ok(TimeSpec::Moment(PointInTime::At(_)))));
         assert!("yesterday evening".parse::<TimeSpec>().is_err());
+    }
+
+    #[test]
+    fn an_age_counts_from_the_time_of_the_masters() {
+        let time = |newest_ms| ClusterTime { now_ms: 60_000, newest: Stamp::from_ms(newest_ms) };
+        assert_eq!(ago(Duration::from_secs(5), Some(time(1))), Stamp::before_ms(55_000));
+        assert_eq!((stands_until_ms(time(61_000)), stands_until_ms(time(900_000))), (None, Some(900_000)));
     }
 }

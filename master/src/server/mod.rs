@@ -30,7 +30,7 @@ mod tasks;
 mod time;
 mod webhooks;
 
-use self::time::TrustedClock;
+use self::time::{CorrectedClock, TrustedClock};
 use crate::query::QueryError;
 use crate::raft::{GroupError, GroupMembers, GroupStatus, LogError, RaftMember};
 use crate::state::{self, MembershipIndex};
@@ -497,6 +497,11 @@ impl MasterServer {
     /// The time that this master trusts, in milliseconds since 1970.
     pub fn now_ms(&self) -> u64 {
         self.clock.wall_ms()
+    }
+
+    /// The clock for the other roles of this process: the machine's, unless this master does not go by that.
+    pub fn corrected_clock(&self) -> Arc<dyn Clock> {
+        Arc::new(CorrectedClock(Arc::clone(&self.time)))
     }
 
     /// This member's Raft status.

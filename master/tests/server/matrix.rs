@@ -76,7 +76,7 @@ fn needs(request: &MasterRequest) -> Needs {
     use MasterRequest as R;
     match request {
         R::Write { command, .. } => command_needs(command),
-        R::Membership { .. } | R::Buckets { .. } => Needs::Someone,
+        R::Time | R::Membership { .. } | R::Buckets { .. } => Needs::Someone,
         R::Page { .. } | R::ReadTokens { .. } => Needs::Ticket,
         R::WriteTokens { .. }
         | R::Bucket { .. }
@@ -487,6 +487,7 @@ fn requests(session: SessionId) -> Vec<MasterRequest> {
         MasterRequest::Running { version: text() },
         MasterRequest::Report(cairn_common::wire::Extensible(NodeReport::new("0.3.0", 4, 0))),
         MasterRequest::ClusterStatus,
+        MasterRequest::Time,
         MasterRequest::Upgrade(UpgradeOrder::Show),
         MasterRequest::Upgrade(UpgradeOrder::Finish),
         MasterRequest::ReplaceNode { node: THERE },
@@ -512,7 +513,7 @@ fn requests(session: SessionId) -> Vec<MasterRequest> {
 /// That nothing was forgotten: numbers of variants on the wire have no gaps.
 fn check_complete(requests: &[MasterRequest]) {
     let kinds: BTreeSet<u8> = requests.iter().map(|request| encode(request)[1]).collect();
-    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..75).collect::<Vec<u8>>());
+    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..76).collect::<Vec<u8>>());
     let commands = requests.iter().filter_map(|request| match request {
         MasterRequest::Write { command, .. } => Some(encode(command)[1]),
         _ => None,

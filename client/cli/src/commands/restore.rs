@@ -76,7 +76,7 @@ pub(crate) async fn undo(session: &CommandContext, args: UndoArgs) -> Result<Tal
     let client = session.clients.of(&root).await?;
     let (at, only) = match &args.since {
         Some(when) => {
-            let at = when.stamp(&client, &root.bucket).await.at(&root)?;
+            let at = when.stamp_to_undo(&client, &root.bucket).await.at(&root)?;
             // A younger bucket reverts to its creation.
             (at.max(client.bucket(&root.bucket).await.at(&root)?.created), None)
         }

@@ -603,4 +603,7 @@ requests! {
 
     /// Whether a bucket is switched. Masters of 0.2.0 refuse it as one that they cannot read.
     Switch(Extensible<GetSwitch>) -> Option<Vec<NameState>> { R::Switch(reply) => reply.0.names }
+
+    /// What time it is. Masters of 0.2.0 refuse it as one that they cannot read.
+    Time -> super::ClusterTime { R::Time(time) => time.0 }
 }

@@ -120,6 +120,7 @@ impl MasterRequest {
             | MasterRequest::Running { .. }
             | MasterRequest::Report(_)
             | MasterRequest::ClusterStatus
+            | MasterRequest::Time
             | MasterRequest::OldStore { .. }
             | MasterRequest::ChangedNames { .. }
             | MasterRequest::Fetches(_)

@@ -191,6 +191,8 @@ pub enum MasterReply {
     Fetches(Extensible<crate::wire::switch::FetchOrders>),
     /// Whether a bucket is switched.
     Switch(Extensible<crate::wire::switch::SwitchReply>),
+    /// What time it is.
+    Time(Extensible<super::ClusterTime>),
 }
 
 /// How far the history of a bucket goes back.

@@ -1,7 +1,7 @@
 //! The extensible successors of the heartbeat and the status. What a node or an administrator is to learn in future is a field here.
 
 use super::Status;
-use crate::ids::NodeId;
+use crate::ids::{NodeId, Stamp};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -39,4 +39,13 @@ pub struct ClusterStatus {
     pub status: Status,
     /// The rest.
     pub details: StatusDetails,
+}
+
+/// What time it is to the masters.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClusterTime {
+    /// By their clocks, in milliseconds since 1970.
+    pub now_ms: u64,
+    /// The stamp of the newest command. It is later after a restore, or after a start with a wrong clock.
+    pub newest: Stamp,
 }

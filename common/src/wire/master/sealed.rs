@@ -56,6 +56,7 @@ impl MasterReply {
             | MasterReply::ChunkLocations(_)
             | MasterReply::Status(_)
             | MasterReply::ClusterStatus(..)
+            | MasterReply::Time(_)
             | MasterReply::Certificate { .. }
             | MasterReply::Masters(_)
             | MasterReply::Compared(_)

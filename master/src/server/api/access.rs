@@ -283,7 +283,9 @@ pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Requireme
         MasterRequest::CheckAccess { bucket, key, action, .. } => {
             Demand::new(bucket, Scope::of(*action, key.as_deref()), &[*action])
         }
-        MasterRequest::Membership { .. } | MasterRequest::Buckets { .. } => return Requirement::Someone,
+        MasterRequest::Membership { .. } | MasterRequest::Buckets { .. } | MasterRequest::Time => {
+            return Requirement::Someone;
+        }
         MasterRequest::Page { .. } | MasterRequest::ReadTokens { .. } => return Requirement::Ticket,
         MasterRequest::Switch(get) if get.keys.is_empty() => {
             return Requirement::GatewayOr(Demand::new(&get.bucket, Scope::Any, &[Action::ListBucket]));

@@ -56,6 +56,7 @@ use cairn_common::policy::{Decision, Principal};
 use cairn_common::wire::Extensible;
 use cairn_common::wire::command::AuthorizationSnapshot;
 use cairn_common::wire::level::LEVEL_OF_0_2_0;
+use cairn_common::wire::master::ClusterTime;
 use cairn_common::wire::master::{
     CallContext, Caller, ChangesPage, Master, MasterCall, MasterError, MasterReply, MasterRequest, NodeReport,
     RequestContext, Subject, UndoHistoryPage,
@@ -282,6 +283,9 @@ impl MasterServer {
                 self.chunk_locations(request, (&path, version), offset)
             }
             MasterRequest::Status => self.cluster_status().await.map(MasterReply::Status),
+            MasterRequest::Time => {
+                Ok(MasterReply::Time(Extensible(ClusterTime { now_ms: self.now_ms(), newest: self.status().stamp })))
+            }
             MasterRequest::ClusterStatus => {
                 Ok(MasterReply::ClusterStatus(self.cluster_status().await?, Extensible(self.status_details()?)))
             }

@@ -76,6 +76,7 @@ fn version_in(reply: &mut MasterReply) -> Option<(&mut FileInfo, Option<&mut Opt
         | MasterReply::HeartbeatAck { .. }
         | MasterReply::Status(_)
         | MasterReply::ClusterStatus(..)
+        | MasterReply::Time(_)
         | MasterReply::Certificate { .. }
         | MasterReply::Masters(_)
         | MasterReply::Compared(_)

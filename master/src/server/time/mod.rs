@@ -140,5 +140,23 @@ impl Clock for TrustedClock {
     }
 }
 
+/// The machine's clock, unless its master does not go by that. The other roles of a process must judge the master's tokens by the same time.
+pub(crate) struct CorrectedClock(pub(crate) Arc<TrustedClock>);
+
+impl Clock for CorrectedClock {
+    fn wall_ms(&self) -> u64 {
+        let is_overruled = self.0.lock().alarm.is_some();
+        if is_overruled { self.0.wall_ms() } else { self.0.own_ms() }
+    }
+
+    fn monotonic(&self) -> Duration {
+        self.0.monotonic()
+    }
+
+    fn sleep(&self, duration: Duration) -> BoxFuture<'static, ()> {
+        self.0.sleep(duration)
+    }
+}
+
 #[cfg(test)]
 mod tests;

@@ -85,3 +85,15 @@ fn a_clock_that_is_a_little_off_is_the_masters_own_and_of_two_that_differ_the_ea
     assert_eq!(judge(NOON + DECADE, &[NOON], 2), Agreement::Theirs(NOON));
     assert_eq!(judge(NOON, &[NOON + DECADE], 2), Agreement::Own);
 }
+
+#[test]
+fn the_other_roles_go_by_the_time_of_their_master_once_it_has_overruled_the_machine() {
+    let machine = Set::at(NOON);
+    let clock = Arc::new(TrustedClock::new(Arc::clone(&machine) as Arc<_>, Some(NOON - DECADE)));
+    let corrected = CorrectedClock(Arc::clone(&clock));
+    assert_eq!(corrected.wall_ms(), NOON, "the master only waits for the others");
+    clock.compare(&[NOON], 2);
+    machine.jump_to(NOON + DECADE);
+    clock.compare(&[], 1);
+    assert_eq!(corrected.wall_ms(), NOON);
+}
