@@ -5,6 +5,7 @@
 mod man_pages;
 #[cfg(feature = "jemalloc")]
 mod memory;
+mod no_data;
 mod roles;
 
 use std::process::ExitCode;
@@ -24,6 +25,7 @@ fn main() -> ExitCode {
     match arguments.get(1) {
         first if roles::is_role(first) => roles::main(arguments),
         Some(first) if first == man_pages::NAME => man_pages::main(&arguments[2..]),
+        Some(first) if first == no_data::NAME => no_data::main(&arguments[2..]),
         _ => cairn_cli::main(arguments),
     }
 }

@@ -38,10 +38,10 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{ include "cairn.fullname" . }}-nodes.{{ .Release.Namespace }}.svc
 {{- end -}}
 
-{{/* Masters that a new node asks, and that a client begins with. The list is the same for any number of replicas, so that a change of it restarts no pod. */}}
+{{/* Masters that a new node asks, and that a client begins with. All of them must exist for a cluster to begin. From three replicas on the list is the same, so that a change of their number restarts no pod. */}}
 {{- define "cairn.members" -}}
 {{- $members := list -}}
-{{- range until 3 -}}
+{{- range until (int (min 3 .Values.replicas)) -}}
 {{- $members = append $members (printf "%s://%s-%d.%s:7070" (include "cairn.scheme" $) (include "cairn.fullname" $) . (include "cairn.domain" $)) -}}
 {{- end -}}
 {{- join "," $members -}}
