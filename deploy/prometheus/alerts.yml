@@ -4,7 +4,7 @@ groups:
   - name: cairn-up
     rules:
       - alert: CairnNodeDown
-        expr: up{job="cairn"} == 0
+        expr: up{job=~"cairn(/.*)?"} == 0
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -141,7 +141,7 @@ groups:
           summary: "{{ $labels.instance }} is short of {{ $labels.of }}, and refuses requests"
           description: The log has the command that raises the limit. Type `journalctl -u cairn -g 'too many|out of memory'`.
       - alert: CairnOpenFiles
-        expr: process_open_fds{job="cairn"} / process_max_fds{job="cairn"} > 0.8
+        expr: process_open_fds{job=~"cairn(/.*)?"} / process_max_fds{job=~"cairn(/.*)?"} > 0.8
         for: 10m
         labels: { severity: warning }
         annotations:

@@ -58,6 +58,10 @@ def chart():
         pod = render(chart, shutdownDelay=60)["StatefulSet", "store-cairn"]
         assert variables(pod)["CAIRN_SHUTDOWN_DELAY"] == "60" and pod["spec"]["template"]["spec"]["terminationGracePeriodSeconds"] == 150
 
+        assert plain["Secret", "store-cairn"]["immutable"]
+        alone = render(chart, replicas=1)["StatefulSet", "store-cairn"]
+        assert "," not in variables(alone)["CAIRN_MASTERS"], "the first node waits for all that are named"
+
         # More or fewer nodes must restart none.
         more = render(chart, replicas=5)["StatefulSet", "store-cairn"]
         assert more["spec"].pop("replicas") == 5 and nodes["spec"].pop("replicas") == 3 and more["spec"] == nodes["spec"]
@@ -69,12 +73,14 @@ def chart():
         assert not any(kind == "Secret" for kind, _ in fewer)
 
         tls = render(chart, tls={"existingSecret": "certificate"}, serviceMonitor={"enabled": True, "labels": {"team": "files"}, "existingSecret": "monitor"},
-                     persistence={"size": "2Ti", "storageClass": "fast"}, buckets=["photos"], env={"CAIRN_SCRUB_RATE": 16}, drainFrom=4)
+                     persistence={"size": "2Ti", "storageClass": "fast"}, buckets=["photos"], env={"CAIRN_SCRUB_RATE": 16, "CAIRN_DISK_CAPACITY": 5e10}, drainFrom=4)
         told = variables(tls["StatefulSet", "store-cairn"])
         assert told["CAIRN_ADVERTISE"].startswith("https://") and told["CAIRN_TLS_KEY"] == "/tls/tls.key" and told["CAIRN_SCRUB_RATE"] == "16"
+        assert told["CAIRN_DISK_CAPACITY"] == "50000000000"
         monitor = tls["ServiceMonitor", "store-cairn"]
         endpoint, = monitor["spec"]["endpoints"]
         assert endpoint["basicAuth"]["password"] == {"name": "monitor", "key": "secret-key"}
+        assert endpoint["relabelings"][0]["replacement"].startswith("cairn/"), "the alerts look for this job"
         asked = tls["Service", "store-cairn-nodes"]
         assert endpoint["scheme"] == "https" and endpoint["port"] in [port["name"] for port in asked["spec"]["ports"]]
         assert monitor["spec"]["selector"]["matchLabels"].items() <= asked["metadata"]["labels"].items()

@@ -9,6 +9,8 @@ metadata:
   annotations:
     # The data stays when the release is uninstalled, and needs its key.
     helm.sh/resource-policy: keep
+# A tool that only renders the chart makes up another key each time, which the cluster would not know.
+immutable: true
 data:
   access-key: {{ index $known "access-key" | default (randAlphaNum 20 | b64enc) }}
   secret-key: {{ index $known "secret-key" | default (randAlphaNum 40 | b64enc) }}

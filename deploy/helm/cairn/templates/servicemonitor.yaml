@@ -14,6 +14,9 @@ spec:
       path: /metrics
       interval: {{ .Values.serviceMonitor.interval }}
       scheme: {{ include "cairn.scheme" . }}
+      # The alerts and the dashboard tell clusters apart by it.
+      relabelings:
+        - { action: replace, targetLabel: job, replacement: "cairn/{{ .Release.Namespace }}/{{ include "cairn.fullname" . }}" }
       basicAuth:
         {{- $secret := .Values.serviceMonitor.existingSecret | default (include "cairn.secret" .) }}
         username: { name: {{ $secret }}, key: access-key }

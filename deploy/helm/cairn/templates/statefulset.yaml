@@ -74,7 +74,12 @@ spec:
               value: {{ .Values.shutdownDelay | quote }}
             {{- range $name, $value := .Values.env }}
             - name: {{ $name }}
+              {{- /* Helm reads every number of a values file as a float, and would write 5e+10. */}}
+              {{- if and (kindIs "float64" $value) (eq (floor $value) $value) }}
+              value: {{ int64 $value | quote }}
+              {{- else }}
               value: {{ $value | quote }}
+              {{- end }}
             {{- end }}
           ports:
             - { name: node, containerPort: 7070 }
