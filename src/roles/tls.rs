@@ -62,6 +62,13 @@ impl Slots {
                          `openssl req -x509 -addext basicConstraints=critical,CA:FALSE …`, or use --tls-self-signed"
                     );
                 }
+                if std::env::var_os("CREDENTIALS_DIRECTORY").is_some_and(|copies| files.certificate.starts_with(copies))
+                {
+                    tracing::warn!(
+                        file = %files.certificate.display(),
+                        "systemd copies this certificate only at a start: a renewal needs a restart. For a reload, name the file itself"
+                    );
+                }
                 slot.set(&certificate);
                 Some(slot)
             }
