@@ -189,9 +189,9 @@ impl Cluster {
             crate::settings::need_root("network namespaces")?;
             options.push("--netns".to_owned());
         }
-        if !cluster.plan.config.is_empty() {
-            std::fs::write(cluster.folder.join("config.toml"), cluster.plan.config)?;
-        }
+        // Every change of the ring would store a backup among the chunks that suites count.
+        let backups = if cluster.plan.config.contains("backup-pause") { "" } else { "backup-pause = 0\n" };
+        std::fs::write(cluster.folder.join("config.toml"), format!("{backups}{}", cluster.plan.config))?;
         cluster.bring_up(&options)?;
         Ok(cluster)
     }

@@ -145,3 +145,8 @@ fn an_answer_that_is_lost_after_the_commit_is_given_again() {
     let counted = lost_answers::of_the_leader(None, seed(), by_effort(2, 4, 30)).unwrap();
     println!("{counted:?}");
 }
+
+#[test]
+fn nodes_with_all_roles_come_back_from_a_backup_that_is_older_than_one_of_them() {
+    assert!(backup::combined_nodes_lose_their_masters(seed()).unwrap() > 0);
+}

@@ -8,7 +8,7 @@ use cairn_tests::content::TestBody;
 use cairn_tests::faults::LoopDisk;
 use cairn_tests::oracle::ReadResult;
 use cairn_tests::settings::program;
-use cairn_tests::suites::block_on;
+use cairn_tests::suites::{block_on, eventually};
 use cairn_tests::workload::{BUCKET, path, read_file};
 use std::fs::File;
 use std::os::unix::fs::PermissionsExt as _;
@@ -207,5 +207,37 @@ fn what_a_server_keeps_is_for_its_users_eyes_also_in_an_old_folder() {
     let open = Command::new("find").args(&folders).args(["-perm", "/077"]).output().unwrap();
     assert_eq!(String::from_utf8(open.stdout).unwrap(), "", "open to others");
     server.stop();
+    std::fs::remove_dir_all(&server.folder).unwrap();
+}
+
+#[test]
+fn a_lost_data_folder_comes_back_from_the_disks_alone_and_a_second_time_with_a_newer_disk() {
+    let mut server = Server::new();
+    let newer = server.disks.pop().unwrap();
+    server.start(&["--backup-pause", "1"]);
+    let files = server.store("a");
+    let log = server.folder.join("log");
+    let backups = || std::fs::read_to_string(&log).unwrap().matches("keep a new backup").count();
+    // The second was begun after the last write.
+    let enough = backups() + 2;
+    assert!(block_on(eventually(Duration::from_secs(60), async || Ok(backups() >= enough))).unwrap());
+    server.stop();
+    let keys = ["cluster.key", "admin.key"].map(|name| (server.data.join(name), server.folder.join(name)));
+    keys.iter().for_each(|(used, kept)| std::fs::rename(used, kept).unwrap());
+    server.disks.push(newer);
+    for attempt in 0..2 {
+        std::fs::remove_dir_all(&server.data).unwrap();
+        let mut restore = Command::new(program().unwrap());
+        restore.args(["master", "restore", "--data"]).arg(&server.data).arg("--cluster-key").arg(&keys[0].1);
+        let output = restore.arg("--disk").arg(&server.disks[0]).output().unwrap();
+        let plan = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success() && plan.contains("Every change after that is lost"), "{plan}");
+        std::fs::copy(&keys[1].1, &keys[1].0).unwrap();
+        let told = server.start(&["--backup-pause", "0"]);
+        assert!(server.serves() && !told.contains("out of service"), "{told}");
+        assert_eq!(told.contains("was taken in"), attempt == 1, "{told}");
+        server.has(&files);
+        server.stop();
+    }
     std::fs::remove_dir_all(&server.folder).unwrap();
 }

@@ -10,6 +10,7 @@ use cairn_client::PutOptions;
 use cairn_common::chunk::Chunking;
 use cairn_common::file::Condition;
 use cairn_common::name::{BucketName, Key};
+use cairn_common::wire::master::MasterRole;
 use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
@@ -148,6 +149,73 @@ pub fn all_masters_wiped_and_no_backup_file(seed: u64) -> Result<u64> {
         let files = check_everything(&client, &oracle, "before").await.context("after the restore")?;
         collection_waits(&cluster)?;
         nothing_is_missing(&cluster)?;
+        client.close().await;
+        cluster.wipe()?;
+        Ok(files)
+    })
+}
+
+/// Nodes with all roles grow from one to three, each change with a backup of its own, and lose the state of their masters. The backup from
+/// before the third node is restored, from the first one's disk and the others while they wait. All files are there, and three masters vote again.
+pub fn combined_nodes_lose_their_masters(seed: u64) -> Result<u64> {
+    block_on(async {
+        let config = "backup-pause = 21600\nrepair-pause = 1\n";
+        let cluster = Cluster::start(Plan { replicas: Some(1), config, ..Plan::new(Shape::Combined(1)) })?;
+        let client = client_with_bucket(&cluster).await?;
+        let oracle = Arc::new(Oracle::default());
+        let mut load =
+            Load::start(&client, &oracle, &LoadOptions { workers: 4, seed, name: "before".to_owned(), strict: true });
+        load.advance(60).await?;
+        load.finish().await?;
+        client.close().await;
+        let mut names = cluster.plan().names();
+        let stamps = |name: &str| -> Result<Vec<String>> {
+            let log = std::fs::read_to_string(cluster.folder().join(name).join("log"))?;
+            let kept = log.lines().filter(|line| line.contains("keep a new backup"));
+            Ok(kept
+                .filter_map(|line| Some(line.split_once("stamp=")?.1.split_whitespace().next()?.to_owned()))
+                .collect())
+        };
+        for count in 1..=2 {
+            names.push(cluster.add("server", &[])?);
+            let is_kept = async || Ok(stamps(&names[0])?.len() >= count);
+            ensure!(super::eventually(Duration::from_secs(30), is_kept).await?, "no backup follows a new node");
+        }
+        let is_moved = async || Ok(cluster.cli_json(&["admin", "status"])?.iter().any(|record| record["rings"] == 1));
+        ensure!(super::eventually(Duration::from_secs(60), is_moved).await?, "the chunks do not move");
+        let processes = cluster.processes()?;
+        cluster.kill_all(&processes)?;
+        for name in &names {
+            std::fs::remove_dir_all(cluster.folder().join(name).join("master"))?;
+        }
+        for name in &names[1..] {
+            ensure!(!cluster.comes_up_within(name, 3)?, "{name} serves without masters");
+        }
+        let urls: Vec<&str> =
+            processes[1..].iter().filter_map(|process| Some(process.addresses.get("node")?.as_str())).collect();
+        let mut restore = Command::new(cluster.program());
+        restore.args(["master", "restore", "--from-chunkservers", &urls.join(","), "--stamp", &stamps(&names[0])?[0]]);
+        let output = restore.arg("--data").arg(cluster.folder().join(&names[0])).output()?;
+        let plan = String::from_utf8_lossy(&output.stderr);
+        ensure!(
+            output.status.success() && plan.contains("joined after the backup") && !plan.contains("cannot"),
+            "{plan}"
+        );
+        cluster.start_process(&names[0])?;
+        for name in &names[1..] {
+            let is_ready = async || Ok(cluster.folder().join(name).join("ready").exists());
+            ensure!(super::eventually(Duration::from_secs(60), is_ready).await?, "{name} does not come back");
+            cluster.cli_json(&["admin", "master", "add", name])?;
+        }
+        let client = cluster.client().await?;
+        let files = check_everything(&client, &oracle, "before").await.context("after the restore")?;
+        let all_vote = async || {
+            let members = client.masters().await?.members;
+            Ok(members.iter().filter(|member| matches!(member.role, MasterRole::Leader | MasterRole::Voter)).count()
+                == 3)
+        };
+        ensure!(super::eventually(Duration::from_secs(60), all_vote).await?, "the masters do not vote again");
+        collection_waits(&cluster)?;
         client.close().await;
         cluster.wipe()?;
         Ok(files)
