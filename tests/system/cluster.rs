@@ -127,3 +127,47 @@ fn wrong_options_change_nothing() {
     assert_eq!(script(&["ps", at]).status.code(), Some(1));
     std::fs::remove_dir_all(folder).unwrap();
 }
+
+#[test]
+fn the_first_member_begins_a_cluster_only_when_the_other_says_that_it_has_no_data() {
+    use cairn_tests::suites::{block_on, eventually};
+    /// Ended also if the test fails.
+    struct Member(std::process::Child);
+    impl Drop for Member {
+        fn drop(&mut self) {
+            let _ = self.0.kill().and_then(|()| self.0.wait());
+        }
+    }
+    let (folder, program) = (new_folder().unwrap(), cairn_tests::settings::program().unwrap());
+    std::os::unix::fs::symlink(program, folder.join("cairn")).unwrap();
+    let free = [0, 1].map(|_| std::net::TcpListener::bind("127.0.0.1:0").unwrap());
+    let addresses = free.map(|listener| listener.local_addr().unwrap().to_string());
+    let start = |number: usize| {
+        let data = folder.join(number.to_string());
+        std::fs::create_dir(&data).unwrap();
+        let mut command = Command::new("sh");
+        command.arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy/packaging/image/cairn-member")).env_clear();
+        command
+            .env("PATH", format!("{}:/usr/bin:/bin", folder.display()))
+            .env("HOME", &folder)
+            .env("CAIRN_DATA", &data);
+        command.env("CAIRN_MASTERS", format!("http://{},http://{}", addresses[0], addresses[1]));
+        command.env("CAIRN_LISTEN", &addresses[number]).env("CAIRN_ADVERTISE", format!("http://{}", addresses[number]));
+        command
+            .env("CAIRN_NAME", format!("n{number}"))
+            .env("CAIRN_ACCESS_KEY", "admin")
+            .env("CAIRN_SECRET_KEY", "adminsecret");
+        command.env("CAIRN_S3_LISTEN", "127.0.0.1:0").env("CAIRN_API_LISTEN", "127.0.0.1:0");
+        Member(command.stderr(std::fs::File::create(folder.join(format!("{number}.log"))).unwrap()).spawn().unwrap())
+    };
+    let log = || std::fs::read_to_string(folder.join("0.log")).unwrap();
+    let comes = |is_so: &dyn Fn() -> bool| {
+        block_on(eventually(std::time::Duration::from_secs(90), async || Ok(is_so()))).unwrap()
+    };
+    let first = start(0);
+    assert!(comes(&|| log().contains("waits for the others")) && !folder.join("0/node.json").exists(), "{}", log());
+    let second = start(1);
+    assert!(comes(&|| folder.join("0/ready").exists() && folder.join("1/ready").exists()), "{}", log());
+    drop((first, second));
+    std::fs::remove_dir_all(folder).unwrap();
+}

@@ -20,6 +20,7 @@ mod doctor;
 mod dry_run;
 mod events;
 mod healing;
+mod health;
 mod history;
 mod kills;
 mod library;

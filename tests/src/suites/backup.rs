@@ -160,7 +160,7 @@ pub fn all_masters_wiped_and_no_backup_file(seed: u64) -> Result<u64> {
 pub fn combined_nodes_lose_their_masters(seed: u64) -> Result<u64> {
     block_on(async {
         let config = "backup-pause = 21600\nrepair-pause = 1\n";
-        let cluster = Cluster::start(Plan { replicas: Some(1), config, ..Plan::new(Shape::Combined(1)) })?;
+        let cluster = Cluster::start(Plan { replicas: Some(1), config, ..Plan::new(Shape::Nodes(1)) })?;
         let client = client_with_bucket(&cluster).await?;
         let oracle = Arc::new(Oracle::default());
         let mut load =
