@@ -58,7 +58,7 @@ impl Source {
             let failure = Failure::new(Exit::Usage, "it is neither a file nor a directory").at(path.display());
             return Err(failure.advise(format!(
                 "cat {} | cairn put - {}",
-                shell_path(path),
+                shell_path(&path),
                 shell_word(&destination.to_string())
             )));
         }
