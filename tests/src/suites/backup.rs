@@ -177,7 +177,7 @@ pub fn combined_nodes_lose_their_masters(seed: u64) -> Result<u64> {
                 .collect())
         };
         for count in 1..=2 {
-            names.push(cluster.add("server", &[])?);
+            names.push(cluster.add("node", &[])?);
             let is_kept = async || Ok(stamps(&names[0])?.len() >= count);
             ensure!(super::eventually(Duration::from_secs(30), is_kept).await?, "no backup follows a new node");
         }
