@@ -44,7 +44,7 @@ pub(super) struct Source {
 
 enum Kind {
     Disk(Arc<BackupShelf>, Pool),
-    Node(RemoteChunkserver, TokenKeys),
+    Node(Box<RemoteChunkserver>, Box<TokenKeys>),
 }
 
 fn shelf(disks: Vec<PathBuf>) -> BackupShelf {
@@ -83,7 +83,7 @@ impl Source {
         let node_key = key.node_key(hello.generation, node);
         let server = at(PeerCredential { identity: Caller::Master, secret: node_key.handshake() }, Some(hello.cluster));
         let keys = TokenKeys::new(KeyId(hello.generation.0), node, &node_key);
-        Ok(Source { called: address.to_owned(), node, kind: Kind::Node(server, keys) })
+        Ok(Source { called: address.to_owned(), node, kind: Kind::Node(Box::new(server), Box::new(keys)) })
     }
 
     /// All its pieces, each with its first bytes.
