@@ -378,7 +378,7 @@ async fn a_join_token_admits_a_node_as_what_it_was_made_for() {
         let request = MasterRequest::CreateJoinTokenFor(made_for);
         let MasterReply::JoinToken(token) = ask(&server, &admin(), request).await.unwrap() else { panic!() };
         let joiner = Caller::Joiner(token.parse::<JoinToken>().unwrap().id);
-        let (name, zone) = (format!("{made_for:?} {joins:?}"), "z".to_owned());
+        let (name, zone) = (format!("{made_for:?}{joins:?}").replace(' ', ""), "z".to_owned());
         let address = "http://127.0.0.1:2".to_owned();
         let joined = ask(&server, &joiner, MasterRequest::Join { name, zone, weight: 1, address, roles: joins }).await;
         match joined {
