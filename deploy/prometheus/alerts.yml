@@ -54,6 +54,13 @@ groups:
         annotations:
           summary: "{{ $value }} chunks have no intact replica on any node that answers"
           description: Bring back nodes or disks that are down, for they may have them. Type `cairn admin audit` for a list.
+      - alert: CairnBackupFails
+        expr: max by (job) (cairn_cluster_backup_ok) == 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: The automatic backup of the masters' state fails or is overdue
+          description: Type `cairn admin status`, which says why. Until it works again, make one with `cairn admin backup FILE`.
       - alert: CairnDiskFailed
         expr: (max by (job, node, disk) (cairn_disk_up) == 0) unless on (job, node) (max by (job, node) (cairn_node_up) == 0)
         for: 1m
