@@ -8,8 +8,8 @@ use cairn_common::name::WebhookName;
 use cairn_common::wire::Extensible;
 use cairn_common::wire::command::{CertificateName, Command, Grant};
 use cairn_common::wire::master::{
-    AuditCursor, AuditPage, ClusterKeyStatus, ClusterStatus, ClusterTime, Credential, KeyCursor, KeyInfo, MastersStatus, Status,
-    StatusDetails, UpgradeOrder, UpgradeStatus, WebhookInfo, call,
+    AuditCursor, AuditPage, ClusterKeyStatus, ClusterStatus, ClusterTime, Credential, KeyCursor, KeyInfo,
+    MastersStatus, Status, StatusDetails, UpgradeOrder, UpgradeStatus, WebhookInfo, call,
 };
 use std::time::Duration;
 

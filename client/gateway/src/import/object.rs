@@ -4,9 +4,7 @@ use super::cut::{Cut, etag_of_parts};
 use super::listing::{Listing, StoredVersion};
 use super::{Applied, Importer, Setting, origin, patiently};
 use crate::checksum::Algorithm;
-use crate::s3_client::{
-    Headers, S3Body, S3Failure, encoded_query, etag_of, is_tagged, kept, length_of, md5_of,
-};
+use crate::s3_client::{Headers, S3Body, S3Failure, encoded_query, etag_of, is_tagged, kept, length_of, md5_of};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::{Bytes, BytesMut};
