@@ -295,6 +295,28 @@ async fn another_tenant_that_may_only_put_objects_stores_them_in_every_way_and_o
 }
 
 #[tokio::test]
+async fn the_owner_of_a_bucket_restores_what_it_could_read_of_another_tenant() {
+    let gateway = TestGateway::with_bucket().await;
+    enable_acls(&gateway).await;
+    let other = gateway.add_key(TestKey::new("AKOTHER").grant("*=all").tenant(2)).await;
+    let lister = gateway.add_key(TestKey::new("AKLISTER").grant("bucket=list")).await;
+    let allow =
+        json!({"Effect": "Allow", "Principal": {"AWS": "2"}, "Action": "s3:*", "Resource": "arn:aws:s3:::bucket/*"});
+    set_policy(&gateway, json!([allow])).await;
+    for (acl, is_restored) in [("bucket-owner-full-control", true), ("public-read", true), ("private", false)] {
+        must(gateway.s3_as(&other, request("PUT", acl).with("x-amz-acl", acl).body("data"))).await;
+        let (file, theirs) = (path(acl), gateway.client_of(&other).await);
+        let at = theirs.object(&file, VersionSelector::Current).await.unwrap().stamp;
+        must(gateway.s3(request("DELETE", acl))).await;
+        let past = Request::new("GET", &format!("/v1/objects/bucket/{acl}?at={}", at.0));
+        assert_eq!(gateway.api_as(&lister, past).await.status, 403, "{acl}");
+        let owner = gateway.admin.taking_back_to(at).as_of(at);
+        let restored = owner.copy(&file, Condition::default(), &file, Condition::default(), None).await;
+        assert_eq!(restored.is_ok(), is_restored, "{acl}");
+    }
+}
+
+#[tokio::test]
 async fn a_reader_sees_the_acl_only_if_it_may_read_that() {
     let gateway = TestGateway::with_bucket().await;
     enable_acls(&gateway).await;

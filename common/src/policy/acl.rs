@@ -147,6 +147,16 @@ impl Acl {
         self.grants.iter().any(|grant| grant.grantee != Grantee::Owner)
     }
 
+    /// Whether a grant lets a tenant read the object. `ignores_public`: public grants do not count.
+    pub fn lets_read(&self, tenant: TenantId, ignores_public: bool) -> bool {
+        let is_for_it =
+            |grant: &&AclGrant| grant.grantee == Grantee::Tenant(tenant) || (grant.is_public() && !ignores_public);
+        self.grants
+            .iter()
+            .filter(is_for_it)
+            .any(|grant| matches!(grant.permission, AclPermission::Read | AclPermission::FullControl))
+    }
+
     /// Its public grants, or its other grants, as statements.
     fn policy(&self, level: Level, public: bool) -> Policy {
         let grants = self.grants.iter().filter(|grant| grant.is_public() == public);

@@ -392,9 +392,16 @@ impl MasterServer {
         }
         // A caller that may list the bucket learns that an object does not exist.
         let acl = found.map_or_else(|| Some(lists.bucket.clone()), |system| system.acl());
-        // Applications withdraw a public file by deleting it, so no grant opens the past. The owner stays.
-        let is_past = matches!(version, VersionSelector::AsOf(_));
-        Ok(acl.map(|acl| if is_past { Acl { grants: Vec::new(), ..acl } } else { acl }))
+        if !matches!(version, VersionSelector::AsOf(_)) {
+            return Ok(acl);
+        }
+        // Applications withdraw a public file by deleting it, so no grant opens the past. But the bucket's owner has to be able to undo a
+        // deletion: what it could read counts as its own, and its keys need their own rights for that.
+        let of_bucket = question.who.tenant.filter(|tenant| rules.is_some_and(|rules| rules.owner == *tenant));
+        Ok(acl.map(|acl| {
+            let is_shared = of_bucket.is_some_and(|tenant| acl.lets_read(tenant, lists.ignores_public));
+            Acl { owner: acl.owner.filter(|_| !is_shared), grants: Vec::new() }
+        }))
     }
 
     /// The tags of a version of a file. A missing one has none.
