@@ -259,6 +259,19 @@ async fn grants_and_redirects_that_go_along_are_judged_by_their_headers() {
 }
 
 #[tokio::test]
+async fn a_policy_that_demands_the_default_acl_and_class_lets_uploads_in_parts_through() {
+    let gateway = TestGateway::with_bucket().await;
+    for acl in ["private", "bucket-owner-full-control"] {
+        let demand = |key: &str, value: &str| deny("s3:PutObject", Some(json!({"StringNotEquals": {key: value}})));
+        set_policy(&gateway, json!([demand("s3:x-amz-acl", acl), demand("s3:x-amz-storage-class", "STANDARD")])).await;
+        let begin = || request("POST", "to/parts?uploads").with("x-amz-storage-class", "STANDARD");
+        assert_eq!(gateway.s3(begin()).await.status, 403, "{acl}");
+        let complete = upload(&gateway, &Signer::default(), begin().with("x-amz-acl", acl), "to/parts").await;
+        must(gateway.s3(complete)).await;
+    }
+}
+
+#[tokio::test]
 async fn another_tenant_that_may_only_put_objects_stores_them_in_every_way_and_owns_them() {
     let gateway = TestGateway::with_bucket().await;
     enable_acls(&gateway).await;

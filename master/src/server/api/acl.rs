@@ -4,7 +4,7 @@
 //! the file back, and has no way to ask for it without. The outcome goes into the log as a [`Ruling`].
 
 use super::access::Demand;
-use super::incoming::{Incoming, Way, sends_released_form, stated};
+use super::incoming::{Incoming, StatedDefaults, Way, sends_released_form, stated};
 use super::policy::{AccessQuery, Grounds};
 use super::request::Request;
 use crate::query;
@@ -31,14 +31,23 @@ impl MasterServer {
         if matches!(incoming.way, Way::Given(..) | Way::Copied) {
             self.set_owner(question, rules, &mut incoming)?;
         }
-        let mut decision = self.judge(question, demands, rules, &incoming, grounds)?;
+        let mut decision = self.judge(question, demands, rules, (&incoming, StatedDefaults::default()), grounds)?;
+        if matches!(incoming.way, Way::Part | Way::Completed(_)) {
+            // Only the request that began the upload had headers.
+            for defaults in StatedDefaults::all() {
+                if decision.is_allowed() {
+                    break;
+                }
+                decision = self.judge(question, demands, rules, (&incoming, defaults), grounds)?;
+            }
+        }
         // Only a caller who may write learns what the bucket refuses.
         let refusal = if decision.is_allowed() { self.refusal(&incoming)? } else { None };
         match (incoming.way, refusal) {
             (Way::Carried(to), refusal) if incoming.system.grants.is_some() => {
                 if refusal.is_some() || !decision.is_allowed() {
                     incoming.system.grants = None;
-                    decision = self.judge(question, demands, rules, &incoming, grounds)?;
+                    decision = self.judge(question, demands, rules, (&incoming, StatedDefaults::default()), grounds)?;
                     grounds.ruling.made_private.insert(to.clone());
                 }
             }
@@ -59,11 +68,11 @@ impl MasterServer {
         question: AccessQuery<'_>,
         demands: &[Demand<'_>],
         rules: Option<&Rules>,
-        incoming: &Incoming<'_>,
+        (incoming, defaults): (&Incoming<'_>, StatedDefaults),
         grounds: &mut Grounds,
     ) -> Result<Decision, MasterError> {
         let with_policy = rules.filter(|rules| rules.policy.is_some());
-        grounds.derived = with_policy.map(|rules| incoming.condition_values(question.asking, rules.owner));
+        grounds.derived = with_policy.map(|rules| incoming.condition_values(question.asking, defaults, rules.owner));
         let key = match incoming.way {
             Way::Given(key, _) | Way::Carried(key) | Way::Completed(key) => Some(key),
             Way::Copied | Way::Part | Way::Replaced => None,

@@ -42,6 +42,21 @@ pub(super) enum Way<'a> {
     Replaced,
 }
 
+/// Headers that only say what holds without them. Nothing of them is stored, and policies may demand them.
+#[derive(Clone, Copy, Default)]
+pub(super) struct StatedDefaults {
+    acl: Option<CannedAcl>,
+    class: Option<&'static str>,
+}
+
+impl StatedDefaults {
+    /// All with at least one header.
+    pub(super) fn all() -> impl Iterator<Item = StatedDefaults> {
+        let acls = [None, Some(CannedAcl::Private), Some(CannedAcl::BucketOwnerFullControl)];
+        acls.into_iter().flat_map(|acl| [None, Some(STANDARD_CLASS)].map(|class| StatedDefaults { acl, class })).skip(1)
+    }
+}
+
 /// Whether the attributes of a call are in the released form: those of a gateway of 0.2.0, which has no other place for the headers of S3.
 pub(super) fn sends_released_form(call: &CallContext) -> bool {
     call.level == 0 && call.subject != Subject::Caller
@@ -146,9 +161,15 @@ pub(super) fn stated<'a>(context: &'a RequestContext, header: &str) -> Option<&'
 }
 
 impl Incoming<'_> {
-    /// The headers that a request of S3 for the same result has.
-    pub(super) fn condition_values(&self, context: &RequestContext, owner: TenantId) -> Vec<(ConditionKey, String)> {
-        let standard = stated(context, STORAGE_CLASS_HEADER).filter(|class| *class == STANDARD_CLASS);
+    /// The headers that a request of S3 for the same result has. Those of `defaults` count as stated.
+    pub(super) fn condition_values(
+        &self,
+        context: &RequestContext,
+        defaults: StatedDefaults,
+        owner: TenantId,
+    ) -> Vec<(ConditionKey, String)> {
+        let standard =
+            defaults.class.or(stated(context, STORAGE_CLASS_HEADER)).filter(|class| *class == STANDARD_CLASS);
         let mut values = vec![
             (STORAGE_CLASS_HEADER, self.system.storage_class.as_deref().or(standard).map(str::to_owned)),
             (REDIRECT_HEADER, self.system.redirect.clone()),
@@ -163,6 +184,7 @@ impl Incoming<'_> {
                     _ => false,
                 };
                 let canned = stated(context, CANNED_ACL_HEADER).and_then(|name| CannedAcl::named(name.as_bytes()));
+                let canned = defaults.acl.or(canned);
                 values.push((CANNED_ACL_HEADER, canned.filter(is_true).map(|canned| canned.name().to_owned())));
             }
         }
