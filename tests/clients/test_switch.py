@@ -146,6 +146,20 @@ def test_the_finish_fetches_all_versions_and_fails_while_one_is_left_behind(stor
     import_bucket(stores, "finish", "behind")
 
 
+def test_the_finish_fails_while_a_lock_is_only_in_the_old_store(stores):
+    old, new = (store.boto3() for store in stores)
+    old.create_bucket(Bucket="locked", ObjectLockEnabledForBucket=True)
+    for key in ["held", "plain"]:
+        old.put_object(Bucket="locked", Key=key, Body=b"data")
+    import_bucket(stores, f"{stores[0].s3}/locked")
+    import_bucket(stores, "switch", f"{stores[0].s3}/locked")
+    old.put_object_legal_hold(Bucket="locked", Key="held", LegalHold={"Status": "ON"})
+    status, lines = import_bucket(stores, "finish", "locked", check=False)
+    assert status != 0 and [line["path"].rpartition("/")[2] for line in lines if line["type"] == "error"] == ["held", "locked"], lines
+    new.put_object_legal_hold(Bucket="locked", Key="held", LegalHold={"Status": "ON"})
+    import_bucket(stores, "finish", "locked")
+
+
 def test_mistakes_are_told_and_leave_nothing_behind(stores):
     old, new = (store.boto3() for store in stores)
     old.create_bucket(Bucket="mistaken")

@@ -410,6 +410,23 @@ async fn what_the_old_store_gets_after_a_change_here_is_named_as_left_behind() {
 }
 
 #[tokio::test]
+async fn a_hold_that_the_old_store_gets_after_the_fetch_is_named() {
+    let both = Switched::with_versions().await;
+    let hold = |key: &str, status: &str| {
+        request("PUT", &format!("{key}?legal-hold")).body(format!("<LegalHold><Status>{status}</Status></LegalHold>"))
+    };
+    for (key, status) in [("held", "ON"), ("lifted", "OFF")] {
+        both.there(request("PUT", key).body("data")).await;
+        both.ask(request("GET", &format!("{key}?tagging")).with("x-cairn-pending", "versions")).await;
+        assert!(!both.pending("locks").await.contains(&key.to_owned()));
+        both.there(hold(key, status)).await;
+    }
+    assert_eq!(both.pending("locks").await, ["held"]);
+    assert_eq!(both.ask(hold("held", "ON")).await.status, 200);
+    assert!(both.pending("locks").await.is_empty());
+}
+
+#[tokio::test]
 async fn a_client_without_a_gateway_does_not_clobber_what_applications_see() {
     let both = Switched::with(&[("seen", b"old")]).await;
     let condition = Condition { if_none_match: Some(ETagCondition::Any), ..Condition::default() };

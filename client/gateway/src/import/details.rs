@@ -1,7 +1,7 @@
 //! What can be changed about a version without its bytes, so that no listing shows it: tags, locks, access control lists.
 
 use super::acl::KeptAcl;
-use super::{Applied, Importer, Setting, StoredVersion};
+use super::{Applied, Difference, Importer, Setting, StoredVersion};
 use crate::s3_client::{S3Failure, is_tagged, kept};
 use cairn_common::bucket::Tags;
 use cairn_common::seam::{Clock as _, SystemClock};
@@ -52,6 +52,25 @@ impl Importer {
         Ok(())
     }
 
+    /// Whether the old store has a lock on a version that is not on its copy here, or may have one that its key does not see.
+    pub(crate) async fn lacks_lock(&self, difference: &Difference) -> Result<bool, S3Failure> {
+        let key = difference.key.as_str();
+        for (there, here) in &difference.pairs {
+            let source_id = there.query();
+            let there = match self.source.ask("HEAD", key, &source_id, &[]).await {
+                Err(failure) if failure.status == 404 => continue,
+                answer => answer?.into_parts().0.headers,
+            };
+            let here = self.target.ask("HEAD", key, &here.query(), &[]).await?.into_parts().0.headers;
+            let changes = lock_changes(&there, &here, SystemClock::new().wall_ms());
+            let adds_lock = changes.iter().any(|(_, document)| *document != legal_hold("OFF"));
+            if adds_lock || self.unseen_lock(key, &source_id, &there).await?.is_some() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// The tags of a version in the old store; `None`: the key may not see them, and they were left out.
     pub(super) async fn tags_there(&self, key: &str, version: &[(&str, &str)]) -> Result<Option<Tags>, S3Failure> {
         match self.source.tags(key, version).await {
@@ -71,7 +90,7 @@ fn lock_changes(there: &HeaderMap, here: &HeaderMap, now_ms: u64) -> Vec<(&'stat
     });
     let mut changes = Vec::new();
     if let Some(status) = hold.filter(|hold| Some(hold) != hold_here.as_ref()) {
-        changes.push(("legal-hold", format!("<LegalHold><Status>{status}</Status></LegalHold>")));
+        changes.push(("legal-hold", legal_hold(&status)));
     }
     // Stores write the same time with more or fewer digits.
     let strength = |(mode, until): &(String, String)| {
@@ -83,6 +102,10 @@ fn lock_changes(there: &HeaderMap, here: &HeaderMap, now_ms: u64) -> Vec<(&'stat
         changes.push(("retention", document));
     }
     changes
+}
+
+fn legal_hold(status: &str) -> String {
+    format!("<LegalHold><Status>{status}</Status></LegalHold>")
 }
 
 fn tagging(tags: &Tags) -> String {

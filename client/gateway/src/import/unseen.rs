@@ -75,14 +75,27 @@ impl Importer {
         if self.without.is_none() || !self.wants(Setting::ObjectLock) || !self.has_locks().await? {
             return Ok(());
         }
-        for (part, header, Unseen { what, rights, .. }) in LOCK_PARTS {
+        match self.unseen_lock(key, version, answer).await? {
+            Some(Unseen { what, rights, .. }) => Err(S3Failure::denied(format!(
+                "the key may not see its {what}: allow it {rights}, or add --without object-lock"
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    /// The kind of lock that `answer` does not show, and that the key may not ask for.
+    pub(super) async fn unseen_lock(
+        &self,
+        key: &str,
+        version: &[(&str, &str)],
+        answer: &HeaderMap,
+    ) -> Result<Option<Unseen>, S3Failure> {
+        for (part, header, unseen) in LOCK_PARTS {
             if !answer.contains_key(header) && self.is_denied(key, version, part).await? {
-                return Err(S3Failure::denied(format!(
-                    "the key may not see its {what}: allow it {rights}, or add --without object-lock"
-                )));
+                return Ok(Some(unseen));
             }
         }
-        Ok(())
+        Ok(None)
     }
 
     async fn is_denied(&self, key: &str, version: &[(&str, &str)], part: &str) -> Result<bool, S3Failure> {

@@ -2,16 +2,22 @@
 //! would leave behind.
 
 use super::{OldStoreError, OldStores, UNKNOWN_ROOT};
-use crate::import::Difference;
+use crate::import::{Difference, Importer};
+use crate::s3_client::S3Failure;
 use cairn_client::Client;
 use cairn_common::file::{ETags, S3ETag};
 use cairn_common::ids::Stamp;
 use cairn_common::name::Key;
 use cairn_common::wire::master::{FilesPage, ListAfter, ListRequest, ListedFile};
 use cairn_common::wire::switch::NameState;
+use futures::{StreamExt as _, TryStreamExt as _};
 
 /// Keys that one page compares: about those of a page of each store.
 const COMPARED_MAX: usize = 990;
+/// The same where both stores are asked about each version.
+const LOCKS_COMPARED_MAX: usize = 200;
+/// Keys whose locks are compared at once.
+const LOCKS_AT_ONCE: usize = 16;
 
 /// Which keys are listed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,6 +26,8 @@ pub(crate) enum Remaining {
     Versions,
     /// Those with an object that cannot be fetched, because something later is here.
     LeftBehind,
+    /// Those that no application has changed here, with a version whose lock is not here or cannot be seen.
+    Locks,
 }
 
 impl Remaining {
@@ -28,15 +36,17 @@ impl Remaining {
         match name {
             b"versions" => Some(Remaining::Versions),
             b"left-behind" => Some(Remaining::LeftBehind),
+            b"locks" => Some(Remaining::Locks),
             _ => None,
         }
     }
 
-    /// Whether a key is one of them. `versions`: whether more than current objects count.
+    /// Whether a key is one of them, as far as listings show. `versions`: whether more than current objects count.
     fn includes(self, difference: &Difference, state: NameState, versions: bool) -> bool {
         let absent_ms = difference.newest_absent_ms;
         match (self, state) {
             (Remaining::Versions, state) => versions && state == NameState::Open && difference.lacks_hidden_versions(),
+            (Remaining::Locks, state) => state == NameState::Open,
             (Remaining::LeftBehind, state) => {
                 is_left_behind(absent_ms, state, versions, !difference.missing.is_empty())
             }
@@ -57,6 +67,15 @@ fn is_left_behind(absent_ms: Option<u64>, state: NameState, versions: bool, is_f
     })
 }
 
+async fn lacking_locks(importer: &Importer, differences: Vec<Difference>) -> Result<Vec<Difference>, S3Failure> {
+    let mut asked = Vec::with_capacity(differences.len());
+    for difference in differences {
+        asked.push(async move { Ok::<_, S3Failure>(importer.lacks_lock(&difference).await?.then_some(difference)) });
+    }
+    let answers: Vec<_> = futures::stream::iter(asked).buffered(LOCKS_AT_ONCE).try_collect().await?;
+    Ok(answers.into_iter().flatten().collect())
+}
+
 impl OldStores {
     /// A page of such keys, each with the bytes that can be fetched. It may be empty before the end. For keys with admin rights on the bucket.
     pub(crate) async fn remaining(
@@ -69,13 +88,23 @@ impl OldStores {
         let mut page = FilesPage { files: Vec::new(), prefixes: Vec::new(), next: None };
         let Some(old) = self.of(&request.bucket).await? else { return Ok(page) };
         let versions = old.store.options.versions;
-        let comparison = self.importer(&old, &request.bucket).await?.compare();
+        let importer = self.importer(&old, &request.bucket).await?;
+        if kind == Remaining::Locks {
+            match importer.has_locks().await {
+                Ok(true) => {}
+                Err(failure) if failure.status != 403 => return Err(old.problem(&failure)),
+                // A switch with a key that may not ask needs `--without object-lock`.
+                _ => return Ok(page),
+            }
+        }
+        let compared_max = if kind == Remaining::Locks { LOCKS_COMPARED_MAX } else { COMPARED_MAX };
+        let comparison = importer.compare();
         let mut comparison = match &request.after {
             ListAfter::Start => comparison,
             ListAfter::Name(key) | ListAfter::Token(key) => comparison.after(key),
         };
         let mut differences = Vec::new();
-        while differences.len() < COMPARED_MAX {
+        while differences.len() < compared_max {
             match comparison.next().await {
                 Ok(Some(difference)) => differences.push(difference),
                 Ok(None) => break,
@@ -84,13 +113,16 @@ impl OldStores {
                 Err(failure) => return Err(old.problem(&failure)),
             }
         }
-        if differences.len() == COMPARED_MAX {
+        if differences.len() == compared_max {
             page.next = differences.iter().map(|difference| difference.key.clone()).max();
         }
-        let differs = |difference: &Difference| difference.newest_absent_ms.is_some() || !difference.missing.is_empty();
+        if kind == Remaining::Locks {
+            differences = lacking_locks(&importer, differences).await.map_err(|failure| old.problem(&failure))?;
+        } else {
+            differences.retain(|difference| difference.newest_absent_ms.is_some() || !difference.missing.is_empty());
+        }
         let named = |difference: Difference| Some((Key::new(difference.key.clone()).ok()?, difference));
-        let (keys, differences): (Vec<Key>, Vec<Difference>) =
-            differences.into_iter().filter(differs).filter_map(named).unzip();
+        let (keys, differences): (Vec<Key>, Vec<Difference>) = differences.into_iter().filter_map(named).unzip();
         let states = self.context.own_client().name_states(&request.bucket, keys.clone()).await?.unwrap_or_default();
         for ((key, difference), state) in keys.into_iter().zip(differences).zip(states) {
             if kind.includes(&difference, state, versions) {

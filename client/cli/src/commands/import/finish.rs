@@ -13,7 +13,7 @@ use crate::transfer::{ItemOutcome, Tally, each};
 use cairn_common::bucket::BucketChange;
 use cairn_common::old_store::OldStore;
 use cairn_common::seam::{Clock as _, SystemClock};
-use cairn_gateway::import::{S3Bucket, patiently};
+use cairn_gateway::import::{S3Bucket, Setting, patiently};
 use clap::Args;
 use futures::{Stream, StreamExt as _, TryStreamExt as _};
 use std::pin::pin;
@@ -35,6 +35,8 @@ pub(super) enum Pending {
     Versions,
     /// Keys with an object that cannot be.
     LeftBehind,
+    /// Keys with a lock that is not here, or that the old store's key may not see.
+    Locks,
 }
 
 /// Arguments of `import finish`.
@@ -132,6 +134,18 @@ async fn take_over(
             remark(session, &from, "it was written in both stores, and what an application did in Cairn wins")?;
         }
     }
+    if matches!(Setting::ObjectLock.read(here).await, Ok(None)) {
+        return Ok(reason);
+    }
+    let mut unlocked = pin!(Pending::Locks.keys(here));
+    while let Some((key, _)) = unlocked.try_next().await? {
+        let message = "a version of it has a legal hold or a retention that is not here, or the old store's key may not see those";
+        let advice =
+            "lock that version in Cairn as it is in the old store, for instance with aws s3api put-object-legal-hold";
+        let from = format!("{}/{}/{key}", store.endpoint, store.bucket);
+        tally.tell(session, Failure::new(Exit::Conflict, message).at(from).advise(advice))?;
+        reason = reason.or(Some("locks would be left behind, and the old store is not forgotten"));
+    }
     Ok(reason)
 }
 
@@ -176,6 +190,7 @@ impl Pending {
             Pending::Objects => "true",
             Pending::Versions => "versions",
             Pending::LeftBehind => "left-behind",
+            Pending::Locks => "locks",
         };
         ("x-cairn-pending".to_owned(), value.to_owned())
     }
