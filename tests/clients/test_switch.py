@@ -160,6 +160,18 @@ def test_the_finish_fails_while_a_lock_is_only_in_the_old_store(stores):
     import_bucket(stores, "finish", "locked")
 
 
+def test_a_switch_leaves_versions_behind_only_if_it_is_told_to(stores):
+    old, new = (store.boto3() for store in stores)
+    old.create_bucket(Bucket="unprepared", ObjectLockEnabledForBucket=True)
+    source = f"{stores[0].s3}/unprepared"
+    status, lines = import_bucket(stores, "switch", source, check=False)
+    assert status == 5 and "cairn import URL" in lines[0]["advice"], lines
+    new.create_bucket(Bucket="unprepared")
+    status, lines = import_bucket(stores, "switch", source, check=False)
+    assert status == 6 and "--without versioning" in lines[0]["advice"], lines
+    import_bucket(stores, "switch", source, "--without", "versioning,object-lock")
+
+
 def test_mistakes_are_told_and_leave_nothing_behind(stores):
     old, new = (store.boto3() for store in stores)
     old.create_bucket(Bucket="mistaken")

@@ -64,7 +64,10 @@ pub(super) async fn switch(session: &CommandContext, args: SwitchArgs) -> Result
     let client = session.clients.of(&to).await?;
     let [versions, acls, encryption] =
         [Setting::Versioning, Setting::Acl, Setting::Encryption].map(|setting| !args.without.contains(&setting));
-    let versions = versions && client.bucket(&to.bucket).await.at(&to)?.settings.versioning == Versioning::Enabled;
+    let first_pass = "first copy the bucket with its settings: cairn import URL";
+    let advised = |failure: Failure| if failure.exit == Exit::NotFound { failure.advise(first_pass) } else { failure };
+    let versioning = client.bucket(&to.bucket).await.at(&to).map_err(advised)?.settings.versioning;
+    let versions = versions && versioning == Versioning::Enabled;
     let options = ImportOptions { versions, deletes: args.delete, details: false, acls, encryption };
     let source = SourceStore::new(session, &args.old, endpoint_text).await?;
     let advice = "what --delete removes cannot be counted from this machine. If the gateways reach the address: --yes";
@@ -127,10 +130,15 @@ async fn check(session: &CommandContext, importer: &Importer, options: ImportOpt
     mistakes::warn_of_hidden_objects(session, source).await?;
     let is_set = async |setting: Setting, side: &S3Bucket| matches!(setting.read(side).await, Ok(Some(_)));
     if !options.versions && importer.wants(Setting::Versioning) && is_set(Setting::Versioning, source).await {
+        if matches!(Setting::Versioning.read(target).await, Ok(None)) {
+            let message = format!("it has versions, which would be left behind: {target} keeps none");
+            let advice = "first copy the bucket with its settings: cairn import URL. Or add --without versioning";
+            return Err(Failure::new(Exit::Conflict, message).at(source).advise(advice));
+        }
         remark(
             session,
             &source.to_string(),
-            &format!("only current versions are fetched: {target} has no versioning enabled"),
+            &format!("only current versions are fetched: versioning of {target} is suspended"),
         )?;
     }
     if importer.wants(Setting::Cors) && !is_set(Setting::Cors, target).await && source.is_minio().await {
