@@ -246,12 +246,7 @@ fn advice_on(refusal: &Refusal) -> Option<String> {
         Refusal::NotFetched { failure: None, .. } => {
             "nothing was changed; repeat the command. It needs a gateway that runs"
         }
-        Refusal::NotFetched { path, .. } => {
-            let bucket = &path.bucket;
-            return Some(format!(
-                "nothing was changed. Mend that, or give the old store up: cairn import finish {bucket} --force"
-            ));
-        }
+        Refusal::NotFetched { .. } => "nothing was changed; repeat the command when the old store delivers the file",
         Refusal::NoSuchUpload(_) => "see which there are: cairn uploads ls",
         Refusal::BucketChanged(_) | Refusal::RulesChanged => "repeat the command",
         other if other.missing().is_some() => "list what exists: cairn ls",

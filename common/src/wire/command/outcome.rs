@@ -455,7 +455,7 @@ pub enum Refusal {
     NoAcls(BucketName),
     /// A name of a switched bucket is not changed before it was fetched. This is never a session's stored answer.
     #[error(
-        "{path} is fetched from the old store before it is changed: {}",
+        "file {path} is fetched from the old store before it is changed: {}",
         failure.as_deref().unwrap_or("that is not done yet; try again")
     )]
     NotFetched {
