@@ -5,7 +5,7 @@ use crate::profile::variable;
 use cairn_common::text::read_text;
 use std::collections::BTreeMap;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// The settings of a profile, by their names in lower case.
 pub(super) type AwsProfile = BTreeMap<String, String>;
@@ -18,8 +18,12 @@ impl AwsConfig {
     /// Those of the user. A file that does not exist has none.
     pub(super) fn of_user() -> Result<AwsConfig, Failure> {
         let read = |name: &str, usual: &str| {
-            let home = || variable("HOME").map(|home| PathBuf::from(home).join(usual));
-            let Some(file) = variable(name).map(PathBuf::from).or_else(home) else { return Ok(String::new()) };
+            let file = variable(name).map_or_else(|| Path::new("~").join(usual), PathBuf::from);
+            let file = match (file.strip_prefix("~"), variable("HOME")) {
+                (Ok(rest), Some(home)) => PathBuf::from(home).join(rest),
+                (Ok(_), None) => return Ok(String::new()),
+                (Err(_), _) => file,
+            };
             match read_text(&file) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(String::new()),
                 text => text.map_err(|error| Failure::local(&file, "read the profiles", &error)),
