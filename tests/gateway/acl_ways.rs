@@ -238,6 +238,23 @@ async fn no_way_passes_a_deny_of_acls() {
 }
 
 #[tokio::test]
+async fn a_deny_of_a_canned_acl_holds_for_its_grants_however_they_name_the_owner() {
+    let gateway = TestGateway::with_bucket().await;
+    enable_acls(&gateway).await;
+    set_policy(&gateway, json!([deny("s3:PutObject", Some(json!({"StringEquals": {"s3:x-amz-acl": "public-read"}})))]))
+        .await;
+    let granted =
+        |key| request("PUT", key).with("x-amz-grant-read", "uri=http://acs.amazonaws.com/groups/global/AllUsers");
+    let with_owner = |key| granted(key).with("x-amz-grant-full-control", format!("id={:064x}", 1));
+    must(gateway.s3(with_owner("elsewhere"))).await;
+    for put in [granted("to/k"), with_owner("to/k")] {
+        assert_eq!(gateway.s3(put).await.status, 403);
+    }
+    let rename = Request::new("POST", "/v1/objects/bucket/to/k?move").body(r#"{"from": "bucket/elsewhere"}"#);
+    assert_eq!(gateway.api(rename).await.header("x-made-private"), "true");
+}
+
+#[tokio::test]
 async fn grants_and_redirects_that_go_along_are_judged_by_their_headers() {
     let gateway = TestGateway::with_bucket().await;
     enable_acls(&gateway).await;

@@ -10,7 +10,9 @@ use crate::server::MasterServer;
 use cairn_common::file::Attributes;
 use cairn_common::ids::{TenantId, UploadId};
 use cairn_common::name::{BucketName, FilePath, Key};
-use cairn_common::policy::{Acl, AclGrant, CANNED_ACL_HEADER, CannedAcl, ConditionKey, GRANT_HEADERS, grant_header};
+use cairn_common::policy::{
+    Acl, AclGrant, CANNED_ACL_HEADER, CannedAcl, ConditionKey, GRANT_HEADERS, Grantee, grant_header,
+};
 use cairn_common::system_attributes::{
     REDIRECT_HEADER, STANDARD_CLASS, STORAGE_CLASS_HEADER, SystemAttributes, has_released_name, released_fact,
 };
@@ -207,6 +209,11 @@ impl Incoming<'_> {
             let stated = stated(context, name).filter(|_| is_requested && derived.is_some());
             (name, stated.map(str::to_owned).or(derived))
         };
-        GRANT_HEADERS.into_iter().map(header).collect()
+        // The owner may be named by its id, or be left out: others get what a canned ACL gives them all the same.
+        let of_owner = [Grantee::Owner, Grantee::Tenant(self.system.owner.unwrap_or(owner))];
+        let mut in_effect = Acl::private().grants;
+        in_effect.extend(grants.iter().filter(|grant| !of_owner.contains(&grant.grantee)));
+        let canned = CannedAcl::of(&in_effect, owner).map(|canned| canned.name().to_owned());
+        GRANT_HEADERS.into_iter().map(header).chain([(CANNED_ACL_HEADER, canned)]).collect()
     }
 }
