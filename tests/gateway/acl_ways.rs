@@ -276,7 +276,7 @@ async fn grants_and_redirects_that_go_along_are_judged_by_their_headers() {
 }
 
 #[tokio::test]
-async fn a_policy_that_demands_the_default_acl_and_class_lets_uploads_in_parts_through() {
+async fn a_policy_that_demands_the_default_acl_and_class_lets_parts_and_renames_through() {
     let gateway = TestGateway::with_bucket().await;
     for acl in ["private", "bucket-owner-full-control"] {
         let demand = |key: &str, value: &str| deny("s3:PutObject", Some(json!({"StringNotEquals": {key: value}})));
@@ -285,6 +285,8 @@ async fn a_policy_that_demands_the_default_acl_and_class_lets_uploads_in_parts_t
         assert_eq!(gateway.s3(begin()).await.status, 403, "{acl}");
         let complete = upload(&gateway, &Signer::default(), begin().with("x-amz-acl", acl), "to/parts").await;
         must(gateway.s3(complete)).await;
+        let rename = Request::new("POST", "/v1/objects/bucket/to/moved?move").body(r#"{"from": "bucket/to/parts"}"#);
+        must(gateway.api(rename)).await;
     }
 }
 

@@ -31,23 +31,14 @@ impl MasterServer {
         if matches!(incoming.way, Way::Given(..) | Way::Copied) {
             self.set_owner(question, rules, &mut incoming)?;
         }
-        let mut decision = self.judge(question, demands, rules, (&incoming, StatedDefaults::default()), grounds)?;
-        if matches!(incoming.way, Way::Part | Way::Completed(_)) {
-            // Only the request that began the upload had headers.
-            for defaults in StatedDefaults::all() {
-                if decision.is_allowed() {
-                    break;
-                }
-                decision = self.judge(question, demands, rules, (&incoming, defaults), grounds)?;
-            }
-        }
+        let mut decision = self.judge(question, demands, rules, &incoming, grounds)?;
         // Only a caller who may write learns what the bucket refuses.
         let refusal = if decision.is_allowed() { self.refusal(&incoming)? } else { None };
         match (incoming.way, refusal) {
             (Way::Carried(to), refusal) if incoming.system.grants.is_some() => {
                 if refusal.is_some() || !decision.is_allowed() {
                     incoming.system.grants = None;
-                    decision = self.judge(question, demands, rules, (&incoming, StatedDefaults::default()), grounds)?;
+                    decision = self.judge(question, demands, rules, &incoming, grounds)?;
                     grounds.ruling.made_private.insert(to.clone());
                 }
             }
@@ -68,18 +59,32 @@ impl MasterServer {
         question: AccessQuery<'_>,
         demands: &[Demand<'_>],
         rules: Option<&Rules>,
-        (incoming, defaults): (&Incoming<'_>, StatedDefaults),
+        incoming: &Incoming<'_>,
         grounds: &mut Grounds,
     ) -> Result<Decision, MasterError> {
         let with_policy = rules.filter(|rules| rules.policy.is_some());
-        grounds.derived = with_policy.map(|rules| incoming.condition_values(question.asking, defaults, rules.owner));
         let key = match incoming.way {
             Way::Given(key, _) | Way::Carried(key) | Way::Completed(key) => Some(key),
             Way::Copied | Way::Part | Way::Replaced => None,
         };
         let path = key.filter(|_| incoming.system.grants.is_some()).map(|key| in_bucket(incoming.bucket, key));
         let give = path.as_ref().map(Demand::give_acl);
-        self.decide_all(question, demands.iter().chain(&give), Some((incoming.bucket, rules)), grounds)
+        let mut decide = |defaults| {
+            grounds.derived =
+                with_policy.map(|rules| incoming.condition_values(question.asking, defaults, rules.owner));
+            self.decide_all(question, demands.iter().chain(&give), Some((incoming.bucket, rules)), grounds)
+        };
+        let mut decision = decide(StatedDefaults::default())?;
+        // Only the request that made the upload or the version had headers.
+        if with_policy.is_some() && matches!(incoming.way, Way::Part | Way::Completed(_) | Way::Carried(_)) {
+            for defaults in StatedDefaults::all() {
+                if decision.is_allowed() {
+                    break;
+                }
+                decision = decide(defaults)?;
+            }
+        }
+        Ok(decision)
     }
 
     /// Where ACLs count, a new version is its writer's, unless the bucket prefers its own owner and the writer gives it full control.
