@@ -107,7 +107,7 @@ fn advice_on_key(settings: &ConnectionSettings) -> String {
         KeySource::Profile(name) => format!("the profile {name}"),
     };
     format!(
-        "the access key came from {source}: check it there, and what it may do (cairn admin key ls). cairn doctor says whether the addresses are right"
+        "the access key came from {source}: check it there, and what it may do (cairn admin key ls). A bucket's policy may deny it too. cairn doctor says whether the addresses are right"
     )
 }
 
