@@ -304,6 +304,7 @@ impl MasterServer {
             Instead::Listed => is_public()? || self.evaluate(question, rules, &demand.listed(), grounds)?.is_allowed(),
             Instead::Undenied => decision == Decision::NoMatch,
             Instead::Uploader if question.call.subject.served().is_none() => false,
+            Instead::Writer if decision == Decision::Deny => false,
             Instead::Uploader | Instead::Writer => {
                 self.evaluate(question, rules, &demand.stored(), grounds)?.is_allowed()
             }
