@@ -135,7 +135,9 @@ pub fn full_disks_take_backups() -> Result<()> {
         let client = cluster.client().await?;
         let newest = async || Ok::<_, anyhow::Error>(client.status().await?.holds.iter().map(|hold| hold.stamp).max());
         let alarms = async || client.status().await.map(|status| status.alarms);
-        let is_there = async || Ok(newest().await?.is_some());
+        // One is made as soon as the cluster has its nodes, before the disk is full.
+        let early = newest().await?;
+        let is_there = async || Ok(newest().await? > early);
         ensure!(eventually(2 * PATIENCE, is_there).await?, "no backup is made: {:?}", alarms().await?);
         let first = newest().await?.context("it is gone")?;
         let bucket = path("0")?.bucket;
