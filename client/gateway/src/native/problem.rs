@@ -127,7 +127,7 @@ pub(crate) fn unauthorized(detail: impl Into<String>) -> Problem {
 
 /// The caller may not do this, whether or not the resource exists.
 pub(crate) fn forbidden() -> Problem {
-    let detail = "Your access key does not allow this, or the bucket's policy denies it. Ask an administrator for a grant on this bucket or prefix.";
+    let detail = "Your access key does not allow this. Ask an administrator for a grant on this bucket or prefix.";
     Problem::new(StatusCode::FORBIDDEN, "forbidden", "Access denied", detail)
 }
 
