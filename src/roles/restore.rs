@@ -49,7 +49,7 @@ pub(super) struct RestoreArgs {
     /// Data directory of the new master: empty, or that of a node that lost its master subdirectory
     #[arg(long, env = "CAIRN_DATA", value_name = "DIR")]
     data: PathBuf,
-    /// Name of this node, if it is a new one [default: the host's]
+    /// Name of this node, if it joins as a new node [default: the host's]
     #[arg(long, env = "CAIRN_NAME")]
     name: Option<String>,
     /// Take the identity of this node of the cluster, whose data directory is lost [default: the node whose disks are here]
