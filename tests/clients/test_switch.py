@@ -160,15 +160,19 @@ def test_the_finish_fails_while_a_lock_is_only_in_the_old_store(stores):
     import_bucket(stores, "finish", "locked")
 
 
+def advice(lines):
+    return " ".join(line["advice"] for line in lines if line["type"] == "error")
+
+
 def test_a_switch_leaves_versions_behind_only_if_it_is_told_to(stores):
     old, new = (store.boto3() for store in stores)
     old.create_bucket(Bucket="unprepared", ObjectLockEnabledForBucket=True)
     source = f"{stores[0].s3}/unprepared"
     status, lines = import_bucket(stores, "switch", source, check=False)
-    assert status == 5 and "cairn import URL" in lines[0]["advice"], lines
+    assert status == 5 and "cairn import URL" in advice(lines), lines
     new.create_bucket(Bucket="unprepared")
     status, lines = import_bucket(stores, "switch", source, check=False)
-    assert status == 6 and "--without versioning" in lines[0]["advice"], lines
+    assert status == 6 and "--without versioning" in advice(lines), lines
     import_bucket(stores, "switch", source, "--without", "versioning,object-lock")
 
 
