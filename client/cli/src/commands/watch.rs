@@ -43,8 +43,9 @@ pub(crate) async fn run(session: &CommandContext, args: WatchArgs) -> Result<Tal
     let mut tally = Tally::default();
     tokio::select! {
         biased;
-        failure = follow(session, &client, &remote, after.map(EventPosition::after), &mut tally) => Err(failure),
+        // First: only then is the signal caught before anything is printed.
         _ = tokio::signal::ctrl_c() => Ok(tally),
+        failure = follow(session, &client, &remote, after.map(EventPosition::after), &mut tally) => Err(failure),
     }
 }
 
