@@ -90,7 +90,8 @@ def wait(what, is_so, seconds=60):
 @pytest.fixture(scope="module")
 def api(base):
     options = ["--nodes", "3", "--replicas", "2", "--disks", "2", "--tls"]
-    cluster = Cluster(base / "admin", *options, settings='tls-name = ["files.example"]')
+    # An automatic backup would add a hold of its own, at any time.
+    cluster = Cluster(base / "admin", *options, settings='tls-name = ["files.example"]\nbackup-pause = 0')
     yield Api(cluster)
     cluster.close()
 
