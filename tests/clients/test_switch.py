@@ -160,6 +160,22 @@ def test_the_finish_fails_while_a_lock_is_only_in_the_old_store(stores):
     import_bucket(stores, "finish", "locked")
 
 
+def test_the_finish_fails_while_more_is_public_than_in_the_old_store(stores):
+    old, new = (store.boto3() for store in stores)
+    old.create_bucket(Bucket="withdrawn", ObjectOwnership="ObjectWriter")
+    for key, acl in {"closed": "public-read", "open": "public-read", "opened-here": "private", "private": "private"}.items():
+        old.put_object(Bucket="withdrawn", Key=key, Body=b"data", ACL=acl)
+    import_bucket(stores, f"{stores[0].s3}/withdrawn")
+    import_bucket(stores, "switch", f"{stores[0].s3}/withdrawn")
+    old.put_object_acl(Bucket="withdrawn", Key="closed", ACL="private")
+    new.put_object_acl(Bucket="withdrawn", Key="opened-here", ACL="public-read")
+    status, lines = import_bucket(stores, "finish", "withdrawn", check=False)
+    assert status != 0 and [line["path"].rpartition("/")[2] for line in lines if line["type"] == "error"] == ["closed", "withdrawn"], lines
+    new.put_object_acl(Bucket="withdrawn", Key="closed", ACL="private")
+    import_bucket(stores, "finish", "withdrawn")
+    assert stores[1].urlopen(f"{stores[1].s3}/withdrawn/open").read() == b"data"
+
+
 def advice(lines):
     return " ".join(line["advice"] for line in lines if line["type"] == "error")
 

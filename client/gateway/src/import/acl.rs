@@ -5,7 +5,7 @@
 use super::bucket::is_of_minio;
 use super::interim::{PublicBlock, is_interim, read_denials};
 use super::settings::same;
-use super::{Applied, Importer, S3Bucket, Setting, SettingOutcome, SettingState};
+use super::{Applied, Difference, Importer, S3Bucket, Setting, SettingOutcome, SettingState};
 use crate::limits::REMEMBERED_MS;
 use crate::s3_client::{Element, S3Failure};
 use bytes::Bytes;
@@ -139,6 +139,31 @@ impl Importer {
         let there = self.acl_there(key, &[], &mut applied).await?;
         let readers = |canned| if canned == AUTHENTICATED { Grantee::Authenticated } else { Grantee::Everybody };
         Ok(self.admitted(there, &mut applied).await?.map(|canned| Acl::new([(readers(canned), AclPermission::Read)])))
+    }
+
+    /// Whether lists were wanted, and count in the bucket here.
+    pub(crate) async fn has_acls_here(&self) -> Result<bool, S3Failure> {
+        Ok(self.options.acls && allows_acls(&self.target).await? == Some(true))
+    }
+
+    /// Whether the list of a copy lets more people read than that of its version in the old store does now.
+    pub(crate) async fn is_more_public_here(&self, difference: &Difference) -> Result<bool, S3Failure> {
+        let readers = |canned: Option<&str>| canned.map_or(0, |canned| if canned == AUTHENTICATED { 1 } else { 2 });
+        for (there, here) in &difference.pairs {
+            let here = KeptAcl::read(&self.target, &difference.key, &here.query()).await?.canned;
+            if here.is_none() {
+                continue;
+            }
+            match self.acl_there(&difference.key, &there.query(), &mut Applied::default()).await {
+                Err(failure) if failure.status == 404 => {}
+                there => {
+                    if readers(here) > readers(there?) {
+                        return Ok(true);
+                    }
+                }
+            }
+        }
+        Ok(false)
     }
 
     /// The list to give something, out of that which it has there. If there is one, the bucket here allows lists when this returns.

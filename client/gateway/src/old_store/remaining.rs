@@ -15,9 +15,9 @@ use futures::{StreamExt as _, TryStreamExt as _};
 /// Keys that one page compares: about those of a page of each store.
 const COMPARED_MAX: usize = 990;
 /// The same where both stores are asked about each version.
-const LOCKS_COMPARED_MAX: usize = 200;
-/// Keys whose locks are compared at once.
-const LOCKS_AT_ONCE: usize = 16;
+const DETAILS_COMPARED_MAX: usize = 200;
+/// Keys whose locks or ACLs are compared at once.
+const DETAILS_AT_ONCE: usize = 16;
 
 /// Which keys are listed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,6 +28,8 @@ pub(crate) enum Remaining {
     LeftBehind,
     /// Those that no application has changed here, with a version whose lock is not here or cannot be seen.
     Locks,
+    /// Those that no application has changed here, with a version whose ACL lets more people read it than in the old store.
+    Public,
 }
 
 impl Remaining {
@@ -37,6 +39,7 @@ impl Remaining {
             b"versions" => Some(Remaining::Versions),
             b"left-behind" => Some(Remaining::LeftBehind),
             b"locks" => Some(Remaining::Locks),
+            b"public" => Some(Remaining::Public),
             _ => None,
         }
     }
@@ -46,7 +49,7 @@ impl Remaining {
         let absent_ms = difference.newest_absent_ms;
         match (self, state) {
             (Remaining::Versions, state) => versions && state == NameState::Open && difference.lacks_hidden_versions(),
-            (Remaining::Locks, state) => state == NameState::Open,
+            (Remaining::Locks | Remaining::Public, state) => state == NameState::Open,
             (Remaining::LeftBehind, state) => {
                 is_left_behind(absent_ms, state, versions, !difference.missing.is_empty())
             }
@@ -67,12 +70,23 @@ fn is_left_behind(absent_ms: Option<u64>, state: NameState, versions: bool, is_f
     })
 }
 
-async fn lacking_locks(importer: &Importer, differences: Vec<Difference>) -> Result<Vec<Difference>, S3Failure> {
+/// Those that differ in what no listing shows: their locks, or else their ACLs.
+async fn differing_in_details(
+    importer: &Importer,
+    kind: Remaining,
+    differences: Vec<Difference>,
+) -> Result<Vec<Difference>, S3Failure> {
     let mut asked = Vec::with_capacity(differences.len());
     for difference in differences {
-        asked.push(async move { Ok::<_, S3Failure>(importer.lacks_lock(&difference).await?.then_some(difference)) });
+        asked.push(async move {
+            let differs = match kind {
+                Remaining::Locks => importer.lacks_lock(&difference).await?,
+                _ => importer.is_more_public_here(&difference).await?,
+            };
+            Ok::<_, S3Failure>(differs.then_some(difference))
+        });
     }
-    let answers: Vec<_> = futures::stream::iter(asked).buffered(LOCKS_AT_ONCE).try_collect().await?;
+    let answers: Vec<_> = futures::stream::iter(asked).buffered(DETAILS_AT_ONCE).try_collect().await?;
     Ok(answers.into_iter().flatten().collect())
 }
 
@@ -97,7 +111,11 @@ impl OldStores {
                 _ => return Ok(page),
             }
         }
-        let compared_max = if kind == Remaining::Locks { LOCKS_COMPARED_MAX } else { COMPARED_MAX };
+        if kind == Remaining::Public && !importer.has_acls_here().await.map_err(|failure| old.problem(&failure))? {
+            return Ok(page);
+        }
+        let in_detail = matches!(kind, Remaining::Locks | Remaining::Public);
+        let compared_max = if in_detail { DETAILS_COMPARED_MAX } else { COMPARED_MAX };
         let comparison = importer.compare();
         let mut comparison = match &request.after {
             ListAfter::Start => comparison,
@@ -116,8 +134,9 @@ impl OldStores {
         if differences.len() == compared_max {
             page.next = differences.iter().map(|difference| difference.key.clone()).max();
         }
-        if kind == Remaining::Locks {
-            differences = lacking_locks(&importer, differences).await.map_err(|failure| old.problem(&failure))?;
+        if in_detail {
+            differences =
+                differing_in_details(&importer, kind, differences).await.map_err(|failure| old.problem(&failure))?;
         } else {
             differences.retain(|difference| difference.newest_absent_ms.is_some() || !difference.missing.is_empty());
         }

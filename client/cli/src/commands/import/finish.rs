@@ -37,6 +37,8 @@ pub(super) enum Pending {
     LeftBehind,
     /// Keys with a lock that is not here, or that the old store's key may not see.
     Locks,
+    /// Keys that an ACL opens to more people here than in the old store.
+    Public,
 }
 
 /// Arguments of `import finish`.
@@ -134,6 +136,13 @@ async fn take_over(
             remark(session, &from, "it was written in both stores, and what an application did in Cairn wins")?;
         }
     }
+    let mut public = pin!(Pending::Public.keys(here));
+    while let Some((key, _)) = public.try_next().await? {
+        let message = "its ACL lets more people read a version of it than the old store does now";
+        let advice = "make that version private in Cairn, for instance with aws s3api put-object-acl --acl private";
+        tally.tell(session, Failure::new(Exit::Conflict, message).at(format!("{here}/{key}")).advise(advice))?;
+        reason = reason.or(Some("more would stay public than in the old store, which is not forgotten"));
+    }
     if matches!(Setting::ObjectLock.read(here).await, Ok(None)) {
         return Ok(reason);
     }
@@ -191,6 +200,7 @@ impl Pending {
             Pending::Versions => "versions",
             Pending::LeftBehind => "left-behind",
             Pending::Locks => "locks",
+            Pending::Public => "public",
         };
         ("x-cairn-pending".to_owned(), value.to_owned())
     }
