@@ -10,7 +10,7 @@ use cairn_common::wire::command::{CertificateName, Command, Grant};
 use cairn_common::wire::damage::{DamagePage, FindDamage};
 use cairn_common::wire::master::{
     AuditCursor, AuditPage, ClusterKeyStatus, ClusterStatus, ClusterTime, Credential, KeyCursor, KeyInfo,
-    MastersStatus, Status, StatusDetails, UpgradeOrder, UpgradeStatus, WebhookInfo, call,
+    MastersStatus, NodeCursor, Status, StatusDetails, UpgradeOrder, UpgradeStatus, WebhookInfo, call,
 };
 use std::time::Duration;
 
@@ -34,17 +34,23 @@ pub struct NewAccessKey {
 impl Client {
     /// The cluster's status. Requires cluster admin rights.
     pub async fn status(&self) -> Result<Status, Error> {
-        Ok(self.call(call::Status).await?)
+        Ok(self.cluster_status().await?.status)
     }
 
     /// The same with what masters report since 0.3.0; those of earlier releases leave the details empty.
     pub async fn cluster_status(&self) -> Result<ClusterStatus, Error> {
-        match self.call(call::ClusterStatus).await {
+        let mut cluster = match self.call(call::ClusterStatus).await {
             Err(error) if error.is_unknown_request() => {
-                Ok(ClusterStatus { status: self.status().await?, details: StatusDetails::default() })
+                ClusterStatus { status: self.call(call::Status).await?, details: StatusDetails::default() }
             }
-            answer => Ok(answer?),
+            answer => answer?,
+        };
+        while cluster.details.more_heartbeats.after.is_some() {
+            let (page, next) = self.call(call::HeartbeatsPage(Extensible(cluster.details.more_heartbeats))).await?;
+            cluster.status.heartbeats.extend(page);
+            cluster.details.more_heartbeats = next;
         }
+        Ok(cluster)
     }
 
     /// A page of the files that cannot be read whole; `None`: the masters are of 0.2.0 or earlier, and do not say.
@@ -191,7 +197,18 @@ impl Client {
 
     /// The names that nodes want TLS certificates for, beside those that every node gets.
     pub async fn certificate_names(&self) -> Result<Vec<(NodeId, Vec<CertificateName>)>, Error> {
-        Ok(self.call(call::CertificateNames).await?)
+        let (mut names, mut from) = (Vec::new(), NodeCursor::default());
+        loop {
+            let (page, next) = match self.call(call::CertificateNamesPage(Extensible(from))).await {
+                Err(error) if error.is_unknown_request() => return Ok(self.call(call::CertificateNames).await?),
+                page => page?,
+            };
+            names.extend(page);
+            from = next;
+            if from.after.is_none() {
+                return Ok(names);
+            }
+        }
     }
 
     /// Lets a node have a certificate for names that it wants one for. It fetches it within a minute.

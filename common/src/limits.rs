@@ -250,6 +250,8 @@ pub const REPLICAS_DEFAULT: u8 = 3;
 pub const VOTERS_DEFAULT: u8 = 3;
 /// Nodes in a ring, and nodes that are not removed.
 pub const NODES_MAX: usize = 1024;
+/// Bytes at which a page of a list with a row for each node ends.
+pub const NODE_PAGE_BYTES: usize = 1 << 20;
 /// Disks of a node.
 pub const VOLUMES_MAX: usize = 256;
 

@@ -498,6 +498,8 @@ async fn a_certificate_is_for_names_that_are_the_nodes_own_or_approved() {
     else {
         panic!()
     };
+    let page = ask(&server, &admin(), MasterRequest::CertificateNamesPage(Default::default())).await.unwrap();
+    assert_eq!(page, MasterReply::CertificateNamesPage(wanted.clone(), Default::default()));
     let waiting: Vec<_> = wanted[0].1.iter().filter(|name| !name.approved).map(|name| name.name.as_str()).collect();
     assert_eq!((wanted[0].0, waiting), (NodeId(2), vec!["one.example"]));
     server.stop().await;

@@ -118,6 +118,7 @@ fn needs(request: &MasterRequest) -> Needs {
         | R::CreateJoinToken
         | R::CreateJoinTokenFor(_)
         | R::CertificateNames
+        | R::CertificateNamesPage(_)
         | R::ApproveCertificateNames { .. }
         | R::ClusterKey
         | R::RotateClusterKey
@@ -134,7 +135,12 @@ fn needs(request: &MasterRequest) -> Needs {
         | R::Upgrade(UpgradeOrder::Hold | UpgradeOrder::Resume | UpgradeOrder::Finish)
         | R::Audit { .. } => Needs::Administrator,
         R::BeginBackup | R::BackupPage { .. } => Needs::Backup,
-        R::Status | R::ClusterStatus | R::Masters | R::Metrics | R::Upgrade(UpgradeOrder::Show) => Needs::Monitor,
+        R::Status
+        | R::ClusterStatus
+        | R::HeartbeatsPage(_)
+        | R::Masters
+        | R::Metrics
+        | R::Upgrade(UpgradeOrder::Show) => Needs::Monitor,
         R::Join { .. } => Needs::Joiner,
         R::Heartbeat(_)
         | R::Unattested(_)
@@ -491,6 +497,8 @@ fn requests(session: SessionId) -> Vec<MasterRequest> {
         MasterRequest::Running { version: text() },
         MasterRequest::Report(cairn_common::wire::Extensible(NodeReport::new("0.3.0", 4, 0))),
         MasterRequest::ClusterStatus,
+        MasterRequest::HeartbeatsPage(Extensible::default()),
+        MasterRequest::CertificateNamesPage(Extensible::default()),
         MasterRequest::Time,
         MasterRequest::Unattested(Extensible::default()),
         MasterRequest::Damage(Extensible::default()),
@@ -520,7 +528,7 @@ fn requests(session: SessionId) -> Vec<MasterRequest> {
 /// That nothing was forgotten: numbers of variants on the wire have no gaps.
 fn check_complete(requests: &[MasterRequest]) {
     let kinds: BTreeSet<u8> = requests.iter().map(|request| encode(request)[1]).collect();
-    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..78).collect::<Vec<u8>>());
+    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..80).collect::<Vec<u8>>());
     let commands = requests.iter().filter_map(|request| match request {
         MasterRequest::Write { command, .. } => Some(encode(command)[1]),
         _ => None,

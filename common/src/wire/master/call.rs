@@ -457,7 +457,7 @@ requests! {
     /// Makes a join token for nodes with these roles, or some of them.
     CreateJoinTokenFor(Roles) -> String { R::JoinToken(token) => token }
 
-    /// The names that nodes want certificates for, beside those that every node gets.
+    /// The names that nodes want certificates for, beside those that every node gets, if they fit into one frame.
     CertificateNames -> Vec<(NodeId, Vec<CertificateName>)> { R::CertificateNames(names) => names }
 
     /// Lets a node have a certificate for more names.
@@ -614,4 +614,14 @@ requests! {
 
     /// A chunkserver asks the leader which writes it may have missed. Masters of 0.2.0 refuse it as one that they cannot read.
     Unattested(Extensible<GetUnattested>) -> UnattestedBatch { R::Unattested(batch) => batch.0 }
+
+    /// The heartbeats that [`ClusterStatus`] had no room for. Masters of 0.2.0 refuse it as one that they cannot read.
+    HeartbeatsPage(Extensible<super::NodeCursor>) -> (Vec<(NodeId, (u64, super::Heartbeat))>, super::NodeCursor) {
+        R::HeartbeatsPage(heartbeats, next) => (heartbeats, next.0)
+    }
+
+    /// A page of [`CertificateNames`]. Masters of 0.2.0 refuse it as one that they cannot read.
+    CertificateNamesPage(Extensible<super::NodeCursor>) -> (Vec<(NodeId, Vec<CertificateName>)>, super::NodeCursor) {
+        R::CertificateNamesPage(names, next) => (names, next.0)
+    }
 }

@@ -123,6 +123,8 @@ impl MasterRequest {
             | MasterRequest::Time
             | MasterRequest::Damage(_)
             | MasterRequest::Unattested(_)
+            | MasterRequest::HeartbeatsPage(_)
+            | MasterRequest::CertificateNamesPage(_)
             | MasterRequest::OldStore { .. }
             | MasterRequest::ChangedNames { .. }
             | MasterRequest::Fetches(_)

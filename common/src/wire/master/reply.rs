@@ -197,6 +197,10 @@ pub enum MasterReply {
     Damage(Extensible<crate::wire::damage::DamagePage>),
     /// Chunks that a node may have missed.
     Unattested(Extensible<crate::wire::unattested::UnattestedBatch>),
+    /// Heartbeats with their ages in milliseconds, and where the next page begins.
+    HeartbeatsPage(Vec<(NodeId, (u64, super::Heartbeat))>, Extensible<super::NodeCursor>),
+    /// The names that nodes want certificates for, and where the next page begins.
+    CertificateNamesPage(Vec<(NodeId, Vec<CertificateName>)>, Extensible<super::NodeCursor>),
 }
 
 /// How far the history of a bucket goes back.

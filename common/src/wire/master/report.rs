@@ -41,6 +41,17 @@ pub struct StatusDetails {
     pub backup_usage: Option<Usage>,
     /// How the automatic backups are.
     pub backup: BackupState,
+    /// Where the heartbeats go on, if the status has not all of them.
+    pub more_heartbeats: NodeCursor,
+}
+
+/// A place in a list with a row for each node, which is ordered by id.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct NodeCursor {
+    /// The node before it. `None`: in a request the start, in a reply the end.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub after: Option<NodeId>,
 }
 
 /// Whether the automatic backups have today's nodes, disks and keys.

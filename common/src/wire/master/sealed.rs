@@ -50,6 +50,8 @@ impl MasterReply {
             | MasterReply::Uploads(_)
             | MasterReply::Keys(_)
             | MasterReply::KeysPage(..)
+            | MasterReply::HeartbeatsPage(..)
+            | MasterReply::CertificateNamesPage(..)
             | MasterReply::Noted(_)
             | MasterReply::Joined(_)
             | MasterReply::HeartbeatAck { .. }

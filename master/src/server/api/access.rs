@@ -321,6 +321,7 @@ pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Requireme
         | MasterRequest::CreateJoinToken
         | MasterRequest::CreateJoinTokenFor(_)
         | MasterRequest::CertificateNames
+        | MasterRequest::CertificateNamesPage(_)
         | MasterRequest::ApproveCertificateNames { .. }
         | MasterRequest::ClusterKey
         | MasterRequest::RotateClusterKey
@@ -337,6 +338,7 @@ pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Requireme
         | MasterRequest::TransferLeader { .. } => return Requirement::ClusterAdmin,
         MasterRequest::Status
         | MasterRequest::ClusterStatus
+        | MasterRequest::HeartbeatsPage(_)
         | MasterRequest::Masters
         | MasterRequest::Metrics
         | MasterRequest::Upgrade(UpgradeOrder::Show) => return Requirement::Monitor,

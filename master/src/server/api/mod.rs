@@ -23,6 +23,7 @@ mod keyring;
 mod listings;
 mod masters;
 mod metrics;
+mod node_pages;
 mod nodes;
 mod old_store;
 mod past;
@@ -287,9 +288,9 @@ impl MasterServer {
             MasterRequest::Time => {
                 Ok(MasterReply::Time(Extensible(ClusterTime { now_ms: self.now_ms(), newest: self.status().stamp })))
             }
-            MasterRequest::ClusterStatus => {
-                Ok(MasterReply::ClusterStatus(self.cluster_status().await?, Extensible(self.status_details().await?)))
-            }
+            MasterRequest::ClusterStatus => self.status_with_first_heartbeats().await,
+            MasterRequest::HeartbeatsPage(from) => self.heartbeats_page(from.0),
+            MasterRequest::CertificateNamesPage(from) => self.certificate_names_page(from.0),
             MasterRequest::Certificate { names, public_key } => self.certificate(request, &names, &public_key).await,
             MasterRequest::CertificateNames => self.certificate_names(),
             MasterRequest::ApproveCertificateNames { node, names } => {

@@ -111,7 +111,7 @@ impl MasterServer {
 
     /// Each node's last heartbeat, and its age in milliseconds. A node that has sent none to this leader is included with an empty one:
     /// immediately if it has no disks, else once that is too long for a running node.
-    fn last_heard(&self, membership: &Membership) -> BTreeMap<NodeId, (u64, Heartbeat)> {
+    pub(super) fn last_heard(&self, membership: &Membership) -> BTreeMap<NodeId, (u64, Heartbeat)> {
         let now = self.clock.monotonic();
         let since = self.leading_since(now);
         let ago_ms =

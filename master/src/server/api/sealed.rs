@@ -70,6 +70,8 @@ fn version_in(reply: &mut MasterReply) -> Option<(&mut FileInfo, Option<&mut Opt
         | MasterReply::NewKey { .. }
         | MasterReply::Keys(_)
         | MasterReply::KeysPage(..)
+        | MasterReply::HeartbeatsPage(..)
+        | MasterReply::CertificateNamesPage(..)
         | MasterReply::Noted(_)
         | MasterReply::JoinToken(_)
         | MasterReply::Joined(_)
