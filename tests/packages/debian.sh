@@ -47,5 +47,19 @@ said /var/lib/cairn
 dpkg --install /packages/cairn_2.deb > /dev/null
 systemctl start cairn
 cairn cat cairn://box/dpkg | cmp - /usr/bin/dpkg
+
+# A reload loads a renewed certificate, from where the settings suggest.
+certificate() { for end in crt key; do install -g cairn -m 440 "/packages/$1.$end" "/etc/cairn/tls.$end"; done; }
+shows() { CAIRN_MASTERS=https://127.0.0.1:7070 CAIRN_CA_FILE=/packages/$1.crt cairn ls > /dev/null 2>&1; }
+certificate old
+sed -i 's/^#\(tls-\(cert\|key\) = \)/\1/' /etc/cairn/server.toml
+systemctl restart cairn
+shows old
+pid=$(systemctl show --property MainPID --value cairn)
+certificate renewed
+systemctl reload cairn
+for _ in {1..20}; do if shows renewed; then break; fi; sleep 1; done
+shows renewed
+[ "$(systemctl show --property MainPID --value cairn)" = "$pid" ]
 systemctl stop cairn
-echo "Debian package: installed, used, upgraded, removed and installed again; the files are still there"
+echo "Debian package: installed, used, upgraded, removed and installed again; the files are still there; a renewed certificate is loaded"
