@@ -23,16 +23,29 @@ x-environment: &environment
   CAIRN_MASTERS: http://n1:7070,http://n2:7070,http://n3:7070
   CAIRN_ACCESS_KEY: ${CAIRN_ACCESS_KEY:?the access key that the cluster begins with}
   CAIRN_SECRET_KEY: ${CAIRN_SECRET_KEY:?its secret, of 8 characters or more}
+  CAIRN_NEW_CLUSTER: on-request
   # No load balancer has to notice that a node stops.
   CAIRN_SHUTDOWN_DELAY: 0
 
 services:
+  # Asks for a new cluster at the first `up`, and again only after `down`: the container remembers that it has, also if the volumes are lost.
+  first-start:
+    image: cairn:${CAIRN_VERSION:-0.3.0}
+    entrypoint: [sh, -ec]
+    command: ["[ -e /tmp/asked ] || [ -e /data/node.json ] || touch /data/new-cluster; touch /tmp/asked"]
+    network_mode: none
+    cap_drop: [ALL]
+    security_opt: ["no-new-privileges:true"]
+    volumes: ["n1:/data"]
   n1:
     <<: *node
+    depends_on:
+      first-start: { condition: service_completed_successfully }
     environment:
       <<: *environment
       CAIRN_NAME: n1
       CAIRN_ADVERTISE: http://n1:7070
+      CAIRN_EXEC: docker exec cairn-three-n1-1
     ports: ["127.0.0.1:7080:7080", "127.0.0.1:9000:9000"]
     volumes: ["n1:/data"]
   n2:
@@ -41,6 +54,7 @@ services:
       <<: *environment
       CAIRN_NAME: n2
       CAIRN_ADVERTISE: http://n2:7070
+      CAIRN_EXEC: docker exec cairn-three-n2-1
     ports: ["127.0.0.1:7081:7080", "127.0.0.1:9001:9000"]
     volumes: ["n2:/data"]
   n3:
@@ -49,6 +63,7 @@ services:
       <<: *environment
       CAIRN_NAME: n3
       CAIRN_ADVERTISE: http://n3:7070
+      CAIRN_EXEC: docker exec cairn-three-n3-1
     ports: ["127.0.0.1:7082:7080", "127.0.0.1:9002:9000"]
     volumes: ["n3:/data"]
 

@@ -52,13 +52,15 @@ def chart():
     with helm_python.Chart.load(str(CHART)) as chart:
         plain = render(chart)
         nodes = plain["StatefulSet", "store-cairn"]
-        assert ("Secret", "store-cairn") in plain and not any(kind in ("Job", "ServiceMonitor") for kind, _ in plain)
+        assert not any(kind in ("Secret", "ServiceMonitor") for kind, _ in plain) and plain == render(chart), "a sync must not change the key"
+        assert variables(nodes)["CAIRN_NEW_CLUSTER"] == "on-request"
+        bare = render(chart, rbac={"create": False}, auth={"existingSecret": "key"})
+        assert ("Role", "store-cairn") not in bare and "initContainers" not in bare["StatefulSet", "store-cairn"]["spec"]["template"]["spec"]
         assert "topology.kubernetes.io/zone" in variables(nodes)["CAIRN_ZONE"]["fieldRef"]["fieldPath"]
 
         pod = render(chart, shutdownDelay=60)["StatefulSet", "store-cairn"]
         assert variables(pod)["CAIRN_SHUTDOWN_DELAY"] == "60" and pod["spec"]["template"]["spec"]["terminationGracePeriodSeconds"] == 150
 
-        assert plain["Secret", "store-cairn"]["immutable"]
         alone = render(chart, replicas=1)["StatefulSet", "store-cairn"]
         assert "," not in variables(alone)["CAIRN_MASTERS"], "the first node waits for all that are named"
 
@@ -68,9 +70,10 @@ def chart():
 
         fewer = render(chart, replicas=3, drainFrom=5, auth={"existingSecret": "key"})
         job = fewer["Job", "store-cairn-drain"]
-        assert container(job)["args"] == ["store-cairn-4", "store-cairn-3"], "the last one goes first"
-        assert variables(job)["CAIRN_SECRET_KEY"]["secretKeyRef"] == {"name": "key", "key": "secret-key"}
-        assert not any(kind == "Secret" for kind, _ in fewer)
+        assert container(job)["command"][:3] == ["cairn-leave", "--keep", "3"]
+        assert job["metadata"]["annotations"]["helm.sh/hook"] == "pre-upgrade,pre-rollback"
+        assert variables(job)["CAIRN_SECRET_KEY"]["secretKeyRef"] == {"name": "key", "key": "secret-key", "optional": True}
+        assert not any("secrets" in rule["resources"] for rule in fewer["Role", "store-cairn"]["rules"])
 
         tls = render(chart, tls={"existingSecret": "certificate"}, serviceMonitor={"enabled": True, "labels": {"team": "files"}, "existingSecret": "monitor"},
                      persistence={"size": "2Ti", "storageClass": "fast"}, buckets=["photos"], env={"CAIRN_SCRUB_RATE": 16, "CAIRN_DISK_CAPACITY": 5e10}, drainFrom=4)
@@ -80,7 +83,11 @@ def chart():
         monitor = tls["ServiceMonitor", "store-cairn"]
         endpoint, = monitor["spec"]["endpoints"]
         assert endpoint["basicAuth"]["password"] == {"name": "monitor", "key": "secret-key"}
-        assert endpoint["relabelings"][0]["replacement"].startswith("cairn/"), "the alerts look for this job"
+        relabeling, = endpoint["relabelings"]
+        wanted = re.findall(r'job=(~?)"([^"]*)"', (DEPLOY / "prometheus/alerts.yml").read_text())
+        assert wanted and relabeling["targetLabel"] == "job"
+        for is_pattern, job in wanted:
+            assert re.fullmatch(job if is_pattern else re.escape(job), relabeling["replacement"]), f"an alert looks for the job {job}"
         asked = tls["Service", "store-cairn-nodes"]
         assert endpoint["scheme"] == "https" and endpoint["port"] in [port["name"] for port in asked["spec"]["ports"]]
         assert monitor["spec"]["selector"]["matchLabels"].items() <= asked["metadata"]["labels"].items()
@@ -90,7 +97,7 @@ def chart():
 
 
 def compose():
-    for name, services in (("one.yaml", {"cairn"}), ("three.yaml", {"n1", "n2", "n3"})):
+    for name, services in (("one.yaml", {"cairn"}), ("three.yaml", {"first-start", "n1", "n2", "n3"})):
         # Compose puts variables in before it checks anything.
         text = re.sub(r"\$\{\w+:([-?])([^}]*)\}", lambda found: found[2] if found[1] == "-" else "given", (DEPLOY / "compose" / name).read_text())
         project = compose_spec.PyCompose.from_json(json.dumps(yaml.safe_load(text)))

@@ -95,7 +95,19 @@ def four():
     masters = ",".join(f"http://{host}:7070" for host in hosts.values())
     for name, host in hosts.items():
         listen = {f"CAIRN_{port}LISTEN": f"{host}:{number}" for port, number in (("", 7070), ("API_", 7080), ("S3_", 9000))}
-        start(name, "cairn-member", **listen, **KEY, CAIRN_MASTERS=masters, CAIRN_ADVERTISE=f"http://{host}:7070", CAIRN_NAME=name)
+        start(name, "cairn-member", **listen, **KEY, CAIRN_MASTERS=masters, CAIRN_ADVERTISE=f"http://{host}:7070", CAIRN_NAME=name,
+              CAIRN_NEW_CLUSTER="on-request")
+    until = time.monotonic() + 90
+    while "nobody has asked for a new cluster" not in said("n1"):
+        assert time.monotonic() < until, said("n1")
+        time.sleep(0.1)
+    # What the service first-start of three.yaml does: it asks once, and not again when the volume is empty later.
+    with open(os.path.join(os.path.dirname(__file__), "../../deploy/compose/three.yaml")) as file:
+        ask, = (json.loads(line.partition("command:")[2])[0] for line in file if "touch /data/new-cluster" in line)
+    for volume, files in (("n1.volume", None), ("lost.volume", [])):
+        os.makedirs(f"{WORK}/{volume}", exist_ok=True)
+        run("sh", "-ec", ask.replace("/tmp/", "./").replace("/data/", f"{volume}/"), cwd=WORK)
+        assert files in (None, os.listdir(f"{WORK}/{volume}"))
     for name in hosts:
         wait(name, 90)
     cairn("n1", "mb", "box")

@@ -12,7 +12,7 @@ image:
 replicas: 3
 
 # The access key that a cluster begins with, and that new nodes join with: a secret with `access-key` and `secret-key`. Without a name
-# the chart makes one, and keeps it.
+# one is made, and kept.
 auth:
   existingSecret: ""
 # Buckets that a new cluster begins with.
@@ -39,8 +39,10 @@ shutdownDelay: 10
 # a zone of its own.
 zoneLabel: topology.kubernetes.io/zone
 
-# Where Helm cannot ask the cluster how many nodes there were, as with Argo CD and `helm template`: the number before `replicas` was lowered.
-drainFrom: 0
+# A service account and a role, with which the pods record in a config map that the installation has had its cluster. Without them no
+# cluster begins until you type what the first pod's log says, and tools that only render the chart need auth.existingSecret.
+rbac:
+  create: true
 
 # Needs the Prometheus operator.
 serviceMonitor:

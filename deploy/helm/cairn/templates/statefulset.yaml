@@ -13,24 +13,11 @@ spec:
   template:
     metadata:
       labels: {{- include "cairn.selector" . | nindent 8 }}
-      {{- with .Values.podAnnotations }}
-      annotations: {{- toYaml . | nindent 8 }}
-      {{- end }}
+      annotations: {{- toYaml (merge (dict) (.Values.podAnnotations | default dict) (dict "kubectl.kubernetes.io/default-container" "cairn")) | nindent 8 }}
     spec:
-      automountServiceAccountToken: false
-      enableServiceLinks: false
+      {{- include "cairn.pod" . | nindent 6 }}
       # After the delay, requests and disks get time to finish.
       terminationGracePeriodSeconds: {{ add .Values.shutdownDelay 90 }}
-      securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
-      {{- end }}
       {{- with .Values.affinity }}
       affinity: {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -42,6 +29,24 @@ spec:
           labelSelector:
             matchLabels: {{- include "cairn.selector" $ | nindent 14 }}
         {{- end }}
+      {{- if include "cairn.prepares" . }}
+      serviceAccountName: {{ include "cairn.fullname" . }}
+      initContainers:
+        - name: prepare
+          image: {{ include "cairn.image" . }}
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          command: [cairn-prepare, {{ include "cairn.fullname" . }}{{ if include "cairn.podsMakeKey" . }}, --make-key{{ end }}]
+          securityContext: {{- include "cairn.containerSecurity" . | nindent 12 }}
+          env:
+            - name: CAIRN_NAME
+              valueFrom:
+                fieldRef: { fieldPath: metadata.name }
+          resources: {{- toYaml .Values.resources | nindent 12 }}
+          volumeMounts:
+            - { name: data, mountPath: /data }
+            # The server does not get it.
+            - { name: account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true }
+      {{- end }}
       containers:
         - name: cairn
           image: {{ include "cairn.image" . }}
@@ -59,7 +64,13 @@ spec:
               value: {{ include "cairn.scheme" . }}://$(CAIRN_NAME).{{ include "cairn.domain" . }}:7070
             - name: CAIRN_MASTERS
               value: {{ include "cairn.members" . }}
-            {{- include "cairn.key" . | nindent 12 }}
+            - name: CAIRN_FURTHER_NODES
+              value: {{ include "cairn.urls" (list . 3 7) }}
+            - name: CAIRN_NEW_CLUSTER
+              value: on-request
+            - name: CAIRN_EXEC
+              value: kubectl -n {{ .Release.Namespace }} exec $(CAIRN_NAME) --
+            {{- include "cairn.key" (list . false) | nindent 12 }}
             {{- with .Values.buckets }}
             - name: CAIRN_FIRST_BUCKETS
               value: {{ join "," . | quote }}
@@ -97,10 +108,20 @@ spec:
             {{- if .Values.tls.existingSecret }}
             - { name: tls, mountPath: /tls, readOnly: true }
             {{- end }}
-      {{- if .Values.tls.existingSecret }}
+      {{- if or .Values.tls.existingSecret (include "cairn.prepares" .) }}
       volumes:
+        {{- if .Values.tls.existingSecret }}
         - name: tls
           secret: { secretName: {{ .Values.tls.existingSecret }}, defaultMode: 0440 }
+        {{- end }}
+        {{- if include "cairn.prepares" . }}
+        - name: account
+          projected:
+            sources:
+              - serviceAccountToken: { path: token, expirationSeconds: 600 }
+              - configMap: { name: kube-root-ca.crt, items: [{ key: ca.crt, path: ca.crt }] }
+              - downwardAPI: { items: [{ path: namespace, fieldRef: { fieldPath: metadata.namespace } }] }
+        {{- end }}
       {{- end }}
   volumeClaimTemplates:
     - metadata:
