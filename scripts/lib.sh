@@ -81,6 +81,9 @@ need_boto3() { need_venv boto3 -c "$top/tests/requirements.txt" boto3 jsonschema
 
 # g++: RocksDB and everything that is linked. libclang-dev: the bindings to RocksDB are made from its headers. make: jemalloc.
 build_packages=(ca-certificates g++ libclang-dev make)
+# A node of Kubernetes, and the image for it.
+# shellcheck disable=SC2034
+kubernetes_packages=(binutils busybox-static conntrack containerd containernetworking-plugins curl dnsmasq-base git iproute2 iptables kmod openssl procps runc)
 
 # Cargo's options for the program of scripts/quickstart, and for whatever is built together with tests. Both share their libraries.
 for_trial=(--profile trial --no-default-features --locked)
