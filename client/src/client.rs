@@ -335,6 +335,12 @@ impl Client {
         self.inner.sessions.end(&self.inner).await;
     }
 
+    /// For a program that has dropped its uploads and ends without [`Client::close`]: tells the masters which chunks it will not commit, so that
+    /// those are collected without an operator. Until the session has expired, another upload can still find them.
+    pub async fn abandon_uploads(&self) {
+        self.inner.sessions.abandon_windows(&self.inner).await;
+    }
+
     /// Sends a request, and retries it for a while if no master can be reached. One that is not idempotent is retried only while it has had
     /// no effect. Commands go through [`Client::write`].
     pub(crate) async fn call<C: Call>(&self, call: C) -> Result<C::Reply, MasterError> {

@@ -26,6 +26,7 @@
 //!
 //! Everything runs within a runtime of tokio.
 
+mod abandoned;
 mod address;
 mod admin;
 mod backup;

@@ -180,7 +180,11 @@ impl Client {
             let chunks = NewChunks { staging, chunking: stored.chunking, tail: entries.clone(), receipts };
             let refusal = match self.write(command(NewContent::Chunks(chunks))).await {
                 Err(MasterError::Refused(refusal)) if renewals < RECEIPT_RENEWALS => refusal,
-                result => return Ok(result?),
+                Err(error) => return Err(error.into()),
+                Ok(output) => {
+                    written.iter().for_each(DurableChunk::note_committed);
+                    return Ok(output);
+                }
             };
             renewals += 1;
             self.renew(bucket, &mut written, refusal).await?;
@@ -336,7 +340,7 @@ impl Upload<'_> {
             self.client.renew(&self.target.bucket, &mut self.segment, refusal).await?;
         }
         self.root.segment(&entries);
-        self.segment.clear();
+        self.segment.drain(..).for_each(|chunk| chunk.note_committed());
         Ok(())
     }
 

@@ -50,10 +50,17 @@ pub(crate) struct DurableChunk {
     pub(crate) found: bool,
     receipts: Arc<Mutex<Vec<Receipt>>>,
     /// Keeps the window open until the receipts were used. `None`: there are none.
-    _window: Option<Arc<Window>>,
+    window: Option<Arc<Window>>,
 }
 
 impl DurableChunk {
+    /// The masters have a reference to it.
+    pub(crate) fn note_committed(&self) {
+        if let Some(window) = &self.window {
+            window.note_committed(&self.address);
+        }
+    }
+
     /// All receipts that are there by now; none where the references that the chunk has are enough.
     pub(crate) fn receipts(&self) -> ChunkReceipts {
         let receipts = self.receipts.lock().unwrap_or_else(PoisonError::into_inner).clone();
@@ -123,7 +130,7 @@ pub(crate) async fn still_there(
         stat.is_ok_and(|stat| stat.length == length)
     });
     let there = futures::future::join_all(asked).await.into_iter().all(|there| there);
-    there.then(|| DurableChunk { address, length, found: true, receipts: Arc::default(), _window: None })
+    there.then(|| DurableChunk { address, length, found: true, receipts: Arc::default(), window: None })
 }
 
 /// Gets new receipts for a chunk that was written before, without its bytes.
@@ -146,7 +153,7 @@ async fn reach_quorum(
     let (mut fresh_window, mut fresh_view) = (false, false);
     loop {
         let window = inner.sessions.window(inner).await?;
-        window.count_chunk();
+        window.count_chunk(address);
         let view = inner.view();
         let Some(ring) = view.ring() else {
             return Err(MasterError::Unavailable("no chunkserver serves yet".to_owned()).into());
@@ -167,7 +174,7 @@ async fn reach_quorum(
             tokens: &tokens,
         };
         match attempt.run(preference, job).await {
-            Ok(receipts) => return Ok(DurableChunk { address, length, found: false, receipts, _window: Some(window) }),
+            Ok(receipts) => return Ok(DurableChunk { address, length, found: false, receipts, window: Some(window) }),
             // The window's time or its byte limit is over: once more under a new one.
             Err(failures) if !fresh_window && failures.iter().any(|(_, error)| is_over(error)) => {
                 fresh_window = true;

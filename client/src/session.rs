@@ -1,8 +1,10 @@
 //! The session with the masters: numbered commands, so that a retry is never executed twice, and the standing upload
 //! window, so that a small file costs one commit and nothing before it.
 
+use crate::abandoned::Abandoned;
 use crate::client::{Asker, Backoff, ClientInner, is_transient};
 use cairn_common::auth::WriteToken;
+use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::{NodeId, SessionId, WindowId};
 use cairn_common::limits::{SESSION_TTL_MS, SESSION_UNANSWERED_MAX, WINDOW_CHUNKS_MAX, WINDOW_REPLACE_MS};
 use cairn_common::name::BucketName;
@@ -24,6 +26,7 @@ const END_PATIENCE: Duration = Duration::from_secs(3);
 #[derive(Default)]
 pub(crate) struct Sessions {
     current: tokio::sync::Mutex<Option<Arc<Session>>>,
+    abandoned: Arc<Abandoned>,
 }
 
 pub(crate) struct Session {
@@ -54,6 +57,9 @@ pub(crate) struct Window {
     opened: Duration,
     chunks: AtomicU64,
     tokens: tokio::sync::Mutex<BTreeMap<BucketName, Arc<BTreeMap<NodeId, WriteToken>>>>,
+    /// Chunks that were written under it, and that no command has referred to yet.
+    uncommitted: Mutex<BTreeSet<ChunkAddress>>,
+    abandoned: Arc<Abandoned>,
 }
 
 /// A number that is unanswered until this is dropped.
@@ -136,6 +142,8 @@ impl Sessions {
                         opened: now,
                         chunks: AtomicU64::new(0),
                         tokens: tokio::sync::Mutex::new(BTreeMap::new()),
+                        uncommitted: Mutex::default(),
+                        abandoned: Arc::clone(&self.abandoned),
                     });
                     let replaced = windows.standing.replace(Arc::clone(&window));
                     windows.replaced.extend(replaced);
@@ -164,7 +172,10 @@ impl Sessions {
 
     /// Closes windows that are old and no longer in use, so that collection can proceed.
     pub(crate) async fn close_unused_windows(&self, inner: &ClientInner) {
-        let Some(session) = self.current.lock().await.clone() else { return };
+        let Some(session) = self.current.lock().await.clone() else {
+            self.abandoned.report(inner).await;
+            return;
+        };
         let now = inner.clock.monotonic();
         let unused: Vec<WindowId> = {
             let mut windows = session.windows.lock().await;
@@ -178,6 +189,8 @@ impl Sessions {
             let unused: Vec<Arc<Window>> = unused;
             unused.iter().map(|window| window.id).collect()
         };
+        // First: once their windows are closed, chunkservers ask why nothing refers to them.
+        self.abandoned.report(inner).await;
         for window in unused {
             if let Err(error) = self.write(inner, &Asker::default(), Command::CloseWindow { window }).await {
                 tracing::debug!(%error, %window, "cannot close a window; it ends with its lease");
@@ -196,8 +209,19 @@ impl Sessions {
         }
     }
 
+    /// Gives up all windows, and tells the masters what was not committed under those that no upload uses. They stay open until the session ends.
+    pub(crate) async fn abandon_windows(&self, inner: &ClientInner) {
+        let current = self.current.lock().await.clone();
+        if let Some(session) = current {
+            *session.windows.lock().await = Windows::default();
+        }
+        let mut patience = Backoff::new(inner.clock.as_ref(), END_PATIENCE);
+        while self.abandoned.report(inner).await && patience.wait().await {}
+    }
+
     /// Ends the session, if there is one.
     pub(crate) async fn end(&self, inner: &ClientInner) {
+        self.abandon_windows(inner).await;
         let Some(session) = self.current.lock().await.take() else { return };
         let command = Command::EndSession { session: session.id };
         let mut patience = Backoff::new(inner.clock.as_ref(), END_PATIENCE);
@@ -281,6 +305,13 @@ async fn write_in(
     }
 }
 
+impl Drop for Window {
+    fn drop(&mut self) {
+        let chunks = std::mem::take(self.uncommitted.get_mut().unwrap_or_else(PoisonError::into_inner));
+        self.abandoned.note(chunks, self.tokens.get_mut().values().filter_map(|tokens| tokens.first_key_value()));
+    }
+}
+
 impl Window {
     fn is_fresh(&self, now: Duration) -> bool {
         now.saturating_sub(self.opened) < Duration::from_millis(WINDOW_REPLACE_MS)
@@ -288,8 +319,14 @@ impl Window {
     }
 
     /// Counts a chunk that is written under this window.
-    pub(crate) fn count_chunk(&self) {
+    pub(crate) fn count_chunk(&self, address: ChunkAddress) {
         self.chunks.fetch_add(1, Ordering::Relaxed);
+        self.uncommitted.lock().unwrap_or_else(PoisonError::into_inner).insert(address);
+    }
+
+    /// The masters have a reference to the chunk.
+    pub(crate) fn note_committed(&self, address: &ChunkAddress) {
+        self.uncommitted.lock().unwrap_or_else(PoisonError::into_inner).remove(address);
     }
 
     /// Tokens for all chunkservers. `newest`: ask again even if some are known (a node has joined).

@@ -3,6 +3,7 @@
 // Helpers of tests are tests: what fails in them fails the test.
 #![allow(clippy::unwrap_used)]
 
+mod abandoned;
 mod acl_ways;
 mod acls;
 mod authorisation;

@@ -5,8 +5,8 @@
 //! touched before the oldest window open at that moment. From then on nothing can refer to it based on this replica: a receipt for it would
 //! be of a window that has touched it, a later write brings the bytes, and a copy by reference needs something that refers to it.
 //!
-//! Where it is more than a part of the node (the fuse, P7), the masters are first asked which of it was released because files were deleted.
-//! That is removed, however much it is. The rest waits for an operator if it alone is too much: references may have been lost.
+//! Where it is more than a part of the node (the fuse, P7), the masters are first asked which of it was released, because files were deleted or
+//! their writer gave up. That is removed, however much it is. The rest waits for an operator if it alone is too much: references may have been lost.
 //! Pieces of backups do not count for that, since every backup that is cut off leaves some; but they wait with the rest.
 //!
 //! Nothing else deletes for want of a reference. No write waits for it: a write that comes in between touches the chunk first

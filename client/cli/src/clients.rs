@@ -72,6 +72,13 @@ impl Clients {
         }
     }
 
+    /// Tells the masters which chunks interrupted uploads have left.
+    pub(crate) async fn abandon_uploads(&self) {
+        for client in self.connected.lock().await.values() {
+            client.abandon_uploads().await;
+        }
+    }
+
     /// The settings of a profile; `None`: the current one.
     pub(crate) fn settings(&self, profile: Option<&str>) -> Result<ConnectionSettings, Failure> {
         let file = ConfigFile::of_user()?;

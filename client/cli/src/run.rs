@@ -14,6 +14,9 @@ use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 
+/// How long an interrupted command may take to tell the masters what it leaves behind.
+const INTERRUPT_PATIENCE: Duration = Duration::from_secs(1);
+
 /// How long threads that still read or write locally may take to notice that the command has ended.
 const THREADS_PATIENCE: Duration = Duration::from_secs(2);
 
@@ -61,6 +64,11 @@ async fn run(cli: Cli, name: &'static str, dry_run: bool) -> Exit {
         result = execute(&session, verb) => result,
         // Ctrl-C is the normal way to end `watch`, and nothing is in flight.
         _ = tokio::signal::ctrl_c(), if !watches => {
+            tokio::select! {
+                biased;
+                () = session.clients.abandon_uploads() => {}
+                () = clock.sleep(INTERRUPT_PATIENCE) => {}
+            }
             let failure = Failure::new(Exit::Interrupted, "interrupted");
             Err(failure.advise("what was in flight may or may not have been stored; repeating the command is safe"))
         }

@@ -3,6 +3,7 @@
 //! Everything is encoded with postcard behind a format byte. Both sides of a cluster may be one release apart: variants are
 //! only ever appended, only an [`Extensible`] value takes a new field, and a frame whose format byte is unknown is refused.
 
+pub mod abandoned;
 pub mod backup_search;
 pub mod bounded;
 pub mod bucket_setting;

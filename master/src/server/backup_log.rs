@@ -39,6 +39,7 @@ pub struct LogRun {
 }
 
 /// Whether a command is worth a backup. The others are those of an idle cluster, and of the backups themselves.
+#[deny(clippy::wildcard_enum_match_arm)]
 fn is_change(command: &Command) -> bool {
     match command {
         Command::OpenSession { .. }
@@ -53,13 +54,66 @@ fn is_change(command: &Command) -> bool {
         | Command::RunReleaseQueue
         | Command::ForgetMisplaced { .. }
         | Command::ForgetReleased { .. }
+        | Command::ReleaseAbandoned(_)
         | Command::SetLost { .. }
         | Command::SetHold { .. } => false,
         Command::CreateBucket { name: bucket, .. } | Command::DeleteFiles { bucket, .. } => {
             bucket.as_str() != pieces::BUCKET
         }
         Command::CommitFile(commit) => commit.path.bucket.as_str() != pieces::BUCKET,
-        _ => true,
+        Command::DeleteBucket { .. }
+        | Command::CopyFile(_)
+        | Command::RenameFile { .. }
+        | Command::BeginMultipart { .. }
+        | Command::CommitPart(_)
+        | Command::CopyPart { .. }
+        | Command::CompleteMultipart(_)
+        | Command::AbortMultipart { .. }
+        | Command::AddNode { .. }
+        | Command::Boot { .. }
+        | Command::ConfirmBoot { .. }
+        | Command::RetireVolume { .. }
+        | Command::SetNode { .. }
+        | Command::RetireEpochs { .. }
+        | Command::SetReplicas { .. }
+        | Command::CreateKey(_)
+        | Command::DeleteKey { .. }
+        | Command::CreateJoinToken { .. }
+        | Command::Init { .. }
+        | Command::SetMaster { .. }
+        | Command::SetVoters { .. }
+        | Command::SetBucket { .. }
+        | Command::SetTags { .. }
+        | Command::DrainNode { .. }
+        | Command::RemoveNode { .. }
+        | Command::SetCollection { .. }
+        | Command::SetRebalance { .. }
+        | Command::DeleteVersions { .. }
+        | Command::SetLock { .. }
+        | Command::Expire { .. }
+        | Command::SetPolicy { .. }
+        | Command::SetLevel { .. }
+        | Command::DrainVolume { .. }
+        | Command::MakeSnapshot { .. }
+        | Command::RemoveSnapshot { .. }
+        | Command::ForkBucket { .. }
+        | Command::SetWebhook(_)
+        | Command::RemoveWebhook { .. }
+        | Command::AckEvents { .. }
+        | Command::AtomicBatch { .. }
+        | Command::ChangeSecret(_)
+        | Command::TakeBack(_)
+        | Command::SetAcl { .. }
+        | Command::SetLogging { .. }
+        | Command::Purge { .. }
+        | Command::ShortenHistory { .. }
+        | Command::ForgetNode { .. }
+        | Command::SetOldStore { .. }
+        | Command::EndOldStore { .. }
+        | Command::ImportFile(_)
+        | Command::UpdateImportJob(_)
+        | Command::SetBucketSetting(_)
+        | Command::TakeIn(_) => true,
     }
 }
 

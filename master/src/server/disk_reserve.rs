@@ -219,6 +219,7 @@ fn brings(command: &Command) -> bool {
         | Command::Purge { .. }
         | Command::ShortenHistory { .. }
         | Command::ForgetReleased { .. }
+        | Command::ReleaseAbandoned(_)
         | Command::ForgetNode { .. }
         | Command::SetOldStore { .. }
         | Command::EndOldStore { .. }

@@ -25,6 +25,7 @@ use cairn_common::limits::{INVENTORY_PAGE_MAX, RELEASED_FORGOTTEN_MAX, RELEASED_
 use cairn_common::manifest::{Entry, Extent, ManifestError};
 use cairn_common::quorum::write_quorum;
 use cairn_common::seam::seeded_bug;
+use cairn_common::wire::abandoned::ABANDONED_MAX;
 use cairn_common::wire::command::{ChunkReceipts, CommandOutput, Refusal};
 
 /// A bucket's replication requirements.
@@ -293,6 +294,20 @@ pub(super) fn forget_released(tx: &mut Tx<'_>, chunks: &[ChunkAddress]) -> Apply
         let key = ReleasedKey(ReferenceKey::of(*address));
         if tx.get(&key)?.is_some_and(|released| released.plus_ms(RELEASED_KEPT_MS) <= tx.stamp()) {
             tx.delete(&key);
+        }
+    }
+    Ok(CommandOutput::Nothing)
+}
+
+/// Records a release of chunks that their writer will not commit. One that is referenced gets no record, and a later reference deletes it:
+/// no record may explain a reference that is lost afterwards.
+pub(super) fn release_abandoned(tx: &mut Tx<'_>, chunks: &[ChunkAddress]) -> ApplyResult<CommandOutput> {
+    if chunks.len() > ABANDONED_MAX {
+        return Err(Refusal::Invalid(format!("at most {ABANDONED_MAX} chunks at a time")).into());
+    }
+    for key in chunks.iter().copied().map(ReferenceKey::of) {
+        if tx.get(&key)?.is_none() {
+            tx.put(&ReleasedKey(key), &tx.stamp());
         }
     }
     Ok(CommandOutput::Nothing)

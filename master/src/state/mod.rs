@@ -254,6 +254,7 @@ fn dispatch(tx: &mut Tx<'_>, command: &Command) -> ApplyResult<CommandOutput> {
         Command::ForgetNode { node } => membership::forget_node(tx, *node),
         Command::ForgetMisplaced { epoch, chunks } => chunks::forget_misplaced(tx, *epoch, chunks),
         Command::ForgetReleased { chunks } => chunks::forget_released(tx, chunks),
+        Command::ReleaseAbandoned(abandoned) => chunks::release_abandoned(tx, &abandoned.chunks),
         Command::SetCollection { paused, approve, read_grace_ms } => {
             collection::set(tx, *paused, *approve, *read_grace_ms)
         }

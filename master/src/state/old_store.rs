@@ -249,6 +249,7 @@ pub(crate) fn named(command: &Command) -> Option<(&BucketName, Vec<&Key>)> {
         | Command::SetLogging { .. }
         | Command::ShortenHistory { .. }
         | Command::ForgetReleased { .. }
+        | Command::ReleaseAbandoned(_)
         | Command::ForgetNode { .. }
         | Command::SetOldStore { .. }
         | Command::EndOldStore { .. }

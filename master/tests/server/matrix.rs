@@ -5,7 +5,7 @@
 
 use super::{ADMIN, Talk, admin, ask, bucket, commit, config, read, seams};
 use bytes::Bytes;
-use cairn_common::auth::{JoinToken, Mac, OpenTicket};
+use cairn_common::auth::{JoinToken, Mac, OpenTicket, WriteToken};
 use cairn_common::bucket::BucketChange;
 use cairn_common::bucket::Tags;
 use cairn_common::bucket_setting::SettingKind;
@@ -13,8 +13,8 @@ use cairn_common::chunk::Chunking;
 use cairn_common::event::EventPosition;
 use cairn_common::file::{Attributes, Condition};
 use cairn_common::ids::{
-    BootCount, BucketId, ClusterId, Domain, Epoch, ManifestId, NodeId, SessionId, Slot, Stamp, TenantId, UploadId,
-    VolumeId, WindowId,
+    BootCount, BucketId, ClusterId, Domain, Epoch, KeyId, ManifestId, NodeId, SessionId, Slot, Stamp, TenantId,
+    UploadId, VolumeId, WindowId,
 };
 use cairn_common::import::ImportJob;
 use cairn_common::lifecycle::DayLength;
@@ -27,6 +27,7 @@ use cairn_common::old_store::OldStore;
 use cairn_common::policy::{Action, ObjectOwnership};
 use cairn_common::version::{LockChange, VersionId, VersionSelector};
 use cairn_common::wire::Extensible;
+use cairn_common::wire::abandoned::AbandonChunks;
 use cairn_common::wire::bucket_setting::{GetSetting, SetSetting};
 use cairn_common::wire::command::TakeIn;
 use cairn_common::wire::command::{
@@ -77,7 +78,7 @@ fn needs(request: &MasterRequest) -> Needs {
     use MasterRequest as R;
     match request {
         R::Write { command, .. } => command_needs(command),
-        R::Time | R::Membership { .. } | R::Buckets { .. } => Needs::Someone,
+        R::Time | R::Abandon(_) | R::Membership { .. } | R::Buckets { .. } => Needs::Someone,
         R::Page { .. } | R::ReadTokens { .. } => Needs::Ticket,
         R::WriteTokens { .. }
         | R::Bucket { .. }
@@ -207,6 +208,7 @@ fn command_needs(command: &Command) -> Needs {
         | C::SetLost { .. }
         | C::ShortenHistory { .. }
         | C::ForgetReleased { .. }
+        | C::ReleaseAbandoned(_)
         | C::SetOldStore { .. }
         | C::EndOldStore { .. }
         | C::ForgetNode { .. } => Needs::Leader,
@@ -371,6 +373,7 @@ fn commands(session: SessionId) -> Vec<Command> {
         Command::Purge { bucket: photos(), keys: vec![key()] },
         Command::ShortenHistory { bucket: BucketId(1), to: Stamp(1) },
         Command::ForgetReleased { chunks: vec![] },
+        Command::ReleaseAbandoned(Extensible::default()),
         Command::ForgetNode { node: THERE },
         Command::SetOldStore { bucket: photos(), store: old_store() },
         Command::EndOldStore { bucket: photos() },
@@ -500,6 +503,7 @@ fn requests(session: SessionId) -> Vec<MasterRequest> {
         MasterRequest::HeartbeatsPage(Extensible::default()),
         MasterRequest::CertificateNamesPage(Extensible::default()),
         MasterRequest::Time,
+        MasterRequest::Abandon(Extensible(AbandonChunks { node: THERE, token: forged_write_token(), chunks: vec![] })),
         MasterRequest::Unattested(Extensible::default()),
         MasterRequest::Damage(Extensible::default()),
         MasterRequest::Damage(Extensible(FindDamage { within: Some((photos(), String::new())), from: None, limit: 9 })),
@@ -525,16 +529,21 @@ fn requests(session: SessionId) -> Vec<MasterRequest> {
     requests
 }
 
+fn forged_write_token() -> WriteToken {
+    let (key, domain, window, mac) = (KeyId(1), Domain(1), WindowId(1), Mac([0; 16]));
+    WriteToken { key, domain, window, limit_bytes: 1, expires_ms: u64::MAX, allows_dedup: false, mac }
+}
+
 /// That nothing was forgotten: numbers of variants on the wire have no gaps.
 fn check_complete(requests: &[MasterRequest]) {
     let kinds: BTreeSet<u8> = requests.iter().map(|request| encode(request)[1]).collect();
-    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..80).collect::<Vec<u8>>());
+    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..81).collect::<Vec<u8>>());
     let commands = requests.iter().filter_map(|request| match request {
         MasterRequest::Write { command, .. } => Some(encode(command)[1]),
         _ => None,
     });
     let kinds: BTreeSet<u8> = commands.collect();
-    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..70).collect::<Vec<u8>>());
+    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..71).collect::<Vec<u8>>());
 }
 
 /// Somebody, and what of all this somebody may do.

@@ -42,6 +42,7 @@ pub use crate::old_names::wire_command::*;
 use crate::old_store::OldStore;
 use crate::version::{LockChange, VersionId};
 use crate::wire::Extensible;
+use crate::wire::abandoned::AbandonedChunks;
 use crate::wire::bounded::up_to_one_over;
 use crate::wire::bucket_setting::SetSetting;
 use serde::{Deserialize, Serialize};
@@ -557,6 +558,8 @@ pub enum Command {
     SetBucketSetting(Extensible<SetSetting>),
     /// Takes in a node or disks that are newer than a restored state, and pauses collection. Answer: [`CommandOutput::Nothing`].
     TakeIn(Extensible<TakeIn>),
+    /// Leader: their writer will not commit these chunks. Those that nothing refers to count as released. Answer: [`CommandOutput::Nothing`].
+    ReleaseAbandoned(Extensible<AbandonedChunks>),
 }
 
 impl Command {
@@ -567,7 +570,7 @@ impl Command {
         match self {
             Command::SetLevel { level } => *level,
             Command::SetBucketSetting(set) => set.level(),
-            Command::TakeIn(_) => 4,
+            Command::TakeIn(_) | Command::ReleaseAbandoned(_) => 4,
             Command::SetLost { .. } | Command::DrainVolume { .. } => 2,
             Command::ChangeSecret(_)
             | Command::TakeBack(_)

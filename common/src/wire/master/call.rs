@@ -25,6 +25,7 @@ use crate::name::{BucketName, FilePath, WebhookName};
 use crate::policy::Action;
 use crate::version::{VersionId, VersionSelector};
 use crate::wire::Extensible;
+use crate::wire::abandoned::AbandonChunks;
 use crate::wire::bucket_setting::GetSetting;
 use crate::wire::command::{CertificateName, Command, CommandOutput, Grant, SessionSequence};
 use crate::wire::damage::{DamagePage, FindDamage};
@@ -624,4 +625,7 @@ requests! {
     CertificateNamesPage(Extensible<super::NodeCursor>) -> (Vec<(NodeId, Vec<CertificateName>)>, super::NodeCursor) {
         R::CertificateNamesPage(names, next) => (names, next.0)
     }
+
+    /// A writer names chunks that it will not commit. Masters of 0.2.0 refuse it as one that they cannot read.
+    Abandon(Extensible<AbandonChunks>) -> CommandOutput { R::Done(output) => output }
 }

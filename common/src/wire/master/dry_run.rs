@@ -125,6 +125,7 @@ impl MasterRequest {
             | MasterRequest::Unattested(_)
             | MasterRequest::HeartbeatsPage(_)
             | MasterRequest::CertificateNamesPage(_)
+            | MasterRequest::Abandon(_)
             | MasterRequest::OldStore { .. }
             | MasterRequest::ChangedNames { .. }
             | MasterRequest::Fetches(_)

@@ -290,6 +290,8 @@ pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Requireme
         MasterRequest::Membership { .. } | MasterRequest::Buckets { .. } | MasterRequest::Time => {
             return Requirement::Someone;
         }
+        // Its token is checked with the request itself.
+        MasterRequest::Abandon(_) => return Requirement::Someone,
         MasterRequest::Page { .. } | MasterRequest::ReadTokens { .. } => return Requirement::Ticket,
         MasterRequest::Switch(get) if get.keys.is_empty() => {
             return Requirement::GatewayOr(Demand::new(&get.bucket, Scope::Any, &[Action::ListBucket]));
@@ -512,6 +514,7 @@ fn need_of_command(command: &Command, stated: Option<Action>) -> Requirement<'_>
         | Command::ForgetNode { .. }
         | Command::ForgetMisplaced { .. }
         | Command::ForgetReleased { .. }
+        | Command::ReleaseAbandoned(_)
         | Command::ShortenHistory { .. }
         | Command::CreateKey(_)
         | Command::DeleteKey { .. }

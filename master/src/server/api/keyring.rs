@@ -239,6 +239,11 @@ impl Keyring {
         self.keys.load().all().map(check).find(Result::is_ok).unwrap_or(Err(TokenError::Invalid))
     }
 
+    pub(crate) fn check_write_token(&self, node: NodeId, token: &WriteToken, now_ms: u64) -> Result<(), TokenError> {
+        let check = |keys: &Arc<KeySet>| self.token_keys_by(keys, node).check_write(token, token.domain, now_ms);
+        self.keys.load().all().map(check).find(Result::is_ok).unwrap_or(Err(TokenError::Invalid))
+    }
+
     pub(crate) fn ticket(&self, manifest: ManifestId, domain: Domain, expires_ms: u64) -> OpenTicket {
         OpenTicket::new(&self.keys.load().newest().masters, manifest, domain, expires_ms)
     }

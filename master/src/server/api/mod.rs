@@ -189,6 +189,7 @@ impl MasterServer {
             }
             MasterRequest::Membership { revision } => self.membership(revision),
             MasterRequest::WriteTokens { window, bucket } => self.write_tokens(request, window, &bucket),
+            MasterRequest::Abandon(abandoned) => self.abandon(abandoned.0).await,
             MasterRequest::Bucket { name } => {
                 let members = self.members()?;
                 Ok(MasterReply::Bucket(self.read(|view| query::bucket(view, &members, &name))?))

@@ -112,6 +112,7 @@ impl<'a> Payload<'a> {
             | Command::Purge { .. }
             | Command::ShortenHistory { .. }
             | Command::ForgetReleased { .. }
+            | Command::ReleaseAbandoned(_)
             | Command::ForgetNode { .. }
             | Command::SetOldStore { .. }
             | Command::EndOldStore { .. }

@@ -1,4 +1,4 @@
-//! Whose session it is, and tokens to write with.
+//! Whose session it is, tokens to write with, and what was written with them in vain.
 
 use super::request::Request;
 use crate::query;
@@ -8,7 +8,9 @@ use cairn_common::ids::{SessionId, Stamp, TenantId, WindowId};
 use cairn_common::limits::{SESSIONS_MAX, WINDOW_LIMIT_BYTES, WINDOW_MAX_MS};
 use cairn_common::membership::NodeState;
 use cairn_common::name::BucketName;
-use cairn_common::wire::command::Refusal;
+use cairn_common::wire::Extensible;
+use cairn_common::wire::abandoned::{ABANDONED_MAX, AbandonChunks, AbandonedChunks};
+use cairn_common::wire::command::{Command, Refusal};
 use cairn_common::wire::master::{Caller, MasterError, MasterReply};
 use std::collections::BTreeMap;
 use std::sync::PoisonError;
@@ -18,6 +20,8 @@ use std::time::Duration;
 const OWNERS_MAX: usize = 10_000;
 /// How long a count of the tenants' sessions is used. Those that this master admits meanwhile are added to it.
 const COUNT_AGE_MAX: Duration = Duration::from_secs(5);
+/// For how long after its expiry a write token shows whose chunks were abandoned: a slow upload outlasts its first windows.
+const ABANDON_WITHIN_MS: u64 = 24 * 60 * 60_000;
 
 /// The open sessions of each tenant, and when they were counted.
 #[derive(Debug, Default)]
@@ -87,5 +91,19 @@ impl MasterServer {
             (node.id, if finds { self.keyring.with_dedup(node.id, token) } else { token })
         });
         Ok(MasterReply::WriteTokens { tokens: tokens.collect() })
+    }
+
+    pub(super) async fn abandon(&self, abandoned: AbandonChunks) -> Result<MasterReply, MasterError> {
+        let AbandonChunks { node, token, chunks } = abandoned;
+        if chunks.len() > ABANDONED_MAX {
+            return Err(MasterError::BadRequest(format!("at most {ABANDONED_MAX} chunks at a time")));
+        }
+        let since_ms = self.clock.wall_ms().saturating_sub(ABANDON_WITHIN_MS);
+        if self.keyring.check_write_token(node, &token, since_ms).is_err()
+            || chunks.iter().any(|chunk| chunk.domain != token.domain)
+        {
+            return Err(MasterError::BadRequest("the write token is not valid for these chunks".to_owned()));
+        }
+        self.execute(Command::ReleaseAbandoned(Extensible(AbandonedChunks { chunks }))).await.map(MasterReply::Done)
     }
 }

@@ -204,3 +204,15 @@ fn a_lower_grace_counts_for_files_that_were_removed_before() {
     world.release();
     assert_eq!(world.references(1), 0);
 }
+
+#[test]
+fn an_abandoned_chunk_counts_as_released_only_while_nothing_refers_to_it() {
+    use cairn_common::wire::Extensible;
+    use cairn_common::wire::abandoned::AbandonedChunks;
+    let mut world = world();
+    world.put_chunks("a", &[1]);
+    let chunks = vec![address(1), address(2), address(3)];
+    world.bare(Command::ReleaseAbandoned(Extensible(AbandonedChunks { chunks: chunks.clone() }))).unwrap();
+    world.put_chunks("b", &[2]);
+    assert_eq!(query::released(world.view(), &chunks).unwrap(), [false, false, true]);
+}
