@@ -1,22 +1,38 @@
 //! What every node tells the leading master about itself, whatever its roles. An upgrade waits until all have reported the new feature level.
 
+use cairn_chunkserver::Chunkserver;
 use cairn_common::ids::NodeId;
 use cairn_common::limits::REPORT_MS;
 use cairn_common::seam::Clock;
-use cairn_common::wire::master::{Caller, Master, MasterCall, MasterRequest, NodeReport};
+use cairn_common::wire::master::{Caller, Master, MasterCall, MasterRequest, NodeReport, UnidentifiedDisk};
 use cairn_common::wire::{Extensible, feature_level};
+use cairn_master::MasterServer;
 use std::convert::Infallible;
 use std::time::Duration;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// Reports until it is dropped. Failures are ignored: the next report follows soon, and readiness notices masters that do not answer.
-pub(super) async fn run(clock: &dyn Clock, master: &dyn Master, node: NodeId) -> Infallible {
+pub(super) async fn run(
+    clock: &dyn Clock,
+    master: &dyn Master,
+    node: NodeId,
+    own: Option<&MasterServer>,
+    chunkserver: Option<&Chunkserver>,
+) -> Infallible {
+    let faults =
+        chunkserver.map(Chunkserver::faults).unwrap_or_default().iter().filter(|fault| !fault.is_in_heartbeats());
+    let unidentified: Vec<_> = faults
+        .map(|fault| UnidentifiedDisk { path: fault.path.display().to_string(), reason: fault.reason.clone() })
+        .collect();
     let (caller, started) = (Caller::Node(node), clock.monotonic());
     let send = async |request| master.call(&caller, MasterCall { actor: None, request }).await;
     loop {
         let up_ms = u64::try_from(clock.monotonic().saturating_sub(started).as_millis()).unwrap_or(u64::MAX);
-        let report = NodeReport::new(VERSION, feature_level(), up_ms);
+        let mut report = NodeReport::new(VERSION, feature_level(), up_ms);
+        report.clock_ms = Some(clock.wall_ms());
+        report.master_disk = own.map(MasterServer::disk_report);
+        report.unidentified_disks = unidentified.clone();
         if send(MasterRequest::Report(Extensible(report))).await.is_err_and(|error| error.is_unknown_request()) {
             let _ = send(MasterRequest::Running { version: VERSION.to_owned() }).await;
         }

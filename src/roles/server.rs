@@ -219,7 +219,7 @@ async fn run(
     // A start may wait for the end of an upgrade, which waits for this node's report.
     let late_reports = async {
         shared.clock.sleep(START_PATIENCE).await;
-        report::run(shared.clock.as_ref(), &*master, identity.node).await
+        report::run(shared.clock.as_ref(), &*master, identity.node, own.as_deref(), None).await
     };
     let (chunkserver, boot) = tokio::select! {
         biased;
@@ -295,7 +295,7 @@ async fn run(
         is_replaced = until_the_end(shared, chunkserver.as_ref()) => is_replaced,
         never = keys.run() => match never {},
         never = readiness.run() => match never {},
-        never = report::run(clock, &*master, node) => match never {},
+        never = report::run(clock, &*master, node, own_master, chunks) => match never {},
     };
 
     while serving.join_next().await.is_some() {}

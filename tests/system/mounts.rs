@@ -198,6 +198,26 @@ fn a_disk_that_is_not_mounted_is_left_alone_and_has_everything_when_it_is() {
 }
 
 #[test]
+fn a_disk_whose_identity_cannot_be_read_is_an_alarm() {
+    let mut server = Server::new();
+    server.start(&[]);
+    server.stop();
+    std::fs::write(server.disks[1].join("volume.identity"), "damaged").unwrap();
+    let log = server.start(&[]);
+    assert!(server.serves(), "{log}");
+    let expected = format!("disk {} of one is out of service", server.disks[1].display());
+    block_on(async {
+        let client = server.client().await;
+        let is_raised = async || Ok(client.status().await?.alarms.iter().any(|alarm| alarm.contains(&expected)));
+        assert!(eventually(Duration::from_secs(60), is_raised).await?);
+        let reports = client.cluster_status().await?.details.reports;
+        assert!(reports.values().all(|report| report.clock_ms.is_some() && report.master_disk.is_some()));
+        Ok(())
+    })
+    .unwrap();
+}
+
+#[test]
 fn a_data_folder_that_is_not_mounted_becomes_no_new_cluster() {
     let mut server = Server::new();
     let at = server.data.clone();

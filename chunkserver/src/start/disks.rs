@@ -29,6 +29,13 @@ pub struct FailedDisk {
     pub(crate) retire: bool,
 }
 
+impl FailedDisk {
+    /// Whether heartbeats tell the masters of it: they name a disk by its volume.
+    pub fn is_in_heartbeats(&self) -> bool {
+        self.volume.is_some() && self.path.file_name().is_some()
+    }
+}
+
 impl std::fmt::Display for FailedDisk {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{}: {}", self.path.display(), self.reason)

@@ -12,7 +12,7 @@ use cairn_common::ids::NodeId;
 use cairn_common::seam::DiskErrorKind;
 use cairn_common::seam::{Disk, DiskSpace, OpenMode};
 use cairn_common::wire::command::{BatchItem, Command};
-use cairn_common::wire::master::MasterError;
+use cairn_common::wire::master::{MasterDisk, MasterError};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -244,12 +244,10 @@ impl MasterServer {
         }
     }
 
-    /// The alarm about its disk, if any.
-    pub(crate) fn room_alarm(&self) -> Option<String> {
-        let is_short = self.disk.room() < SpaceLevel::Enough;
-        is_short.then(|| {
-            "the disk of the leading master is nearly full: nothing new is stored until it has free space".to_owned()
-        })
+    /// How its disk is, for the node's report.
+    pub fn disk_report(&self) -> MasterDisk {
+        let DiskSpace { total_bytes, free_bytes, .. } = self.disk.space();
+        MasterDisk { total_bytes, free_bytes, is_full: self.disk.room() < SpaceLevel::Enough }
     }
 
     /// The voter with the longest log, among those that were recently active and have free space.

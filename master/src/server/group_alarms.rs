@@ -22,8 +22,6 @@ struct Voter {
     /// Its node still sends heartbeats; if not, there is an alarm about the node.
     runs: bool,
     lag: u64,
-    is_full: bool,
-    has_wrong_clock: bool,
 }
 
 fn voter_alarm(name: &str, voter: Voter) -> Option<String> {
@@ -33,12 +31,6 @@ fn voter_alarm(name: &str, voter: Voter) -> Option<String> {
             "node {name} runs, and its master does not answer: its log says why. If its state is lost, take it out with `cairn admin master remove {}`",
             shell_word(name)
         ),
-        Voter { is_full: true, .. } => {
-            format!("the disk of master {name} is nearly full: it cannot take the lead until it has free space")
-        }
-        Voter { has_wrong_clock: true, .. } => {
-            format!("the clock of master {name} is off and is not gone by: set it right")
-        }
         Voter { lag, .. } if lag > LAG_MAX => {
             format!("master {name} is {lag} entries behind: do not stop another one until it has caught up")
         }
@@ -63,7 +55,7 @@ impl MasterServer {
     /// Alarms for operators, one line each.
     pub(crate) fn group_alarms(&self) -> Vec<String> {
         let Ok(members) = self.members() else { return Vec::new() };
-        let (group, now, wrong_clocks) = (self.group_members(), self.clock.monotonic(), self.time.wrong_clocks());
+        let (group, now) = (self.group_members(), self.clock.monotonic());
         let leading_for = now.saturating_sub(self.leading_since(now));
         let of_voters = self.other_voters().into_iter().filter_map(|node| {
             let heard_at = self.heartbeats.lock().unwrap_or_else(PoisonError::into_inner).get(&node).map(|(at, _)| *at);
@@ -75,8 +67,6 @@ impl MasterServer {
                 runs: heard_at.is_some_and(|at| now.saturating_sub(at) < DOWN_AFTER / 2),
                 // A new leader does not know yet how far the others are.
                 lag: if is_heard && leading_for >= DOWN_AFTER { group.last.saturating_sub(matched) } else { 0 },
-                is_full: is_heard && !self.has_room(node),
-                has_wrong_clock: wrong_clocks.contains(&node),
             };
             voter_alarm(&members.membership.nodes.get(&node)?.name, voter)
         });
@@ -100,8 +90,6 @@ mod tests {
         assert_eq!(alarm(Voter { is_silent: true, runs: false, ..fine }), "", "its node has one");
         assert!(alarm(Voter { is_silent: true, ..fine }).contains("does not answer"));
         assert!(alarm(Voter { lag: LAG_MAX + 1, ..fine }).contains("entries behind"));
-        assert!(alarm(Voter { is_full: true, ..fine }).contains("nearly full"));
-        assert!(alarm(Voter { has_wrong_clock: true, ..fine }).contains("clock"));
     }
 
     #[test]

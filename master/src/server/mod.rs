@@ -16,6 +16,7 @@ mod machine;
 mod majority;
 mod master_metrics;
 mod monitor;
+mod node_alarms;
 mod node_reports;
 mod open;
 mod own_roles;

@@ -11,6 +11,14 @@ use std::time::Duration;
 const HEARD: Duration = Duration::from_secs(60);
 /// Characters of a version.
 const VERSION_MAX: usize = 64;
+/// Unidentified disks that are kept of a node, and characters of each text about one.
+const DISKS_MAX: usize = 16;
+const DISK_TEXT_MAX: usize = 512;
+
+/// By how much a clock is ahead of the time.
+pub(super) fn ahead_ms(clock_ms: u64, now_ms: u64) -> i64 {
+    clock_ms.checked_signed_diff(now_ms).unwrap_or(i64::MAX)
+}
 
 /// A node's last report.
 #[derive(Clone, Debug)]
@@ -18,6 +26,8 @@ pub(crate) struct HeardReport {
     pub(crate) report: NodeReport,
     /// For how long the node has had this feature level, in milliseconds: restarts that this leader saw do not count.
     pub(crate) at_level_ms: u64,
+    /// By how much its clock was ahead of the cluster's time, in milliseconds; 0 if it does not say.
+    pub(crate) ahead_ms: i64,
     /// The run that sent it. The next one may be of another release.
     boot: BootCount,
     /// When, on the monotonic clock.
@@ -29,15 +39,21 @@ pub(crate) struct HeardReport {
 pub(crate) struct NodeReports(Mutex<BTreeMap<NodeId, HeardReport>>);
 
 impl NodeReports {
-    pub(crate) fn note(&self, node: &Node, mut report: NodeReport, now: Duration) {
+    /// `now`: on the monotonic clock. `now_ms`: the cluster's time.
+    pub(crate) fn note(&self, node: &Node, mut report: NodeReport, now: Duration, now_ms: u64) {
         report.version = report.version.chars().take(VERSION_MAX).collect();
+        report.unidentified_disks.truncate(DISKS_MAX);
+        for text in report.unidentified_disks.iter_mut().flat_map(|disk| [&mut disk.path, &mut disk.reason]) {
+            *text = text.chars().take(DISK_TEXT_MAX).collect();
+        }
+        let ahead_ms = report.clock_ms.map_or(0, |clock_ms| ahead_ms(clock_ms, now_ms));
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let before = all.get(&node.id).filter(|before| before.report.level == report.level);
         let at_level_ms = before.map_or(report.up_ms, |before| {
             let since_ms = u64::try_from(now.saturating_sub(before.when).as_millis()).unwrap_or(u64::MAX);
             before.at_level_ms.saturating_add(since_ms)
         });
-        all.insert(node.id, HeardReport { report, at_level_ms, boot: node.boot, when: now });
+        all.insert(node.id, HeardReport { report, at_level_ms, ahead_ms, boot: node.boot, when: now });
     }
 
     /// The reports that are recent, and of their node's current run.
@@ -61,13 +77,13 @@ mod tests {
         let (mut membership, id) = (World::new().members().membership.clone(), NodeId(1));
         let (reports, at) = (NodeReports::default(), Duration::from_secs);
         let seen = |membership: &Membership, now| reports.current(membership, now).get(&id).map(|it| it.at_level_ms);
-        reports.note(&membership.nodes[&id], NodeReport::new("0.3.0", 4, 7_000), at(100));
+        reports.note(&membership.nodes[&id], NodeReport::new("0.3.0", 4, 7_000), at(100), 0);
         assert_eq!((seen(&membership, at(159)), seen(&membership, at(160))), (Some(7_000), None));
         membership.nodes.get_mut(&id).unwrap().boot.0 += 1;
         assert_eq!(seen(&membership, at(101)), None, "the new run may be of 0.1.0, which reports nothing");
-        reports.note(&membership.nodes[&id], NodeReport::new("0.3.1", 4, 0), at(110));
+        reports.note(&membership.nodes[&id], NodeReport::new("0.3.1", 4, 0), at(110), 0);
         assert_eq!(seen(&membership, at(110)), Some(17_000));
-        reports.note(&membership.nodes[&id], NodeReport::new("0.4.0", 5, 1_000), at(120));
+        reports.note(&membership.nodes[&id], NodeReport::new("0.4.0", 5, 1_000), at(120), 0);
         assert_eq!(seen(&membership, at(120)), Some(1_000));
     }
 }

@@ -38,7 +38,9 @@ pub use reply::{
     MasterReply, Opened, PartInfo, PartsInRange, PartsPage, PlacedEntry, ReadOutcome, Snapshot, UndoHistoryPage,
     UploadInfo, UploadsPage, Usage, Version, VersionsPage, WebhookInfo,
 };
-pub use report::{BackupState, ClusterStatus, ClusterTime, NodeCursor, NodeReport, StatusDetails};
+pub use report::{
+    BackupState, ClusterStatus, ClusterTime, MasterDisk, NodeCursor, NodeReport, StatusDetails, UnidentifiedDisk,
+};
 pub use sealed::EncryptedReply;
 pub use status::{
     AuditCursor, AuditFinding, AuditPage, Heartbeat, Hold, MasterMember, MasterRole, MastersStatus, StatePosition,

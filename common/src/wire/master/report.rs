@@ -15,12 +15,42 @@ pub struct NodeReport {
     pub level: u16,
     /// For how long it has run, in milliseconds.
     pub up_ms: u64,
+    /// What its machine's clock says, in milliseconds since 1970.
+    #[serde(default)]
+    pub clock_ms: Option<u64>,
+    /// The file system of its master, if it runs one.
+    #[serde(default)]
+    pub master_disk: Option<MasterDisk>,
+    /// Disks of its list that it started without, and that its heartbeats cannot name.
+    #[serde(default)]
+    pub unidentified_disks: Vec<UnidentifiedDisk>,
+}
+
+/// The file system that has a master's log and state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MasterDisk {
+    /// Its size.
+    pub total_bytes: u64,
+    /// What is free.
+    pub free_bytes: u64,
+    /// The master has given up its reserve, and takes nothing new while it leads.
+    pub is_full: bool,
+}
+
+/// A disk that is out of service, and of which it is not known which volume it has.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnidentifiedDisk {
+    /// Its directory.
+    pub path: String,
+    /// Why, for operators.
+    pub reason: String,
 }
 
 impl NodeReport {
     /// That of a program of this version and feature level, which has run for `up_ms`.
     pub fn new(version: &str, level: u16, up_ms: u64) -> NodeReport {
-        NodeReport { version: version.to_owned(), level, up_ms }
+        let version = version.to_owned();
+        NodeReport { version, level, up_ms, clock_ms: None, master_disk: None, unidentified_disks: Vec::new() }
     }
 }
 

@@ -67,7 +67,7 @@ impl MasterServer {
         self.check_leading()?;
         let members = self.members()?;
         let node = members.membership.nodes.get(node).ok_or(Refusal::NoSuchNode(*node))?;
-        self.reports.note(node, report, self.clock.monotonic());
+        self.reports.note(node, report, self.clock.monotonic(), self.now_ms());
         Ok(MasterReply::Done(CommandOutput::Nothing))
     }
 
