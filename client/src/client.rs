@@ -120,6 +120,8 @@ pub(crate) struct ClientInner {
     pub(crate) parallel: usize,
     /// When uploads ask for chunks by name first; `None`: never.
     pub(crate) scout: Option<DedupProbe>,
+    /// Whether the masters' budget of inline bodies was used up at the last command. Sessions are renewed by commands, so it stays fresh.
+    pub(crate) inline_full: AtomicBool,
     view: ArcSwap<ClusterView>,
     /// Replicas beyond the quorum that are still being written.
     pub(crate) background: TaskTracker,
@@ -207,6 +209,7 @@ impl Client {
             sessions: Sessions::default(),
             parallel: config.parallel.max(1),
             scout: config.find.then(DedupProbe::default),
+            inline_full: AtomicBool::new(false),
             view: ArcSwap::from_pointee(view),
             background: TaskTracker::new(),
             stop: CancellationToken::new(),
@@ -395,10 +398,15 @@ impl ClientInner {
     }
 
     async fn send(&self, asker: &Asker, request: MasterRequest) -> Result<MasterReply, MasterError> {
+        let is_command = matches!(request, MasterRequest::Write { .. });
         let call = MasterCall { actor: Some(Actor::Context(asker.context.clone())), request };
         let (reply, by_acl) = self.master.call(&self.caller, call).await?.without_acl_note()?;
         if let Some(noted) = asker.by_acl.as_ref().filter(|_| by_acl) {
             noted.store(true, Ordering::Relaxed);
+        }
+        if is_command {
+            let is_full = matches!(&reply, MasterReply::Noted(noted) if noted.1.inline_full);
+            self.inline_full.store(is_full, Ordering::Relaxed);
         }
         if let (MasterReply::Noted(noted), Some(tell)) = (&reply, &asker.made_private) {
             noted.1.made_private.iter().for_each(|path| tell(path.clone()));

@@ -15,7 +15,7 @@ use bytes::Bytes;
 use cairn_common::chunk::{ChunkAddress, Chunking};
 use cairn_common::file::{Attributes, Checksum, S3ETag};
 use cairn_common::ids::{Domain, UploadId};
-use cairn_common::limits::{CHUNK_MAX_BYTES, INLINE_MAX_BYTES, SEGMENT_ENTRIES};
+use cairn_common::limits::{CHUNK_MAX_BYTES, INLINE_ALWAYS_BYTES, INLINE_MAX_BYTES, SEGMENT_ENTRIES};
 use cairn_common::manifest::{Entry, Root, RootHasher};
 use cairn_common::name::{BucketName, FilePath};
 use cairn_common::wire::command::{
@@ -26,6 +26,7 @@ use futures::StreamExt as _;
 use futures::stream::FuturesOrdered;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 /// How often invalid receipts are renewed before an upload fails.
 const RECEIPT_RENEWALS: usize = 3;
@@ -101,7 +102,7 @@ impl Client {
         let mut intake = BodyReader::new(&mut body, stated);
         // Enough of the body to know whether it is small.
         let head = intake.at_most(INLINE_MAX_BYTES as usize + 1).await?;
-        if !is_part && head.len() as u64 <= INLINE_MAX_BYTES {
+        if !is_part && self.keeps_inline(head.len() as u64).await? {
             let mut head = head;
             let digests = digests_of(&head, md5, inspector)?;
             if let Some(sealer) = &mut sealer {
@@ -155,6 +156,16 @@ impl Client {
         }
         let (md5, checksums) = cutter.digest().await?;
         Ok(upload.finish(md5, checksums))
+    }
+
+    /// Whether a body of this length goes to the masters.
+    async fn keeps_inline(&self, length: u64) -> Result<bool, MasterError> {
+        if length <= INLINE_ALWAYS_BYTES || length > INLINE_MAX_BYTES {
+            return Ok(length <= INLINE_ALWAYS_BYTES);
+        }
+        // The commit needs the session anyway, and opening it tells a new client of the budget.
+        self.inner.sessions.open(&self.inner).await?;
+        Ok(!self.inner.inline_full.load(Ordering::Relaxed))
     }
 
     /// Where a bucket's chunks are written, and with how many replicas.

@@ -124,6 +124,11 @@ impl Sessions {
         }
     }
 
+    /// Opens the session now, if there is none.
+    pub(crate) async fn open(&self, inner: &ClientInner) -> Result<(), MasterError> {
+        self.session(inner, &mut Backoff::new(inner.clock.as_ref(), WRITE_PATIENCE)).await.map(drop)
+    }
+
     /// The standing window, replaced when it is old or full.
     pub(crate) async fn window(&self, inner: &ClientInner) -> Result<Arc<Window>, MasterError> {
         let mut patience = Backoff::new(inner.clock.as_ref(), WRITE_PATIENCE);

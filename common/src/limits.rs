@@ -16,6 +16,8 @@ pub const GROUP_BYTES: u32 = 64 << 10;
 pub const GROUPS_MAX: u32 = CHUNK_MAX_BYTES / GROUP_BYTES;
 /// Files up to this size live in the masters.
 pub const INLINE_MAX_BYTES: u64 = 16 << 10;
+/// The same while the masters' budget for them is used up: a manifest and a reference would save them little.
+pub const INLINE_ALWAYS_BYTES: u64 = 256;
 /// Largest file: 5 TiB, as S3.
 pub const FILE_MAX_BYTES: u64 = 5 << 40;
 

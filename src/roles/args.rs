@@ -251,6 +251,11 @@ pub(super) struct RoleArgs {
     #[arg(long, env = "CAIRN_HISTORY_FLOOR", value_name = "AGE", value_parser = parse_age)]
     #[arg(help_heading = MASTERS)]
     pub(super) history_floor: Option<Duration>,
+    /// With so many bytes of files of up to 16 KiB in the masters, further ones go to the chunkservers: bytes, or a size
+    /// such as 10G [default: a tenth of the smallest master's disk, at most 32G]
+    #[arg(long, env = "CAIRN_INLINE_BUDGET", value_name = "BYTES", value_parser = parse_size)]
+    #[arg(help_heading = MASTERS)]
+    pub(super) inline_budget: Option<u64>,
     /// Trust this machine's clock although it is months ahead of the last log entry. For a single master that was off
     /// that long
     #[arg(long, env = "CAIRN_BELIEVE_CLOCK", num_args = 0..=1, default_missing_value = "true")]

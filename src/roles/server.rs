@@ -368,6 +368,7 @@ async fn start_master(
         lifecycle_day: shared.settings.lifecycle_day,
         website_domain: shared.settings.website_domain.clone(),
         room: shared.settings.room,
+        inline_budget: shared.settings.inline_budget,
     };
     let seams = MasterSeams {
         clock: Arc::clone(&shared.clock),

@@ -77,6 +77,8 @@ pub(super) struct RoleSettings {
     pub(super) backup_pause: Option<Duration>,
     /// When history gives way to new files.
     pub(super) room: RoomPolicy,
+    /// Bytes of inline bodies; `None`: by the masters' disks.
+    pub(super) inline_budget: Option<u64>,
 }
 
 impl RoleSettings {
@@ -130,6 +132,7 @@ impl RoleSettings {
                 scrub_bytes_per_second: args.scrub_rate.map_or(upkeep.scrub_bytes_per_second, |mib| mib << 20),
             },
             backup_pause: Some(args.backup_pause.unwrap_or(BACKUP_PAUSE_S)).filter(|s| *s > 0).map(Duration::from_secs),
+            inline_budget: args.inline_budget,
             room: RoomPolicy {
                 free_percent: args.free_space.unwrap_or(room.free_percent),
                 history_floor: args.history_floor.unwrap_or(room.history_floor),

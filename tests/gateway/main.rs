@@ -13,6 +13,7 @@ mod commit;
 mod encryption;
 mod forms;
 mod hostile;
+mod inline_budget;
 mod limits;
 mod links;
 mod metadata;

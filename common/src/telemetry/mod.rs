@@ -170,6 +170,8 @@ pub const METRICS: &[Metric] = {
         row("cairn_master_term", GAUGE, &[], "Raft term"),
         row("cairn_master_applied_entries", GAUGE, &[], "Index of the last applied log entry"),
         row("cairn_master_lag_entries", GAUGE, &["member"], "Log entries that a master lacks, as the leader knows it"),
+        row("cairn_master_inline_bytes", GAUGE, &[], "Bytes of small files in the masters' state"),
+        row("cairn_master_inline_budget_bytes", GAUGE, &[], "Their budget; that of the leader counts"),
         row("cairn_master_commands_total", COUNTER, &[], "Commands applied"),
         row("cairn_master_log_entries_total", COUNTER, &[], "Log entries written"),
         row("cairn_master_log_syncs_total", COUNTER, &[], "fdatasyncs of the log"),

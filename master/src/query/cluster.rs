@@ -2,8 +2,8 @@
 
 use super::QueryError;
 use crate::store::key::{
-    BucketKey, BucketRow, ClockKey, DueKey, HoldKey, JoinTokenKey, Record as _, SilentKey, TotalsKey, UsageKey,
-    decode_row,
+    BucketKey, BucketRow, ClockKey, DueKey, HoldKey, InlineTotal, InlineTotalKey, JoinTokenKey, LevelKey, Record as _,
+    SilentKey, TotalsKey, UsageKey, decode_row,
 };
 use crate::store::{KeyRange, MetaView, ScanDirection, StoreError, Table, successor};
 use cairn_common::backup::pieces;
@@ -54,6 +54,11 @@ pub fn backup_usage(view: &dyn MetaView) -> Result<Option<Usage>, QueryError> {
     let Ok(name) = BucketName::new(pieces::BUCKET) else { return Ok(None) };
     let Some(row) = view.row(&BucketKey(&name))?.filter(|row| row.tenant == TenantId::MASTERS) else { return Ok(None) };
     Ok(Some(view.row(&UsageKey(row.id))?.unwrap_or_default()))
+}
+
+/// The bytes of all inline bodies; too few before an upgrade is finished, and for a time after it.
+pub fn inline_bytes(view: &dyn MetaView) -> Result<u64, QueryError> {
+    Ok(view.row(&InlineTotalKey)?.unwrap_or_default().bytes)
 }
 
 fn add(usage: &mut Usage, more: &Usage) {
@@ -139,6 +144,10 @@ pub fn replaced_nodes(view: &dyn MetaView) -> Result<Vec<(NodeId, NodeId)>, Quer
 
 /// Whether a `Release` command at `now` would find something to do.
 pub fn release_due(view: &dyn MetaView, now: Stamp) -> Result<bool, QueryError> {
+    let has_uncounted = view.row(&InlineTotalKey)?.unwrap_or_default().uncounted_from.is_some();
+    if has_uncounted && view.row(&LevelKey)?.is_some_and(|level| level >= InlineTotal::LEVEL) {
+        return Ok(true);
+    }
     let from = view.row(&TotalsKey)?.unwrap_or_default().due_from;
     let range = KeyRange { start: DueKey::from(from), end: successor(&DueKey::all()) };
     let cursor = view.scan(Table::System, range, ScanDirection::Forward)?;

@@ -39,7 +39,8 @@ pub use bucket::{
 };
 pub use changes::{changes, snapshots};
 pub use cluster::{
-    BucketSizes, Counts, backup_usage, bucket_sizes, counts, holds, left_silent, release_due, replaced_nodes,
+    BucketSizes, Counts, backup_usage, bucket_sizes, counts, holds, inline_bytes, left_silent, release_due,
+    replaced_nodes,
 };
 pub use damage::{SuspectPage, Suspects, suspect_files};
 pub use details::{page_details, upload_details};

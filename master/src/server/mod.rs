@@ -9,6 +9,7 @@ mod cluster_metrics;
 mod disk_reserve;
 mod fetches;
 mod group_alarms;
+mod inline_budget;
 mod levels;
 mod lifecycle;
 mod log_retention;
@@ -57,6 +58,7 @@ use cairn_common::wire::command::{Command, CommandOutput, CommandResult, Envelop
 use cairn_common::wire::feature_level;
 use cairn_common::wire::master::{Caller, MasterError};
 use disk_reserve::ReservedDisk;
+use inline_budget::InlineBudget;
 use levels::UpgradeHold;
 use machine::{StoreMachine, VisibleStamp};
 use monitor::{ChunkserverMonitor, Heartbeats};
@@ -118,6 +120,8 @@ pub struct MasterConfig {
     pub website_domain: Option<String>,
     /// When history is given up to make space for new files.
     pub room: RoomPolicy,
+    /// With so many bytes of inline bodies, clients are told to store small files as chunks; `None`: by the masters' disks.
+    pub inline_budget: Option<u64>,
 }
 
 /// What a master takes from the world.
@@ -261,6 +265,7 @@ pub struct MasterServer {
     /// Chunks that an owner may have missed, while this master leads.
     unattested: Arc<unattested::Unattested>,
     pub(crate) upgrade: UpgradeHold,
+    pub(crate) inline_budget: InlineBudget,
     members: Arc<ArcSwapOption<MembershipIndex>>,
     group: Arc<RaftMember>,
     /// See [`MasterServer::keep_log_from`].
@@ -296,6 +301,7 @@ impl MasterServer {
             lifecycle_day,
             website_domain,
             room,
+            inline_budget,
         } = config;
         let disk = Arc::new(ReservedDisk::open(Arc::clone(&seams.disk), &folder)?);
         let upgrade = UpgradeHold::open(&folder, Arc::clone(&seams.disk), seams.clock.monotonic())?;
@@ -366,6 +372,7 @@ impl MasterServer {
             metrics: KeptMetrics::default(),
             reports: NodeReports::default(),
             unattested: Arc::default(),
+            inline_budget: InlineBudget::new(inline_budget),
             upgrade,
             members,
             group,

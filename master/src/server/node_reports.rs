@@ -1,8 +1,8 @@
 //! What the nodes last reported about themselves. Only the leader hears them, and only in memory.
 
 use cairn_common::ids::{BootCount, NodeId};
-use cairn_common::membership::{Membership, Node};
-use cairn_common::wire::master::NodeReport;
+use cairn_common::membership::{Membership, Node, NodeState};
+use cairn_common::wire::master::{MasterDisk, NodeReport};
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -54,6 +54,13 @@ impl NodeReports {
             before.at_level_ms.saturating_add(since_ms)
         });
         all.insert(node.id, HeardReport { report, at_level_ms, ahead_ms, boot: node.boot, when: now });
+    }
+
+    /// The disks of the masters as they last reported them, however long ago: one that is down will need its space again.
+    pub(crate) fn master_disks(&self, membership: &Membership) -> Vec<MasterDisk> {
+        let masters = membership.nodes.values().filter(|node| node.roles.master && node.state != NodeState::Removed);
+        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        masters.filter_map(|node| all.get(&node.id)?.report.master_disk).collect()
     }
 
     /// The reports that are recent, and of their node's current run.

@@ -28,6 +28,9 @@ pub(crate) async fn run(server: Weak<MasterServer>) {
     let mut walk = LifecycleWalk::default();
     while let Some(server) = periodic::next_tick(&server, PAUSE).await {
         master_metrics::note(&server);
+        if let Err(error) = server.check_inline_budget() {
+            tracing::debug!(%error, "the inline bodies are not compared with their budget");
+        }
         if !server.status().leading {
             walk = LifecycleWalk::default();
             continue;

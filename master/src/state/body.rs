@@ -1,7 +1,7 @@
 //! Where the bytes of versions are stored, and their reference counts.
 
-use super::manifest;
 use super::tx::{ApplyResult, Tx};
+use super::{inline_total, manifest};
 use crate::store::StoreError;
 use crate::store::key::{BodyLocation, HoldersKey, InlineId, InlineKey, InlineRow, ManifestKey, ManifestRow};
 use bytes::Bytes;
@@ -39,6 +39,7 @@ pub(super) fn store_inline(tx: &mut Tx<'_>, bytes: &Bytes, root: Root, length: u
     check(root, length, RootHasher::of(&[chunk]), have)?;
     let id = InlineId(tx.stamp().0);
     tx.put(&InlineKey(id), &InlineRow { hash, bytes: bytes.clone() });
+    inline_total::add(tx, id, have.cast_signed())?;
     Ok(StoredBody { body: BodyLocation::Inline(id), root, length, copies })
 }
 
@@ -73,19 +74,25 @@ pub(super) fn add_ref(tx: &mut Tx<'_>, body: BodyLocation) -> Result<u8, StoreEr
     }
 }
 
-/// Drops a reference. An unreferenced manifest waits in the release queue, so that readers can finish. An inline body
+/// Drops a reference to a body of `length` bytes. An unreferenced manifest waits in the release queue, so that readers can finish. An inline body
 /// is deleted immediately: readers received all of it when they opened it.
-pub(super) fn drop_ref(tx: &mut Tx<'_>, body: BodyLocation) -> Result<(), StoreError> {
-    drop_ref_for(tx, body, None)
+pub(super) fn drop_ref(tx: &mut Tx<'_>, body: BodyLocation, length: u64) -> Result<(), StoreError> {
+    drop_ref_for(tx, body, length, None)
 }
 
 /// The same; its readers have `grace_ms` at most, if that is given.
-pub(super) fn drop_ref_for(tx: &mut Tx<'_>, body: BodyLocation, grace_ms: Option<u64>) -> Result<(), StoreError> {
+pub(super) fn drop_ref_for(
+    tx: &mut Tx<'_>,
+    body: BodyLocation,
+    length: u64,
+    grace_ms: Option<u64>,
+) -> Result<(), StoreError> {
     match body {
         BodyLocation::Empty => {}
         BodyLocation::Inline(id) => {
             if was_last_holder(tx, HoldersKey::Inline(id))? {
                 tx.delete(&InlineKey(id));
+                inline_total::add(tx, id, -length.cast_signed())?;
             }
         }
         BodyLocation::Manifest(id) => manifest::drop_one(tx, id, grace_ms)?,

@@ -27,6 +27,7 @@ mod collection;
 mod file;
 mod fork;
 mod hold;
+mod inline_total;
 mod lifecycle;
 mod lock;
 mod manifest;

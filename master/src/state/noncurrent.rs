@@ -129,7 +129,7 @@ fn drop_null(
     let row = tx.expect(&null)?;
     take_out(tx, &null, &row, change)?;
     if let Some(file) = row.file {
-        body::drop_ref(tx, file.body)?;
+        body::drop_ref(tx, file.body, file.length)?;
     }
     Ok(())
 }
@@ -242,7 +242,7 @@ pub(super) fn delete_one(
             let place = NoncurrentKey { bucket: bucket.id, key: key.to_owned(), stamp: found.row.stamp };
             let row = tx.expect(&place)?;
             take_out(tx, &place, &row, &mut change)?;
-            body::drop_ref(tx, found.row.body)?;
+            body::drop_ref(tx, found.row.body, found.row.length)?;
             DeleteOutcome::Removed
         }
         VersionLookup::DeleteMarker(_) => {

@@ -43,7 +43,7 @@ pub(super) fn move_to_past(
     change: &mut UsageChange,
     cause: EventKind,
 ) -> Result<(), StoreError> {
-    if end(tx, bucket, place, old, change, cause)? { Ok(()) } else { body::drop_ref(tx, old.body) }
+    if end(tx, bucket, place, old, change, cause)? { Ok(()) } else { body::drop_ref(tx, old.body, old.length) }
 }
 
 /// A version becomes noncurrent and keeps its reference: the history gets a second one.
@@ -224,7 +224,7 @@ pub(super) fn purge(
             more = true;
         } else if !is_in_snapshot(tx.view(), bucket, row.since, place.until)? {
             tx.delete(&place);
-            body::drop_ref(tx, row.file.body)?;
+            body::drop_ref(tx, row.file.body, row.file.length)?;
             change = change.with_past(&row.file, -1);
             gone += 1;
         }
@@ -268,7 +268,7 @@ pub(super) fn forget(tx: &mut Tx<'_>, bucket: BucketId) -> Result<StepProgress, 
             tx.delete(&PastKey { bucket, key: place.key.clone(), until: place.stamp });
             let is_given_up = place.stamp > over && place.stamp <= given_up;
             let grace_ms = if is_given_up { Some(grace_of_given_up(tx, place.stamp)?) } else { None };
-            body::drop_ref_for(tx, row.file.body, grace_ms)?;
+            body::drop_ref_for(tx, row.file.body, row.file.length, grace_ms)?;
             change = change.with_past(&row.file, -1);
         }
     }

@@ -10,7 +10,7 @@
 
 use super::hold::HeldStamp;
 use super::tx::{ApplyResult, Tx};
-use super::{chunks, hold, manifest, multipart, past, staging, window};
+use super::{chunks, hold, inline_total, manifest, multipart, past, staging, window};
 use crate::store::key::{
     CollectionKey, Due, DueKey, FilePartsKey, FinishedKey, ManifestKey, RowKey, SegmentKey, StagingKey, TotalsKey,
     WindowKey,
@@ -42,6 +42,7 @@ const _: () = assert!(STEP_ROWS_MAX <= RELEASE_ROWS_MAX);
 const _: () = assert!(3 * APPENDED_PARTS_MAX as usize + 8 <= STEP_ROWS_MAX);
 
 pub(super) fn release(tx: &mut Tx<'_>) -> ApplyResult<CommandOutput> {
+    inline_total::count_on(tx)?;
     let holds = hold::in_force(tx)?;
     let more = loop {
         let due = due_now(tx)?;

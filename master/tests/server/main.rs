@@ -59,6 +59,7 @@ fn config(folder: &Path, node: u32, joined: Option<Membership>) -> MasterConfig 
         lifecycle_day: DayLength::default(),
         website_domain: None,
         room: RoomPolicy::default(),
+        inline_budget: None,
     }
 }
 

@@ -43,6 +43,7 @@ impl MasterThread {
     pub(super) async fn start(
         clock: Arc<ManualClock>,
         transport: Arc<dyn Transport>,
+        inline_budget: Option<u64>,
     ) -> (MasterThread, Arc<dyn Master>) {
         let (started, has_started) = oneshot::channel();
         let (stop, should_stop) = oneshot::channel();
@@ -50,7 +51,7 @@ impl MasterThread {
             let folder = tempfile::tempdir().unwrap();
             let runtime = Builder::new_current_thread().enable_all().build().unwrap();
             runtime.block_on(async {
-                let server = bootstrap(folder.path(), clock, transport).await;
+                let server = bootstrap(folder.path(), clock, transport, inline_budget).await;
                 let _ = started.send(MasterHandle { server: Arc::downgrade(&server), runtime: Handle::current() });
                 let _ = should_stop.await;
                 server.stop().await;
@@ -72,7 +73,12 @@ impl Drop for MasterThread {
     }
 }
 
-async fn bootstrap(folder: &Path, clock: Arc<ManualClock>, transport: Arc<dyn Transport>) -> Arc<MasterServer> {
+async fn bootstrap(
+    folder: &Path,
+    clock: Arc<ManualClock>,
+    transport: Arc<dyn Transport>,
+    inline_budget: Option<u64>,
+) -> Arc<MasterServer> {
     let config = MasterConfig {
         folder: folder.join("master"),
         node: NODE,
@@ -86,6 +92,7 @@ async fn bootstrap(folder: &Path, clock: Arc<ManualClock>, transport: Arc<dyn Tr
         lifecycle_day: DayLength::default(),
         website_domain: None,
         room: RoomPolicy::default(),
+        inline_budget,
     };
     let outside = Arc::clone(&transport);
     let seams = MasterSeams { clock, random: Arc::new(OsRandom), disk: Arc::new(RealDisk), transport, outside };

@@ -68,7 +68,7 @@ pub(crate) struct TestGateway {
 impl TestGateway {
     /// With default options, and no bucket.
     pub(crate) async fn start() -> TestGateway {
-        TestGateway::without_bucket(GatewayOptions::default()).await
+        TestGateway::without_bucket(GatewayOptions::default(), None).await
     }
 
     /// With default options, and a bucket called `bucket`.
@@ -78,15 +78,23 @@ impl TestGateway {
 
     /// With these options, and a bucket called `bucket`.
     pub(crate) async fn with(options: GatewayOptions) -> TestGateway {
-        let gateway = TestGateway::without_bucket(options).await;
+        let gateway = TestGateway::without_bucket(options, None).await;
         gateway.make_bucket("bucket").await;
         gateway
     }
 
-    async fn without_bucket(options: GatewayOptions) -> TestGateway {
+    /// With default options, a bucket called `bucket`, and a master that wants so many bytes inline at most.
+    pub(crate) async fn with_inline_budget(bytes: u64) -> TestGateway {
+        let gateway = TestGateway::without_bucket(GatewayOptions::default(), Some(bytes)).await;
+        gateway.make_bucket("bucket").await;
+        gateway
+    }
+
+    async fn without_bucket(options: GatewayOptions, inline_budget: Option<u64>) -> TestGateway {
         let (clock, cluster_clock) = (ManualClock::new(), ManualClock::new());
         let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(&TlsTrust::System).unwrap());
-        let (master_thread, master) = MasterThread::start(cluster_clock.clone(), transport.clone()).await;
+        let (master_thread, master) =
+            MasterThread::start(cluster_clock.clone(), transport.clone(), inline_budget).await;
         let chunks = TestChunkserver::start(master.clone(), cluster_clock.clone(), transport.clone()).await;
         let connect = async |master: Arc<dyn Master>, caller| {
             let config = ClientConfig::new(Vec::<String>::new());

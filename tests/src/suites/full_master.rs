@@ -134,7 +134,7 @@ pub fn small_files_fill_the_disk() -> Result<()> {
     let result = block_on(async {
         let mut disk = LoopDisk::make(images.join("master"), folder.join("master-1"), 380 << 20)?;
         let shape = Shape::Split { masters: 1, chunkservers: 1, gateways: 0 };
-        let plan = Plan { replicas: Some(1), config: "backup-pause = 0\n", ..Plan::new(shape) };
+        let plan = Plan { replicas: Some(1), config: "backup-pause = 0\ninline-budget = \"1G\"\n", ..Plan::new(shape) };
         let cluster = Cluster::start_in(folder.clone(), plan)?;
         let client = client_with_bucket(&cluster).await?;
         let mut written = 0;

@@ -19,6 +19,9 @@ pub struct ReplyNotes {
     /// Files that were renamed or restored without their grants, which may not be given there.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub made_private: Vec<FilePath>,
+    /// With the outcome of a command: the budget of inline bodies is used up, and small files should be stored as chunks.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub inline_full: bool,
 }
 
 impl ReplyNotes {

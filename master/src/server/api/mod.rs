@@ -61,7 +61,7 @@ use cairn_common::wire::level::LEVEL_OF_0_2_0;
 use cairn_common::wire::master::ClusterTime;
 use cairn_common::wire::master::{
     CallContext, Caller, ChangesPage, Master, MasterCall, MasterError, MasterReply, MasterRequest, NodeReport,
-    RequestContext, Subject, UndoHistoryPage,
+    ReplyNotes, RequestContext, Subject, UndoHistoryPage,
 };
 use nodes::NewKey;
 use payload::Payload;
@@ -183,7 +183,10 @@ impl MasterServer {
         let shown = request.shown;
         match body {
             MasterRequest::Write { session, command } => {
-                let notes = acl::notes(request, &command);
+                let mut notes = acl::notes(request, &command);
+                if self.inline_budget.is_used_up() && request.call.level >= ReplyNotes::LEVEL {
+                    notes.get_or_insert_default().inline_full = true;
+                }
                 let done = MasterReply::Done(self.write(request, session, command).await?);
                 Ok(if let Some(notes) = notes { done.with_notes(notes) } else { done })
             }

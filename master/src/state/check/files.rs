@@ -3,8 +3,8 @@
 use super::tally::{Counted, Tally};
 use super::{Violation, Violations, each, past, versions};
 use crate::store::key::{
-    AttributesKey, BodyLocation, BucketKey, BucketRow, CurrentKey, CurrentRow, HoldersKey, InlineKey, InlineRow,
-    MultipartKey, PartKey, Record, RowKey, SettingKey, StagingKey, UsageKey, setting_rows,
+    AttributesKey, BodyLocation, BucketKey, BucketRow, CurrentKey, CurrentRow, HoldersKey, InlineId, InlineKey,
+    InlineRow, InlineTotalKey, MultipartKey, PartKey, Record, RowKey, SettingKey, StagingKey, UsageKey, setting_rows,
 };
 use crate::store::{KeyRange, MetaView, ScanDirection, StoreError, Table};
 use cairn_common::ids::{BucketId, UploadId};
@@ -147,6 +147,7 @@ fn inline(view: &dyn MetaView, tally: &mut Tally, violations: &mut Violations) -
         }
         Ok(())
     })?;
+    let (total, mut counted) = (view.row(&InlineTotalKey)?.unwrap_or_default().0, 0);
     let mut cursor = view.scan(Table::Inline, KeyRange::default(), ScanDirection::Forward)?;
     while let Some((bytes, value)) = cursor.row() {
         let damaged = |reason| StoreError::row(Table::Inline, bytes, reason);
@@ -156,7 +157,11 @@ fn inline(view: &dyn MetaView, tally: &mut Tally, violations: &mut Violations) -
         if blake3::hash(&row.bytes) != row.hash {
             violations.push(Violation::InlineHash(inline));
         }
+        counted += if total.includes(InlineId(inline)) { row.bytes.len() as u64 } else { 0 };
         cursor.advance()?;
+    }
+    if total.bytes != counted {
+        violations.push(Violation::Total { name: "inline bytes", stored: total.bytes, counted });
     }
     Ok(())
 }

@@ -267,6 +267,7 @@ pub(super) fn set_voters(tx: &mut Tx<'_>, voters: u8) -> ApplyResult<CommandOutp
 pub(super) fn set_level(tx: &mut Tx<'_>, level: u16) -> ApplyResult<CommandOutput> {
     let known = tx.get(&LevelKey)?.unwrap_or(1);
     tx.put(&LevelKey, &known.max(level));
+    super::inline_total::count_on(tx)?;
     Ok(CommandOutput::Nothing)
 }
 

@@ -50,7 +50,7 @@ pub(in crate::state) fn complete(tx: &mut Tx<'_>, complete: &CompleteMultipart) 
     }
     let tag = tag(&chosen);
     for part in uploaded.into_values() {
-        body::drop_ref(tx, part.body)?;
+        body::drop_ref(tx, part.body, part.length)?;
     }
     for number in numbers {
         tx.delete(&PartKey { upload, number });

@@ -87,7 +87,7 @@ fn give_up(tx: &mut Tx<'_>, key: &MultipartKey) -> Result<(), StoreError> {
     let mut pending_bytes = 0;
     for (part_key, part) in parts(tx, key.upload)? {
         tx.delete(&part_key);
-        body::drop_ref(tx, part.body)?;
+        body::drop_ref(tx, part.body, part.length)?;
         pending_bytes -= signed(part.length);
     }
     bucket::count(tx, key.bucket, UsageChange { pending_bytes, ..UsageChange::default() })?;

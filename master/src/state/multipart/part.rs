@@ -206,7 +206,7 @@ fn put(
     let replaced = tx.get(&key)?;
     let mut pending_bytes = signed(row.length);
     if let Some(old) = replaced {
-        body::drop_ref(tx, old.body)?;
+        body::drop_ref(tx, old.body, old.length)?;
         pending_bytes -= signed(old.length);
     }
     bucket::grow(tx, bucket.id, UsageChange { pending_bytes, ..UsageChange::default() })?;

@@ -10,6 +10,7 @@ mod encryption;
 mod events;
 mod files;
 mod forks;
+mod inline_total;
 mod judged;
 mod lifecycle;
 mod membership;

@@ -239,6 +239,53 @@ impl RowKey for InlineKey {
     }
 }
 
+impl ScannedKey for InlineKey {
+    fn decode(bytes: &[u8]) -> Option<InlineKey> {
+        Some(InlineKey(InlineId(u64::from_be_bytes(bytes.try_into().ok()?))))
+    }
+}
+
+/// The sum of all inline bodies; none is counted if the row is missing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct InlineTotalKey;
+
+/// See [`InlineTotalKey`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct InlineTotal {
+    /// Of the bodies that are counted.
+    pub bytes: u64,
+    /// The id from which on they are not; `None`: all are.
+    pub uncounted_from: Option<u64>,
+}
+
+impl InlineTotal {
+    /// The feature level that brought it.
+    pub const LEVEL: u16 = 4;
+
+    /// Whether a body is counted.
+    pub fn includes(&self, id: InlineId) -> bool {
+        self.uncounted_from.is_none_or(|from| id.0 < from)
+    }
+}
+
+impl Default for InlineTotal {
+    fn default() -> InlineTotal {
+        InlineTotal { bytes: 0, uncounted_from: Some(0) }
+    }
+}
+
+impl RowKey for InlineTotalKey {
+    const TABLE: Table = Table::System;
+    type Row = cairn_common::wire::Extensible<InlineTotal>;
+
+    fn encode(&self) -> KeyBytes {
+        KeyWriter::system(SystemKind::InlineTotal).finish()
+    }
+}
+
+super::postcard_records!(cairn_common::wire::Extensible<InlineTotal>);
+
 /// Where the bytes of an inline row begin: after format and hash.
 const INLINE_HEAD: usize = 1 + 32;
 

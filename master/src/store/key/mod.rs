@@ -35,7 +35,10 @@ pub use cluster::{
     JoinTokenKey, JoinTokenRow, LevelKey, LostKey, MembershipKey, MembershipStampKey, RaftMembers, RaftMembersKey,
     RebalanceKey, RevokedKey, SilentKey, Totals, TotalsKey,
 };
-pub use file::{AttributesKey, BodyLocation, CurrentKey, CurrentRow, HoldersKey, InlineId, InlineKey, InlineRow};
+pub use file::{
+    AttributesKey, BodyLocation, CurrentKey, CurrentRow, HoldersKey, InlineId, InlineKey, InlineRow, InlineTotal,
+    InlineTotalKey,
+};
 pub use manifest::{
     EMBEDDED_ENTRIES_MAX, FilePartsKey, FilePartsRow, ManifestKey, ManifestRow, MisplacedKey, ReferenceKey,
     ReferenceRow, ReleasedKey, SegmentKey, SegmentRow,
@@ -179,6 +182,7 @@ pub(crate) enum SystemKind {
     OldStore = 51,
     ChangedName = 52,
     ImportJob = 53,
+    InlineTotal = 54,
 }
 
 /// First byte of the keys of [`Table::Sessions`]. Numbers are never reused.
