@@ -29,6 +29,8 @@ struct Schedule {
     old_at: Duration,
     rested_at: Duration,
     next_read: Duration,
+    /// The nodes and disks at the last reading, and when the next may begin if they change: a lost disk may have held a piece.
+    read_with: (Option<String>, Duration),
     backoff: Backoff,
 }
 
@@ -66,7 +68,9 @@ async fn tick(term: &Term<'_>, schedule: &mut Schedule) {
         return;
     }
     let is_due = is_due(term, &progress, schedule, begun);
-    let to_read = progress.backup.filter(|_| !is_due && begun >= schedule.next_read);
+    let layout = task.own.layout();
+    let may_be_lost = layout != schedule.read_with.0 && begun >= schedule.read_with.1;
+    let to_read = progress.backup.filter(|_| !is_due && (begun >= schedule.next_read || may_be_lost));
     if !is_due && to_read.is_none() {
         if progress.full.due_since.is_some() {
             term.update(|progress| progress.full = Default::default());
@@ -82,6 +86,7 @@ async fn tick(term: &Term<'_>, schedule: &mut Schedule) {
     let rest = RESTS * (ended - begun);
     if done.is_ok() {
         schedule.next_read = ended + READ_AGAIN.max(rest);
+        schedule.read_with = (layout, ended + rest);
         if is_due {
             (schedule.old_at, schedule.rested_at) = (ended + task.pause, ended + rest);
         }

@@ -11,6 +11,7 @@ use crate::query::{self, ChunkOwners};
 use crate::server::MasterServer;
 use crate::state;
 use crate::store::MetaView;
+use cairn_common::backup::pieces;
 use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::{NodeId, Slot, Stamp};
 use cairn_common::limits::{
@@ -239,7 +240,9 @@ impl AuditRun<'_> {
             |copies: Vec<(NodeId, ReplicaState)>| copies.into_iter().map(|(node, _)| node).collect::<Vec<NodeId>>();
         let (holders, without) = (nodes(holders), nodes(without));
         self.audited.count(chunk, &holders);
-        if holders.len() < usize::from(wanted) {
+        // Nothing brings back a piece of a backup. The leader reads the newest back, and replaces it.
+        let is_of_lost_backup = holders.is_empty() && chunk.address.domain == pieces::domain();
+        if holders.len() < usize::from(wanted) && !is_of_lost_backup {
             self.audited.note(AuditFinding::Short { address: chunk.address, wanted, holders, without });
         }
     }
