@@ -22,7 +22,7 @@ use crate::store::key::{
 use crate::store::{MetaStore, MetaView, Position, RocksMemory, RocksStore, StoreError, WriteBatch};
 use cairn_common::backup::{BackupError, BackupHeader, BackupReader};
 use cairn_common::ids::{BootCount, Epoch, Generation, NodeId, Stamp, VolumeId};
-use cairn_common::limits::EPOCHS_KEPT_MAX;
+use cairn_common::limits::{CLOCKS_APART_MAX_MS, EPOCHS_KEPT_MAX};
 use cairn_common::membership::{Membership, Node, NodeState, Roles};
 use cairn_common::seam::{Disk, seeded_bug};
 use cairn_common::wire::DecodeError;
@@ -34,6 +34,8 @@ use std::path::Path;
 
 /// How far stamps jump ahead.
 const STAMPS: u64 = 1 << 40;
+/// The same if they are that far ahead of the clocks already, from an earlier restore.
+const STAMPS_MIN: u64 = 1 << 34;
 /// How far the membership's revision and the ring's epoch jump ahead.
 const CHANGES: u64 = 1 << 20;
 /// How far the runs of nodes and their numbers jump ahead.
@@ -156,7 +158,8 @@ fn begin_generation(
     let mut membership = view.row(&MembershipKey)?.ok_or(RestoreError::NoCluster)?;
     let level = level_of(view)?;
     let clock = view.row(&ClockKey)?.unwrap_or(Stamp::ZERO).max(header.stamp);
-    let gap = if seeded_bug("restore-without-gap") { 0 } else { STAMPS };
+    let ahead = clock.0.saturating_sub(Stamp::from_ms(header.made_ms).plus_ms(CLOCKS_APART_MAX_MS).0);
+    let gap = if seeded_bug("restore-without-gap") { 0 } else { STAMPS.saturating_sub(ahead).max(STAMPS_MIN) };
     let age_ms = now_ms.saturating_sub(header.made_ms).min(TIME_AHEAD_MAX_MS);
     let stamp =
         Stamp(clock.0.saturating_add(gap + age_ms * STAMPS_PER_MS)).max(Stamp::from_ms(header.made_ms + age_ms));

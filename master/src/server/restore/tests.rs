@@ -27,6 +27,16 @@ fn restored(master: &RestoredMaster) -> (Membership, MemoryStore, Restored) {
 
 /// The same with the times of the backup and of the restore.
 fn restored_at(master: &RestoredMaster, made_ms: u64, now_ms: u64) -> (Membership, MemoryStore, Restored) {
+    restored_from(STAMP, master, made_ms, now_ms)
+}
+
+/// The same with the stamp of the backup.
+fn restored_from(
+    stamp: Stamp,
+    master: &RestoredMaster,
+    made_ms: u64,
+    now_ms: u64,
+) -> (Membership, MemoryStore, Restored) {
     let (only_master, only_chunks) = (
         Roles { master: true, chunkserver: false, gateway: false },
         Roles { master: false, chunkserver: true, gateway: false },
@@ -46,10 +56,10 @@ fn restored_at(master: &RestoredMaster, made_ms: u64, now_ms: u64) -> (Membershi
     let store = MemoryStore::default();
     let mut batch = WriteBatch::new();
     put(&mut batch, &MembershipKey, &before);
-    put(&mut batch, &MembershipStampKey, &STAMP);
-    put(&mut batch, &ClockKey, &STAMP);
+    put(&mut batch, &MembershipStampKey, &stamp);
+    put(&mut batch, &ClockKey, &stamp);
     store.write(&batch, &Position::default()).unwrap();
-    let header = BackupHeader::new(before.cluster, (Generation(1), Generation(1)), STAMP, made_ms, [0; 32]);
+    let header = BackupHeader::new(before.cluster, (Generation(1), Generation(1)), stamp, made_ms, [0; 32]);
     let (batch, restored) = begin_generation(&store, &header, master, now_ms).unwrap();
     store.write(&batch, &Position::default()).unwrap();
     (before, store, restored)
@@ -131,6 +141,17 @@ fn a_second_restore_of_one_backup_goes_on_above_the_first() {
     assert!(second.node.0 > first.node.0 + 50, "nodes may have joined in between");
     assert!(is.nodes[&NodeId(3)].boot.0 > was.nodes[&NodeId(3)].boot.0 + 50, "disks have served in between");
     assert!(is.revision > was.revision + 50 && is.epoch().0 > was.epoch().0 + 50);
+}
+
+#[test]
+fn restores_in_a_row_do_not_add_up_to_an_alarm_about_the_time() {
+    let mut stamp = Stamp::from_ms(SECONDS_FROM_MS);
+    for minute in 0..10 {
+        let made_ms = SECONDS_FROM_MS + minute * 60_000;
+        let next = restored_from(stamp, &new(), made_ms, made_ms + 1_000).2.stamp;
+        assert!(next.0 > stamp.0 + 1_000_000_000 && next.ms() < made_ms + 25 * 60_000, "restore {minute}");
+        stamp = next;
+    }
 }
 
 #[test]
