@@ -64,6 +64,8 @@ pub enum NodeRemedy<'a> {
         /// The file that declares its successor a new disk.
         marker: &'a Path,
     },
+    /// Come back from a master's state that is older than a disk.
+    LeaveOldState,
     /// Find out whether the node was removed, and keep what it has.
     CheckRemoval,
     /// Continue without a master whose log or state cannot be used.
@@ -85,6 +87,11 @@ impl fmt::Display for NodeRemedy<'_> {
                 "{}. To continue without it, put another disk or directory in its place, type `touch {}`, and start the node again",
                 NodeRemedy::KeepDisk,
                 shell_path(marker)
+            ),
+            NodeRemedy::LeaveOldState => write!(
+                f,
+                "If the data directory is a copy from an earlier time, leave the disks as they are, since they hold newer backups: move \
+                 the subdirectory `master` away on every master, and see `cairn master restore --help`"
             ),
             NodeRemedy::CheckRemoval => write!(
                 f,

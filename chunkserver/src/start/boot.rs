@@ -79,8 +79,15 @@ pub(super) async fn boot(
                     }
                 }
                 let path = disks.remove(index).config.path;
-                let reason =
-                    format!("{refusal}{obstacle}. {}", NodeRemedy::ReplaceDisk { marker: &path.join(NEW_DISK) });
+                let replace = NodeRemedy::ReplaceDisk { marker: &path.join(NEW_DISK) };
+                let reason = match refusal {
+                    Refusal::StaleVolume { .. } if !is_behind(refusal) => format!(
+                        "it has served in a later run than the masters know, so their state is older than it{obstacle}. {}. {}",
+                        NodeRemedy::LeaveOldState,
+                        NodeRemedy::KeepDisk
+                    ),
+                    _ => format!("{refusal}{obstacle}. {replace}"),
+                };
                 faults.push(FailedDisk { path, volume: Some(volume), reason, retire: false });
                 if disks.is_empty() {
                     return Err(StartError::NoDisk(std::mem::take(faults)));
