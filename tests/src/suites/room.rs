@@ -138,7 +138,8 @@ pub fn full_disks_take_backups() -> Result<()> {
         // One is made after the first file, and has few of the others. Under a new key there is another.
         let early = newest().await?;
         cluster.cli_json(&["admin", "cluster-key", "rotate"])?;
-        cluster.cli_json(&["admin", "cluster-key", "retire", "--now"])?;
+        let is_retired = async || Ok(cluster.cli(&["admin", "cluster-key", "retire", "--now"])?.status.success());
+        ensure!(eventually(PATIENCE, is_retired).await?, "the nodes do not get the next key");
         let is_there = async || Ok(newest().await? > early);
         ensure!(eventually(2 * PATIENCE, is_there).await?, "no backup is made: {:?}", alarms().await?);
         let first = newest().await?.context("it is gone")?;
