@@ -15,6 +15,7 @@ ROWS = {
     "a node's data directory is lost, but not its disks": "3:lose_data_directory",
     "a node's data directory was rolled back": "3:roll_data_directory_back",
     "a single server has lost its data directory": "1:lose_data_directory",
+    "a single server's data directory was rolled back": "1:add_disk+roll_data_directory_back",
     "all or most masters are lost": "3:lose_all_masters",
     "files are damaged": "1:lose_disk",
     "the disks are full": "healing::full_disks_take_writes",
