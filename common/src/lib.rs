@@ -10,6 +10,7 @@ pub mod backup;
 pub mod bucket;
 pub mod bucket_setting;
 pub mod chunk;
+pub mod content_type;
 pub mod cors;
 pub mod encryption;
 pub mod error;
