@@ -35,13 +35,19 @@ fn a_node_that_was_away_has_all_its_replicas_when_health_is_good() {
         }
         cluster.kill("chunkserver-3", "CONT")?;
         assert!(comes("good").await?);
-        let heartbeats = client.status().await?.heartbeats;
-        let (_, heard) = heartbeats.values().next_back().unwrap();
+        let heard = heartbeat_of(&client, "chunkserver-3").await?;
         assert_eq!(heard.volumes.iter().map(|volume| volume.chunks).sum::<u64>(), 5);
         client.close().await;
         cluster.wipe()
     })
     .unwrap();
+}
+
+/// By its name, since the nodes join in any order.
+async fn heartbeat_of(client: &Client, name: &str) -> anyhow::Result<cairn_common::wire::master::Heartbeat> {
+    let status = client.status().await?;
+    let node = status.membership.nodes.values().find(|node| node.name == name).unwrap();
+    Ok(status.heartbeats[&node.id].1.clone())
 }
 
 /// A network in which one address cannot be reached.
@@ -101,10 +107,7 @@ fn a_node_that_only_a_writer_could_not_reach_fetches_what_it_missed() {
             assert!(eventually(Duration::from_secs(45), is_good).await?);
             let body = TestBody { seed, length: 100_000 };
             client.put(&path(&seed.to_string())?, body.source(), PutOptions::default()).await?;
-            let has_fetched = async || {
-                let heartbeats = client.status().await?.heartbeats;
-                Ok(heartbeats.values().next_back().is_some_and(|(_, heard)| heard.upkeep.fetched.chunks >= seed))
-            };
+            let has_fetched = async || Ok(heartbeat_of(&client, "chunkserver-3").await?.upkeep.fetched.chunks >= seed);
             assert!(eventually(Duration::from_secs(45), has_fetched).await?);
         }
         client.close().await;
