@@ -10,6 +10,7 @@ mod args;
 mod backup_finder;
 mod backup_sources;
 mod backups;
+mod bring_up;
 mod cluster;
 mod first;
 mod identity;

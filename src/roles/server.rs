@@ -4,10 +4,9 @@
 //! the others can ask it; the node port, without which masters do not hear each other; the chunkserver, which needs a master to
 //! start; the gateway, which is a client of both. Shutdown runs in reverse: no call reaches a part that has ended.
 
-use super::admission;
-use super::announce::announce;
 use super::backup_sources;
 use super::backups::BackupTask;
+use super::bring_up::start_with_masters;
 use super::cluster;
 use super::identity::{DataFolder, Identity};
 use super::join;
@@ -23,20 +22,18 @@ use super::ready;
 use super::report;
 use super::settings::RoleSettings;
 use super::tls::{self, OwnCertificates, Slots, TrustingTransport};
-use cairn_chunkserver::store::index::RocksIndexes;
-use cairn_chunkserver::{Chunkserver, DiskConfig, StartError};
+use cairn_chunkserver::Chunkserver;
 use cairn_client::{Client, ClientConfig, LocalNode};
 use cairn_common::auth::NodeKey;
-use cairn_common::ids::{BootCount, KeyId, NodeId};
 use cairn_common::lifecycle::DayLength;
 use cairn_common::listen::{
     FrameService, Health, Listener, ProcessMetrics, Shutdown, detailed_health_routes, frames_route, install_metrics,
 };
 use cairn_common::net::RemoteMaster;
 use cairn_common::net::handshake::{PeerCredential, SecretSlot};
-use cairn_common::seam::{Clock, Disk, OsRandom, Pool, Random, RealDisk, SystemClock, Transport};
+use cairn_common::seam::{Clock, Disk, OsRandom, Random, RealDisk, SystemClock, Transport};
 use cairn_common::wire::chunk::ChunkService;
-use cairn_common::wire::master::{Call as _, Caller, Master, MasterError, MasterMember, MasterRole, call};
+use cairn_common::wire::master::{Caller, Master};
 use cairn_gateway::{Gateway, GatewayOptions};
 use cairn_master::{MasterConfig, MasterSeams, MasterServer};
 use std::path::Path;
@@ -49,15 +46,6 @@ use tokio::task::JoinSet;
 const GRACE: Duration = Duration::from_secs(20);
 /// How long a request waits at a gateway that is starting.
 const START_PATIENCE: Duration = Duration::from_secs(5);
-/// How long a start waits until the masters' group has the members that it should have.
-const SETTLE_PATIENCE: Duration = Duration::from_secs(30);
-/// Pause between two looks at it.
-const SETTLE_PAUSE: Duration = Duration::from_millis(50);
-/// Threads that read from disks.
-const DISK_READERS: usize = 16;
-/// Memory for blocks of the chunk indexes, and for rows of theirs that are not on disk yet.
-const INDEX_CACHE_BYTES: usize = 16 << 20;
-const INDEX_BUFFER_BYTES: usize = 8 << 20;
 /// Chunks that a gateway has in flight for one upload. Each takes memory here and on its replicas' nodes, which are near.
 const UPLOAD_CHUNKS: usize = 3;
 
@@ -399,107 +387,6 @@ fn remote_masters(
         Some(identity.cluster),
     );
     Ok(Arc::new(masters.with_next_secret(shared.next_secret.clone())))
-}
-
-/// What needs masters that lead: the chunkserver's start, or the word that a node without one has started; and, on a master,
-/// that its group is as it should be. Returns the run of a node without a chunkserver.
-async fn start_with_masters(
-    shared: &Shared,
-    data: &DataFolder,
-    identity: &Identity,
-    master: &Arc<dyn Master>,
-    own: Option<&Arc<MasterServer>>,
-) -> anyhow::Result<(Option<Chunkserver>, Option<BootCount>)> {
-    if let Some(own) = own {
-        own.declare_roles(shared.settings.roles).await;
-    }
-    let chunkserver = match start_chunkserver(shared, identity, master, own).await {
-        Err(error)
-            if matches!(error.downcast_ref(), Some(StartError::Refused(MasterError::Denied)))
-                && admission::take_in(shared, data, identity, master.as_ref()).await =>
-        {
-            start_chunkserver(shared, identity, master, own).await?
-        }
-        started => started?,
-    };
-    let boot = match chunkserver {
-        Some(_) => None,
-        None => Some(announce(shared, identity.node, master.as_ref()).await?),
-    };
-    if let Some(own) = own
-        && !wait_for_group(shared, own, identity.node, master.as_ref()).await
-    {
-        tracing::warn!("the Raft group is not complete yet; see `cairn admin master ls`");
-    }
-    Ok((chunkserver, boot))
-}
-
-/// Waits until the group has the members that it should have and this one has caught up: from then on the loss of one of three stops
-/// nothing. `false`: it has not come to that in time, for instance because others are down.
-async fn wait_for_group(shared: &Shared, own: &MasterServer, node: NodeId, master: &dyn Master) -> bool {
-    let until = shared.clock.monotonic() + SETTLE_PATIENCE;
-    while shared.clock.monotonic() < until {
-        let group = call::Masters.send(master, &Caller::Node(node)).await;
-        if matches!(group, Err(MasterError::Denied)) {
-            // It is not one of the masters.
-            return true;
-        }
-        if let Ok(group) = group
-            && group.settled
-        {
-            let waits = |member: &MasterMember| member.node == node && member.role == MasterRole::Waiting;
-            if group.members.iter().any(waits) || own.has_caught_up().await {
-                return true;
-            }
-        }
-        shared.clock.sleep(SETTLE_PAUSE).await;
-    }
-    false
-}
-
-async fn start_chunkserver(
-    shared: &Shared,
-    identity: &Identity,
-    master: &Arc<dyn Master>,
-    own: Option<&Arc<MasterServer>>,
-) -> anyhow::Result<Option<Chunkserver>> {
-    let settings = &shared.settings;
-    if !settings.roles.chunkserver {
-        return Ok(None);
-    }
-    let who = cairn_chunkserver::ChunkserverIdentity {
-        cluster: identity.cluster,
-        generation: identity.generation,
-        node: identity.node,
-        key: identity.key.clone(),
-        key_id: KeyId(identity.generation.0),
-    };
-    let disk = |path: &std::path::PathBuf| DiskConfig { path: path.clone(), capacity_bytes: settings.disk_capacity };
-    let config = cairn_chunkserver::ChunkserverConfig {
-        disks: settings.disks.iter().map(disk).collect(),
-        address: shared.node_url.clone().unwrap_or_default(),
-        zone: settings.zone.clone(),
-        weight: settings.weight()?,
-        pack_bytes: None,
-        index_lag_bytes: None,
-        upkeep: settings.upkeep,
-    };
-    let seams = cairn_chunkserver::ChunkserverSeams {
-        clock: own.map_or_else(|| Arc::clone(&shared.clock), |own| own.corrected_clock()),
-        random: Arc::clone(&shared.random),
-        transport: Arc::clone(&shared.transport),
-        disk: Arc::new(RealDisk),
-        indexes: Arc::new(RocksIndexes::with_memory(INDEX_CACHE_BYTES, INDEX_BUFFER_BYTES)),
-        reading: Pool::new(DISK_READERS),
-        computing: Pool::for_computing(),
-    };
-    let chunkserver = Chunkserver::start(who, config, seams, Arc::clone(master)).await?;
-    for fault in chunkserver.faults() {
-        if let Some(advice) = modes::advice(&fault.reason, std::slice::from_ref(&fault.path)) {
-            tracing::error!("{advice}");
-        }
-    }
-    Ok(Some(chunkserver))
 }
 
 /// The client that the gateway is, with everything in this process reached through memory.
