@@ -127,6 +127,16 @@ pub struct Membership {
 }
 
 impl Membership {
+    /// Whether the masters that have this membership were restored after `earlier` was theirs, or that of the masters before them.
+    ///
+    /// Two restores of one backup begin generations of the same number. But each adds a node under a number of its own, no node is ever dropped,
+    /// and the later restore has the higher revision.
+    pub fn is_restored_since(&self, earlier: &Membership) -> bool {
+        let is_sibling =
+            earlier.generation > Generation(1) && earlier.nodes.keys().any(|node| !self.nodes.contains_key(node));
+        self.revision > earlier.revision && (self.generation > earlier.generation || is_sibling)
+    }
+
     /// The ring that writers use.
     pub fn ring(&self) -> Option<&RingSpec> {
         self.rings.last()

@@ -51,13 +51,9 @@ pub(super) fn is_lost(settings: &RoleSettings, data: &DataFolder, identity: &Ide
     Ok(!cluster::other_masters(settings, data, identity)?.is_empty())
 }
 
-/// Whether the masters were restored since this node `joined` them. Two restores of one backup begin generations of the same number; but each
-/// adds a node under a number of its own, and no node is ever dropped from a membership.
+/// Whether the masters were restored since this node `joined` them; `None`: it made its cluster, or does not remember.
 fn is_restored_since(joined: Option<&Membership>, now: &Membership) -> bool {
-    now.generation > joined.map_or(Generation(1), |joined| joined.generation)
-        || joined.is_some_and(|joined| {
-            joined.generation > Generation(1) && joined.nodes.keys().any(|node| !now.nodes.contains_key(node))
-        })
+    joined.map_or(now.generation > Generation(1), |joined| now.is_restored_since(joined))
 }
 
 /// Waits for other masters, and answers whether this node may be one again.

@@ -365,7 +365,9 @@ async fn start_master(
         transport: Arc::clone(&shared.transport),
         outside: tls::outside(&shared.transport),
     };
-    Ok(Some(MasterServer::start(config, seams).await?))
+    let own = MasterServer::start(config, seams).await?;
+    own.end_when_superseded(shared.settings.join.clone().unwrap_or_default());
+    Ok(Some(own))
 }
 
 /// The other masters: those that this one's state knows, those that were given, and those that were there when this node joined. More are learnt.

@@ -150,3 +150,8 @@ fn an_answer_that_is_lost_after_the_commit_is_given_again() {
 fn nodes_with_all_roles_come_back_from_a_backup_that_is_older_than_one_of_them() {
     assert!(backup::combined_nodes_lose_their_masters(seed()).unwrap() > 0);
 }
+
+#[test]
+fn masters_from_before_a_restore_end_and_come_back_as_members_of_the_restored_group() {
+    backup::old_masters_return_after_a_restore(None).unwrap();
+}

@@ -4,7 +4,7 @@ use anyhow::Result;
 use cairn_tests::cluster::{Plan, Shape};
 use cairn_tests::settings::seed;
 use cairn_tests::suites::rot::{Damage, all_copies, restart_after_rot, upload_heals};
-use cairn_tests::suites::{epochs, kills, lost_answers, masters, power, quorum, resize, thin_disk};
+use cairn_tests::suites::{backup, epochs, kills, lost_answers, masters, power, quorum, resize, thin_disk};
 
 /// The suite must fail, with an error that is about the promise and not about the suite itself.
 fn must_be_caught<T>(bug: &str, signs: &[&str], result: Result<T>) {
@@ -104,4 +104,10 @@ fn a_retry_that_is_executed_again_is_noticed_when_answers_are_lost() {
 fn votes_and_entries_that_are_not_synced_are_missed_when_single_masters_lose_power() {
     let bug = "skip-log-sync";
     must_be_caught(bug, LOST, power::some_nodes(Some(bug), seed(), 12));
+}
+
+#[test]
+fn masters_that_go_on_beside_restored_ones_are_noticed() {
+    let bug = "lead-beside-restore";
+    must_be_caught(bug, &["beside the restored one"], backup::old_masters_return_after_a_restore(Some(bug)));
 }

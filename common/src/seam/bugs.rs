@@ -40,6 +40,7 @@ pub const SEEDED_BUGS: &[&str] = &[
     "diverge-as-third",
     "weights-from-heartbeats",
     "miscount-files",
+    "lead-beside-restore",
     // No bug: the process knows one feature level less than it does, as the release before would.
     "older-release",
     // No bugs of ours: the machine's wall clock is off.

@@ -32,6 +32,7 @@ mod restore;
 mod stale_copy;
 mod state_digests;
 mod stores;
+mod superseded;
 mod survival;
 mod tasks;
 mod time;

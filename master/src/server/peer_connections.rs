@@ -97,7 +97,8 @@ impl PeerConnections {
         known.or(joined).map(what)
     }
 
-    fn connect(&self, address: String) -> Arc<FrameClient> {
+    /// A new connection to whichever process is at `address`.
+    pub(crate) fn connect(&self, address: String) -> Arc<FrameClient> {
         let client = FrameClient::new(
             address,
             Arc::clone(&self.seams.transport),

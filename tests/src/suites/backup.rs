@@ -232,6 +232,49 @@ pub fn combined_nodes_lose_their_masters(seed: u64) -> Result<u64> {
     })
 }
 
+/// The first of three nodes is restored from a file while the others are off. They return with their state, which is a majority of the old group.
+pub fn old_masters_return_after_a_restore(bug: Option<&'static str>) -> Result<()> {
+    block_on(async {
+        let cluster = Cluster::start(Plan { replicas: Some(3), bug, ..Plan::new(Shape::Nodes(3)) })?;
+        let client = client_with_bucket(&cluster).await?;
+        let body = TestBody { seed: 1, length: 100 };
+        let file = cluster.folder().join("backup");
+        cluster.cli_json(&["admin", "backup", &file.to_string_lossy()])?;
+        client.put(&path("old")?, body.source(), PutOptions::default()).await?;
+        client.close().await;
+        cluster.down()?;
+        let move_state_away = |name: &str| {
+            let folder = cluster.folder().join(name);
+            std::fs::rename(folder.join("master"), folder.join("master.old"))
+        };
+        move_state_away("node-1")?;
+        restore(&cluster, &file, "node-1")?;
+        cluster.start_process("node-1")?;
+        let client = cluster.client().await?;
+        client.put(&path("new")?, body.source(), PutOptions::default()).await?;
+        let old = ["node-2", "node-3"];
+        for name in old {
+            cluster.comes_up_within(name, 2)?;
+        }
+        let have_ended = async || Ok(cluster.processes()?.iter().filter(|process| process.pid.is_some()).count() == 1);
+        ensure!(
+            super::eventually(Duration::from_secs(30), have_ended).await?,
+            "old masters run beside the restored one"
+        );
+        for name in old {
+            let log = std::fs::read_to_string(cluster.folder().join(name).join("log"))?;
+            ensure!(log.contains("restored from a backup without this master"), "{name} does not say why: {log}");
+            move_state_away(name)?;
+            cluster.start_process(name)?;
+            cluster.cli_json(&["admin", "master", "add", name])?;
+        }
+        cluster.cli_json(&["admin", "master", "transfer", "node-3"])?;
+        ensure!(cluster.fetch("new")? == body.bytes() && cluster.fetch("old").is_err(), "the old state is back");
+        client.close().await;
+        cluster.wipe()
+    })
+}
+
 /// What is left of eight files, four of which were removed after the backup that was restored.
 #[derive(Clone, Copy, Debug)]
 pub struct Found {

@@ -1,7 +1,7 @@
 //! Restores a state from a backup, when every master is lost: a new generation of the cluster, with one master.
 //!
 //! The cluster has changed since the backup was made. So every monotonic counter resumes far above where it was: stamps, the
-//! revision of the membership, the ring's epoch, the runs of nodes, and the numbers of nodes. Whatever was given out in
+//! revision of the membership, the ring's epoch, the runs and the numbers of nodes, and the index and term of the log. Whatever was given out in
 //! between and is lost with the masters is never reused for something else. Nothing that chunkservers hold is removed until an
 //! operator has checked: collection is paused.
 //!
@@ -50,6 +50,9 @@ const SECONDS_MAX: u32 = 1 << 30;
 const TIME_AHEAD_MAX_MS: u64 = 30 * 86_400_000;
 /// Stamps that are left out for each millisecond of the backup's age. While the cluster's time is ahead, each command takes just one.
 const STAMPS_PER_MS: u64 = 1 << 10;
+
+/// More entries than a log gets in a second, on average: each takes a sync.
+const ENTRIES_PER_SECOND: u64 = 1 << 14;
 
 const CACHE_BYTES: usize = 16 << 20;
 const BUFFER_BYTES: usize = 16 << 20;
@@ -126,7 +129,8 @@ pub fn restore<E: From<RestoreError> + From<StoreError>>(
         let (master, given_out) = decide(&mut state)?;
         state.header.stamp = state.header.stamp.max(given_out);
         let (batch, restored) = begin_generation(store, &state.header, &master, now_ms)?;
-        store.write(&batch, &Position::default().after(FIRST.0, FIRST.1, restored.stamp, &batch))?;
+        let (index, term) = first_entry(now_ms);
+        store.write(&batch, &Position::default().after(index, term, restored.stamp, &batch))?;
         Ok::<Restored, E>(restored)
     })?;
     made.ok_or_else(|| RestoreError::NotEmpty(folder.display().to_string()).into())
@@ -163,7 +167,7 @@ fn begin_generation(
     let age_ms = now_ms.saturating_sub(header.made_ms).min(TIME_AHEAD_MAX_MS);
     let stamp =
         Stamp(clock.0.saturating_add(gap + age_ms * STAMPS_PER_MS)).max(Stamp::from_ms(header.made_ms + age_ms));
-    let seconds = u32::try_from(now_ms.saturating_sub(SECONDS_FROM_MS) / 1000).unwrap_or(u32::MAX).min(SECONDS_MAX);
+    let seconds = seconds(now_ms);
     membership.generation = Generation(membership.generation.0 + 1);
     membership.revision = above(membership.revision, now_ms, CHANGES);
     let node = take_over(&mut membership, master, seconds)?;
@@ -186,6 +190,17 @@ fn begin_generation(
     put(&mut batch, &LevelKey, &level.max(LEVEL_OF_0_2_0));
     put(&mut batch, &RaftMembersKey, &members_of_one(node));
     Ok((batch, restored))
+}
+
+/// What counters of 32 bits follow.
+fn seconds(now_ms: u64) -> u32 {
+    u32::try_from(now_ms.saturating_sub(SECONDS_FROM_MS) / 1000).unwrap_or(u32::MAX).min(SECONDS_MAX)
+}
+
+/// Index and term with which the log begins. To Raft, a master from before the restore is then far behind: it gets no vote, and deposes no leader.
+fn first_entry(now_ms: u64) -> (u64, u64) {
+    let seconds = u64::from(seconds(now_ms));
+    (FIRST.0 + seconds * ENTRIES_PER_SECOND, FIRST.1 + seconds)
 }
 
 fn put<K: RowKey>(batch: &mut WriteBatch, key: &K, row: &K::Row) {

@@ -168,3 +168,16 @@ fn the_master_may_be_a_node_that_joined_after_the_backup_or_was_only_a_master() 
     let (_, _, made) = restored(&RestoredMaster::Again("n2".to_owned()));
     assert_eq!((made.node, made.membership.nodes[&made.node].state), (NodeId(2), NodeState::Live));
 }
+
+#[test]
+fn of_two_restores_the_later_one_supersedes_the_other_and_both_the_masters_before() {
+    let made_ms = SECONDS_FROM_MS + 86_400_000;
+    let (before, _, first) = restored_at(&new(), made_ms, made_ms + 1_000);
+    let (first, second) = (first.membership, restored_at(&new(), made_ms, made_ms + 61_000).2.membership);
+    assert!(first.is_restored_since(&before) && second.is_restored_since(&before) && second.is_restored_since(&first));
+    assert!(!before.is_restored_since(&first) && !first.is_restored_since(&second));
+    let changed = Membership { revision: first.revision + 1, ..first.clone() };
+    assert!(!changed.is_restored_since(&first));
+    let [was, is] = [1_000, 61_000].map(|later_ms| first_entry(made_ms + later_ms));
+    assert!(is.0 > was.0 + 60 * 10_000 && is.1 > was.1 + 50, "the first has written entries and held elections");
+}
