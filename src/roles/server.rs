@@ -5,7 +5,7 @@
 //! start; the gateway, which is a client of both. Shutdown runs in reverse: no call reaches a part that has ended.
 
 use super::backup_sources;
-use super::backups::BackupTask;
+use super::backups::{BackupMarks, BackupTask};
 use super::bring_up::start_with_masters;
 use super::cluster;
 use super::identity::{DataFolder, Identity};
@@ -234,6 +234,7 @@ async fn run(
             clock: Arc::clone(&shared.clock),
             random: Arc::clone(&shared.random),
             pause,
+            marks: BackupMarks::new(&shared.settings.disks, identity.cluster, cluster::joined(data)?.as_ref()),
         };
         serving.spawn(keeper.run(shared.shutdown.clone()));
     }
@@ -343,6 +344,7 @@ async fn start_master(
             "THIS IS A TEST: to lifecycles a day has so many seconds; they remove what they should keep"
         );
     }
+    let joined = cluster::joined(data)?;
     let config = MasterConfig {
         folder: data.file("master"),
         node: identity.node,
@@ -350,7 +352,8 @@ async fn start_master(
         generation: identity.generation,
         cluster_key: cluster::read_key(data)?,
         address: shared.node_url.clone(),
-        joined: cluster::joined(data)?,
+        backed_up: BackupMarks::new(&shared.settings.disks, identity.cluster, joined.as_ref()).read(),
+        joined,
         dead_after: shared.settings.dead_after,
         believe_clock: shared.settings.believe_clock,
         lifecycle_day: shared.settings.lifecycle_day,

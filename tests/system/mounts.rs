@@ -121,6 +121,11 @@ impl Server {
         std::fs::remove_dir_all(&self.data).unwrap();
         std::fs::create_dir(&self.data).unwrap();
         keys.iter().for_each(|(used, kept)| std::fs::rename(kept, used).unwrap());
+        self.restore()
+    }
+
+    /// The command that restores its master from the disks.
+    fn restore(&self) -> Command {
         let mut restore = Command::new(program().unwrap());
         restore.args(["master", "restore", "--data"]).arg(&self.data);
         self.disks.iter().for_each(|disk| _ = restore.arg("--disk").arg(disk));
@@ -344,6 +349,50 @@ fn files_are_in_a_backup_within_two_minutes_and_an_idle_cluster_writes_none() {
     std::thread::sleep(Duration::from_secs(75));
     assert_eq!(server.backup_files(), before + 1);
     assert!(server.lose().status().unwrap().success());
+    server.start(&[]);
+    server.has(&files);
+    server.stop();
+    std::fs::remove_dir_all(&server.folder).unwrap();
+}
+
+#[test]
+fn a_data_folder_of_an_earlier_time_is_refused_also_after_a_restore_and_the_disks_bring_everything_back() {
+    let mut server = Server::new();
+    let (data, old) = (server.data.clone(), server.folder.join("old"));
+    let copy = |from: &Path, to: &Path| {
+        let _ = std::fs::remove_dir_all(to);
+        assert!(Command::new("cp").arg("-a").arg(from).arg(to).status().unwrap().success());
+        std::fs::remove_file(to.join("ready")).ok();
+    };
+    let mut files = Vec::new();
+    // First only the backups are newer than the copy, then only the disks' run.
+    for (name, has_backups) in [("a", true), ("b", false)] {
+        server.start(&[]);
+        server.has(&files);
+        files.extend(server.store(name));
+        server.back_up();
+        if has_backups {
+            let id = rustix::process::Pid::from_child(server.process.as_ref().unwrap());
+            rustix::process::kill_process(id, rustix::process::Signal::STOP).unwrap();
+            copy(&data, &old);
+            rustix::process::kill_process(id, rustix::process::Signal::CONT).unwrap();
+            files.extend(server.store("later"));
+            server.back_up();
+        } else {
+            server.stop();
+            copy(&data, &old);
+            server.start(&["--backup-pause", "0"]);
+        }
+        server.stop();
+        copy(&old, &data);
+        // A supervisor tries again.
+        for _ in 0..2 {
+            let told = server.start(&[]);
+            assert!(!server.serves() && told.contains("cairn master restore"), "{told}");
+        }
+        std::fs::rename(data.join("master"), data.join(name)).unwrap();
+        assert!(server.restore().status().unwrap().success());
+    }
     server.start(&[]);
     server.has(&files);
     server.stop();

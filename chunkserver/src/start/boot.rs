@@ -6,6 +6,7 @@ use crate::store::volume::{Admission, Volume, VolumeIdentity, VolumeSeams, Volum
 use crate::tasks::Signals;
 use cairn_common::error::ErrorKind;
 use cairn_common::ids::{BootCount, Generation, NodeId, Stamp, VolumeId};
+use cairn_common::membership::Node;
 use cairn_common::remedy::NodeRemedy;
 use cairn_common::wire::Extensible;
 use cairn_common::wire::command::{Command, CommandOutput, NewerDisk, Refusal, TakeIn};
@@ -44,7 +45,7 @@ pub(super) async fn boot(
             return Err(StartError::NoDisk(std::mem::take(faults)));
         }
     }
-    let mut offered = Vec::new();
+    let (mut offered, mut served_in) = (Vec::new(), None);
     loop {
         let known = disks.iter().filter_map(|disk| disk.identity.as_ref());
         let command = Command::Boot {
@@ -70,7 +71,7 @@ pub(super) async fn boot(
                 let mut obstacle = String::new();
                 if !offered.contains(&volume) && !is_behind(refusal) {
                     offered.push(volume);
-                    match take_in(identity.node, seams, master, &disks[index], disks.len() == 1).await {
+                    match take_in(identity.node, seams, master, &disks[index], disks.len() == 1, &mut served_in).await {
                         Ok(()) => continue,
                         Err(MasterError::Refused(Refusal::Unsupported(reason))) => {
                             obstacle = format!(" (it cannot be taken in yet: {reason})");
@@ -103,20 +104,32 @@ fn is_behind(refusal: &Refusal) -> bool {
     matches!(refusal, Refusal::StaleVolume { stored, current, .. } if stored < current)
 }
 
+/// The run in which a node last served; `None`: it has not since a restore, which raises its run above those of its disks.
+fn last_served(node: Option<&Node>) -> Option<BootCount> {
+    node.filter(|node| node.volumes.values().any(|volume| volume.served == node.boot)).map(|node| node.boot)
+}
+
 /// Offers a disk to masters that were restored from a backup which is older. `is_last`: the node has no other disk, so it waits if they
-/// cannot take it in before an upgrade is finished.
+/// cannot take it in before an upgrade is finished. `served_in` remembers [`last_served`] from before the first offer.
 async fn take_in(
     node: NodeId,
     seams: &ChunkserverSeams,
     master: &dyn Master,
     disk: &Candidate,
     is_last: bool,
+    served_in: &mut Option<Option<BootCount>>,
 ) -> Result<(), MasterError> {
     let membership = until_answered(seams, master, node, call::Membership { revision: 0 }).await?;
     let membership = membership.ok_or_else(MasterError::wrong_reply)?;
     let Some(&VolumeIdentity { volume, boot, .. }) = disk.identity.as_ref() else { return Ok(()) };
     let known = membership.nodes.get(&node).and_then(|node| node.volumes.get(&volume));
-    if membership.generation == Generation(1) || known.is_some_and(|known| !known.state.is_in_service()) {
+    // A restore is followed by one start with newer disks. Later, a newer disk means that the masters' state was rolled back.
+    let is_rolled_back =
+        served_in.get_or_insert_with(|| last_served(membership.nodes.get(&node))).is_some_and(|last| boot > last);
+    if membership.generation == Generation(1)
+        || is_rolled_back
+        || known.is_some_and(|known| !known.state.is_in_service())
+    {
         return Err(Refusal::NoSuchVolume { node, volume }.into());
     }
     let disks = vec![NewerDisk { volume, boot, label: disk.folder.label() }];

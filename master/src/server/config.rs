@@ -31,6 +31,8 @@ pub struct MasterConfig {
     /// The membership that this node joined, if it was not the first: until it has a state of its own, the other masters are
     /// found by it.
     pub joined: Option<Membership>,
+    /// An index that its log is known to have had, as it is in a backup; 0: none. With a shorter log it does not start.
+    pub backed_up: u64,
     /// A chunkserver that is unresponsive for this long leaves the ring.
     pub dead_after: Duration,
     /// Whether a lone master trusts its machine's clock however far that is ahead of the last command.
@@ -117,6 +119,21 @@ pub enum StartError {
         has: (u64, u64),
         /// Index and term that it had.
         had: (u64, u64),
+    },
+    /// Its own backups have more.
+    #[error(
+        "the log in {folder} ends with entry {has}, and this node's disks know of a backup up to entry {backed_up}: an old copy was put in its \
+         place. Bring the right directory back if you can. {}. {}",
+        NodeRemedy::LeaveOldState,
+        NodeRemedy::ReplaceMaster
+    )]
+    RolledBack {
+        /// Where.
+        folder: PathBuf,
+        /// The last index of its log.
+        has: u64,
+        /// That of the backup.
+        backed_up: u64,
     },
     /// Another process runs with the same identity.
     #[error(

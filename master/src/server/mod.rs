@@ -163,6 +163,7 @@ impl MasterServer {
             cluster_key,
             address,
             joined,
+            backed_up,
             dead_after,
             believe_clock,
             lifecycle_day,
@@ -209,7 +210,7 @@ impl MasterServer {
         let answers = stale_copy::ask_others(&peers, &stores).await?;
         // A copy of a running master's directory is also stale, and this error is more specific.
         process_fence::check(&peers, answers.keys().copied()).await?;
-        stale_copy::check(&folder, &log, &answers)?;
+        stale_copy::check(&folder, &log, &answers, backed_up)?;
         // Before the first entry is applied again.
         checkpoints.learn_levels(&peers, &Vec::from_iter(answers.into_keys())).await;
         let first_entry = log.truncated()?.0 + 1;

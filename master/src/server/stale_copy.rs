@@ -6,7 +6,8 @@
 //! it, whichever has led since.
 //!
 //! No member remembers after the whole group restarts, or with a lone master. There the chunkservers do: the leader sends them the
-//! state's position with every heartbeat, and gets it back with the next. A leader whose state is older exits.
+//! state's position with every heartbeat, and gets it back with the next. A leader whose state is older exits. A node with all roles also notes
+//! on its disks how far its backups go.
 
 use crate::raft::{EngineLog, LogStore as _};
 use crate::server::machine::conf_in;
@@ -29,13 +30,21 @@ pub(crate) async fn ask_others(
     Ok(join_all(asked).await.into_iter().flatten().collect())
 }
 
-/// Compares their answers with the log.
-pub(crate) fn check(folder: &Path, log: &EngineLog, answers: &BTreeMap<NodeId, LogProgress>) -> Result<(), StartError> {
+/// Compares the log with their answers, and with the index up to which it is `backed_up`.
+pub(crate) fn check(
+    folder: &Path,
+    log: &EngineLog,
+    answers: &BTreeMap<NodeId, LogProgress>,
+    backed_up: u64,
+) -> Result<(), StartError> {
     let had = answers.values().copied().fold(LogProgress::default(), LogProgress::or);
     let has = LogProgress { term: log.hard_state()?.term, index: log.last_index()? };
     if had.index > has.index || had.term > has.term {
         let (has, had) = ((has.index, has.term), (had.index, had.term));
         return Err(StartError::StaleCopy { folder: folder.to_owned(), has, had });
+    }
+    if backed_up > has.index {
+        return Err(StartError::RolledBack { folder: folder.to_owned(), has: has.index, backed_up });
     }
     Ok(())
 }

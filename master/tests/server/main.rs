@@ -54,6 +54,7 @@ fn config(folder: &Path, node: u32, joined: Option<Membership>) -> MasterConfig 
         cluster_key: ClusterKey::new(Secret::new([7; 32])),
         address: None,
         joined,
+        backed_up: 0,
         dead_after: Duration::from_secs(600),
         believe_clock: false,
         lifecycle_day: DayLength::default(),

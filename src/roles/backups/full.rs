@@ -134,6 +134,7 @@ async fn keep(term: &Term<'_>, client: &Client) -> anyhow::Result<()> {
         file::remove(client, id).await?;
         return Err(error).context("reading it back");
     }
+    term.task.mark(now_at.index).await;
     tracing::info!(stamp = %id.stamp, "the chunkservers keep a new backup of the masters' state");
     term.update(|progress| {
         // The log may have broken off meanwhile.

@@ -93,6 +93,7 @@ async fn store(term: &Term<'_>, client: &Client, mut from: LogPosition, end: Log
                 file::remove_segments(client, &[name]).await?;
                 return Err(error);
             }
+            term.task.mark(run.end.index).await;
         }
         from = run.end;
         term.update(|progress| (progress.logged, progress.log_bytes) = (Some(from), progress.log_bytes + bytes));

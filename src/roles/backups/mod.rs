@@ -11,6 +11,9 @@ mod catalog;
 mod file;
 mod full;
 mod log;
+mod mark;
+
+pub(super) use self::mark::BackupMarks;
 
 use self::catalog::{Catalog, KeptBackup};
 use cairn_client::{Client, ClientConfig};
@@ -31,6 +34,9 @@ const FOLLOWER_PAUSE: Duration = Duration::from_secs(30);
 const RETRY: Duration = Duration::from_secs(2);
 const RETRY_MAX: Duration = Duration::from_secs(60);
 
+/// How long the disks may take to note a backup.
+const MARK_PATIENCE: Duration = Duration::from_secs(2);
+
 /// Keeps backups while the master of this process leads.
 pub(super) struct BackupTask {
     pub(super) own: Arc<MasterServer>,
@@ -43,6 +49,7 @@ pub(super) struct BackupTask {
     pub(super) random: Arc<dyn Random>,
     /// Between two backups of the whole state.
     pub(super) pause: Duration,
+    pub(super) marks: BackupMarks,
 }
 
 /// What the chunkservers keep, as far as the leader knows.
@@ -124,6 +131,15 @@ impl BackupTask {
         let term = Term { task: self, number: term, progress: Mutex::new(progress) };
         term.update(|_| ());
         tokio::join!(full::run(&term), log::run(&term));
+    }
+
+    /// Notes on this node's disks that the log up to `index` is stored. A disk that hangs does not hold the backups up for long.
+    async fn mark(&self, index: u64) {
+        tokio::select! {
+            biased;
+            () = self.marks.write(index) => {}
+            () = self.clock.sleep(MARK_PATIENCE) => {}
+        }
     }
 
     /// Runs `work` with a client that lives just as long: most of the time there is nothing to do.

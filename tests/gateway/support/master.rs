@@ -87,6 +87,7 @@ async fn bootstrap(
         cluster_key: cluster_key(),
         address: None,
         joined: None,
+        backed_up: 0,
         dead_after: Duration::from_millis(DEAD_AFTER_MS),
         believe_clock: false,
         lifecycle_day: DayLength::default(),

@@ -6,6 +6,7 @@
 //! ROOT/clean             left by a clean stop, taken away at start
 //! ROOT/scrubbed          the scrub's progress, and each slot's last scrub time
 //! ROOT/retired           the volume will never serve again; says why
+//! ROOT/backed-up         written by the node's master: how far its backups go
 //! ROOT/reserve           space of one pack, kept free for removal and compaction
 //! ROOT/reserve.index     a little more, for the index
 //! ROOT/packs/NNNNNNNN.pack   numbers in hexadecimal
