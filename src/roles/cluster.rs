@@ -20,7 +20,7 @@ use cairn_common::remedy::NodeRemedy;
 use cairn_common::seam::{Disk as _, RealDisk};
 use cairn_common::wire;
 use cairn_master::{Bootstrap, MasterServer};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// The identity of this node. A directory that has none gets one, and keeps it.
 pub(super) async fn identity(shared: &Shared, data: &DataFolder) -> anyhow::Result<Identity> {
@@ -145,6 +145,13 @@ pub(super) fn write_key(data: &DataFolder, key: &[u8; 32]) -> anyhow::Result<()>
     RealDisk.replace(&data.file("cluster.key"), hex::encode(key).as_bytes()).context("cannot write cluster.key")
 }
 
+/// Keeps an administrator's access key, and returns where. Durable on return.
+pub(super) fn write_admin_key(data: &DataFolder, access: &str, secret: &str) -> anyhow::Result<PathBuf> {
+    let path = data.file("admin.key");
+    RealDisk.replace(&path, format!("{access}\n{secret}\n").as_bytes()).context("cannot write admin.key")?;
+    Ok(path)
+}
+
 /// The cluster's key, which every master keeps.
 pub(super) fn read_key(data: &DataFolder) -> anyhow::Result<ClusterKey> {
     let path = data.file("cluster.key");
@@ -183,8 +190,7 @@ pub(super) async fn make_if_new(shared: &Shared, data: &DataFolder, own: &Master
     }
     let First { key, buckets } = First::read(variable)?;
     let (access, secret) = key.unwrap_or_else(|| own.new_key_pair());
-    let path = data.file("admin.key");
-    RealDisk.replace(&path, format!("{access}\n{secret}\n").as_bytes()).context("cannot write admin.key")?;
+    let path = write_admin_key(data, &access, &secret)?;
     let bootstrap = Bootstrap {
         replicas: settings.replicas,
         name: settings.name.clone(),

@@ -87,7 +87,17 @@ pub(super) fn run(args: RestoreArgs) -> anyhow::Result<()> {
         }
         let (membership, log_end) = (&state.membership()?, finder.as_ref().and_then(BackupFinder::log_end));
         let (searched, stamps) = &finder.as_ref().map(|it| (it.searched(), it.stamps())).unwrap_or_default();
-        let plan = Plan { header: &state.header, backup: header.stamp, log_end, membership, now_ms, searched, stamps };
+        let volumes = &Vec::from_iter(disks.iter().map(|(_, disk)| (disk.node, disk.volume)));
+        let plan = Plan {
+            header: &state.header,
+            backup: header.stamp,
+            log_end,
+            membership,
+            now_ms,
+            searched,
+            volumes,
+            stamps,
+        };
         eprint!("{plan}");
         choose_master(&args, known.as_ref().map(|known| known.node), &disks, membership)
     };
@@ -103,6 +113,7 @@ pub(super) fn run(args: RestoreArgs) -> anyhow::Result<()> {
         let master = decide(state)?;
         stamp = state.header.stamp;
         replace_key(&data, &cluster_key)?;
+        give_admin_key(&data, state)?;
         anyhow::Ok((master, finder.as_ref().map_or(stamp, |finder| runtime.block_on(finder.newest_stamp()))))
     });
     let restored = restored.context("the state was not restored")?;
@@ -222,6 +233,21 @@ fn choose_master(
         None if args.as_node.is_some() => RestoredMaster::Again(name),
         None => RestoredMaster::New(name),
     })
+}
+
+/// Writes `admin.key` if the directory has lost it: the disks and the cluster's key must be all that is needed.
+fn give_admin_key(data: &DataFolder, state: &Replay<'_>) -> anyhow::Result<()> {
+    if RealDisk.exists(&data.file("admin.key"))? {
+        return Ok(());
+    }
+    match state.admin_key()? {
+        Some((access, secret)) => {
+            let path = cluster::write_admin_key(data, &access, &secret)?;
+            eprintln!("The administrator's access key {access} is now in {}.", path.display());
+        }
+        None => eprintln!("cairn: the backup has no administrator's key that does not expire; use one that you have"),
+    }
+    Ok(())
 }
 
 /// Gives the directory the backup's key. Another one that is there may be all that opens a newer backup, so it is kept.

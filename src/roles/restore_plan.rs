@@ -1,8 +1,8 @@
 //! What a restore says before it changes anything: which time it goes back to, and what it does not have.
 
-use cairn_cli::moment;
+use cairn_cli::{moment, printable};
 use cairn_common::backup::BackupHeader;
-use cairn_common::ids::{NodeId, Stamp};
+use cairn_common::ids::{NodeId, Stamp, VolumeId};
 use cairn_common::membership::{Membership, Node, NodeState};
 use std::fmt;
 
@@ -19,6 +19,8 @@ pub(super) struct Plan<'a> {
     pub(super) now_ms: u64,
     /// The disks and nodes that were searched, each with its node; none, if the backup is a file.
     pub(super) searched: &'a [(NodeId, String)],
+    /// The disks of this machine.
+    pub(super) volumes: &'a [(NodeId, VolumeId)],
     /// All backups of which a piece was found.
     pub(super) stamps: &'a [Stamp],
 }
@@ -62,6 +64,17 @@ impl fmt::Display for Plan<'_> {
                 node.name, node.address
             )?;
         }
+        for node in nodes.values().filter(|node| self.volumes.iter().any(|(owner, _)| *owner == node.id)) {
+            let serving = node.volumes.iter().filter(|(_, disk)| disk.may_hold_data());
+            for (_, disk) in serving.filter(|(volume, _)| !self.volumes.contains(&(node.id, **volume))) {
+                writeln!(
+                    f,
+                    "Disk {} of node {} holds chunks of its files, and is not here. If it exists, name it with --disk: it may hold a newer backup.",
+                    printable(&disk.label),
+                    node.name
+                )?;
+            }
+        }
         for (_, called) in self.searched.iter().filter(|(node, _)| !nodes.contains_key(node)) {
             writeln!(f, "{called} joined after the backup, and is taken in with its chunks when it starts.")?;
         }
@@ -73,10 +86,11 @@ impl fmt::Display for Plan<'_> {
 mod tests {
     use super::*;
     use cairn_common::ids::{BootCount, ClusterId, Generation};
-    use cairn_common::membership::Roles;
+    use cairn_common::membership::{Roles, Volume, VolumeState};
 
     #[test]
     fn a_plan_names_the_time_and_what_is_missing() {
+        let disk = |label: &str| Volume { state: VolumeState::Live, label: label.to_owned(), served: BootCount(1) };
         let node = |id| Node {
             id: NodeId(id),
             name: format!("n{id}"),
@@ -86,7 +100,7 @@ mod tests {
             roles: Roles { chunkserver: true, ..Roles::default() },
             state: NodeState::Live,
             boot: BootCount(1),
-            volumes: Default::default(),
+            volumes: [(VolumeId(1), disk("a")), (VolumeId(2), disk("b"))].into(),
         };
         let (cluster, generation, made_ms) = (ClusterId([1; 16]), Generation(1), 1_795_391_999_000);
         let nodes = [1, 2].map(|id| (NodeId(id), node(id))).into();
@@ -100,12 +114,19 @@ mod tests {
             membership: &membership,
             now_ms: made_ms + 65 * 60_000,
             searched: &[(NodeId(1), "/disk".to_owned()), (NodeId(3), "http://n3".to_owned())],
+            volumes: &[(NodeId(1), VolumeId(1))],
             stamps: &[Stamp(9), Stamp(5)],
         };
         let text = plan.to_string();
-        for part in ["2026-11-22T23:59:59Z, 1 h 5 min ago", "--stamp 5\n", "Node n2 (", "http://n3 joined after"] {
+        for part in [
+            "2026-11-22T23:59:59Z, 1 h 5 min ago",
+            "--stamp 5\n",
+            "Node n2 (",
+            "Disk b of node n1",
+            "http://n3 joined after",
+        ] {
             assert!(text.contains(part), "{part} is not in {text}");
         }
-        assert_eq!(text.lines().count(), 4, "{text}");
+        assert_eq!(text.lines().count(), 5, "{text}");
     }
 }

@@ -111,16 +111,16 @@ impl Server {
         .unwrap();
     }
 
-    /// Ends it at once, and loses its data folder. Returns the command that restores it from the disks.
+    /// Ends it at once, and loses its data folder but for the cluster's key. Returns the command that restores it from the disks.
     fn lose(&mut self) -> Command {
         let mut process = self.process.take().unwrap();
         process.kill().unwrap();
         process.wait().unwrap();
-        let keys = ["cluster.key", "admin.key"].map(|name| (self.data.join(name), self.folder.join(name)));
-        keys.iter().for_each(|(used, kept)| std::fs::rename(used, kept).unwrap());
+        let (used, kept) = (self.data.join("cluster.key"), self.folder.join("cluster.key"));
+        std::fs::rename(&used, &kept).unwrap();
         std::fs::remove_dir_all(&self.data).unwrap();
         std::fs::create_dir(&self.data).unwrap();
-        keys.iter().for_each(|(used, kept)| std::fs::rename(kept, used).unwrap());
+        std::fs::rename(kept, used).unwrap();
         self.restore()
     }
 

@@ -42,7 +42,7 @@ mod wildcards;
 
 pub use cairn_admin::moment;
 pub use run::main;
-pub use units::{parse_age, parse_size};
+pub use units::{parse_age, parse_size, printable};
 
 /// The verbs and their options, for manual pages and references.
 pub fn command() -> clap::Command {

@@ -79,7 +79,7 @@ pub(crate) fn exact_moment(wall_ms: u64) -> String {
 }
 
 /// A name on one line of a table: control characters, tabs, line ends and backslashes are escaped, everything else is itself.
-pub(crate) fn printable(name: &str) -> String {
+pub fn printable(name: &str) -> String {
     let mut shown = String::with_capacity(name.len());
     for character in name.chars() {
         match character {

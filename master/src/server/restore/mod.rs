@@ -12,6 +12,7 @@ mod replay;
 
 pub use replay::Replay;
 
+use crate::query::QueryError;
 use crate::raft::BatchError;
 use crate::server::machine::{FIRST, members_of_one};
 use crate::server::stores;
@@ -72,6 +73,9 @@ pub enum RestoreError {
     /// It cannot be kept.
     #[error(transparent)]
     Store(#[from] StoreError),
+    /// Its rows cannot be read.
+    #[error(transparent)]
+    Query(#[from] QueryError),
     /// There is something already.
     #[error("{0} holds a master\'s state already; restore into an empty directory, or move that one away")]
     NotEmpty(String),

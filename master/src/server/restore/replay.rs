@@ -1,13 +1,16 @@
 //! The state of a backup, and the log that is applied to it before a new generation begins.
 
 use super::RestoreError;
+use crate::query;
 use crate::raft::Batch;
+use crate::server::api::Keyring;
 use crate::server::peers::batch_of_page;
 use crate::state::Machine;
 use crate::store::key::MembershipKey;
 use crate::store::{MetaStore, MetaView, Position};
 use cairn_common::backup::segments::{Segment, Span};
 use cairn_common::backup::{BackupHeader, BackupReader};
+use cairn_common::ids::NodeId;
 use cairn_common::membership::Membership;
 
 /// A state that is being restored. All methods block.
@@ -40,6 +43,18 @@ impl<'a> Replay<'a> {
             before = base.next(commands.len().saturating_sub(1) as u64);
         }
         Ok(is_applied)
+    }
+
+    /// Id and secret of the oldest access key that administers the cluster and does not expire; `None`: there is none.
+    pub fn admin_key(&self) -> Result<Option<(String, String)>, RestoreError> {
+        let view = self.store as &dyn MetaView;
+        let keyring = Keyring::new(self.header.cluster_key(), self.header.key_generation, NodeId(0));
+        keyring.follow(view)?;
+        let lasting = query::keys(view)?.into_iter().filter(|key| key.cluster_admin && key.expires.is_none());
+        let Some(oldest) = lasting.min_by_key(|key| key.created) else { return Ok(None) };
+        let record = query::key(view, &oldest.access)?;
+        let secret = record.and_then(|record| keyring.open_key_secret(&record.access, &record.sealed_secret));
+        Ok(secret.map(|secret| (oldest.access, secret)))
     }
 
     /// The members as the state has them now.
