@@ -26,6 +26,12 @@ pub struct Roles {
 }
 
 impl Roles {
+    /// Those of the node that replaces one with these. Only a server with all roles is both a chunkserver and a gateway, also if a restore or an
+    /// administrator has taken its master out.
+    pub fn of_replacement(self) -> Roles {
+        Roles { master: self.master || (self.chunkserver && self.gateway), ..self }
+    }
+
     /// Whether these are all among `others`.
     pub fn are_among(self, others: Roles) -> bool {
         let Roles { master, chunkserver, gateway } = self;

@@ -100,8 +100,9 @@ impl fmt::Display for NodeRemedy<'_> {
             ),
             NodeRemedy::ReplaceMaster => write!(
                 f,
-                "If other masters vote, take this one out with `cairn admin master remove`, and let another node join with a new token. \
-                 Move the subdirectory `master` away, and this node starts with its other roles. Keep its data directory and its disks {UNTIL}"
+                "If other masters vote, take this one out with `cairn admin master remove`. Then move the subdirectory `master` away, and start the \
+                 node again: one with disks serves them, and `cairn admin status` says how it gets its vote back; one without is replaced by a \
+                 new node. Keep its data directory and its disks {UNTIL}"
             ),
             NodeRemedy::RestoreMasters { data } => write!(
                 f,

@@ -9,7 +9,9 @@ use cairn_chunkserver::store::index::RocksIndexes;
 use cairn_chunkserver::{Chunkserver, DiskConfig, StartError};
 use cairn_common::ids::{BootCount, KeyId, NodeId};
 use cairn_common::seam::{Pool, RealDisk};
-use cairn_common::wire::master::{Call as _, Caller, Master, MasterError, MasterMember, MasterRole, call};
+use cairn_common::wire::master::{
+    Call as _, Caller, Master, MasterError, MasterMember, MasterRole, MastersStatus, call,
+};
 use cairn_master::MasterServer;
 use std::sync::Arc;
 use std::time::Duration;
@@ -63,7 +65,8 @@ async fn wait_for_group(shared: &Shared, own: &MasterServer, node: NodeId, maste
     let until = shared.clock.monotonic() + SETTLE_PATIENCE;
     while shared.clock.monotonic() < until {
         let group = call::Masters.send(master, &Caller::Node(node)).await;
-        if matches!(group, Err(MasterError::Denied)) {
+        let is_listed = |group: &MastersStatus| group.members.iter().any(|member| member.node == node);
+        if matches!(group, Err(MasterError::Denied)) || group.as_ref().is_ok_and(|group| !is_listed(group)) {
             // It is not one of the masters.
             return true;
         }

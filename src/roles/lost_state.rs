@@ -1,8 +1,8 @@
 //! A node with disks that has lost its master's state, or its whole data directory.
 //!
 //! Its disks may hold the only backup and the only replicas, so it must not simply refuse to start. It answers a restore, and waits for other
-//! masters. It never votes in the group that it was in, as it would break what it promised there; in that of a restored cluster it
-//! has promised nothing, and becomes a standby.
+//! masters. It does not take part while the group counts on what it has promised. Once it was taken out, or the cluster restored, it begins anew
+//! as a standby.
 
 use super::admission;
 use super::cluster;
@@ -11,11 +11,11 @@ use super::server::Shared;
 use super::settings::RoleSettings;
 use cairn_chunkserver::store::volume::identity_of;
 use cairn_common::error::ErrorKind;
-use cairn_common::ids::Generation;
+use cairn_common::ids::{Generation, NodeId};
 use cairn_common::membership::Membership;
 use cairn_common::remedy::NodeRemedy;
 use cairn_common::seam::RealDisk;
-use cairn_common::wire::master::{Call as _, Caller, Master, MasterError, call};
+use cairn_common::wire::master::{Call as _, Caller, Master, MasterError, MasterMember, MasterRole, call};
 use cairn_master::{forget_member, has_state, note_member, was_member};
 use std::sync::Arc;
 use std::time::Duration;
@@ -56,6 +56,23 @@ fn is_restored_since(joined: Option<&Membership>, now: &Membership) -> bool {
     joined.map_or(now.generation > Generation(1), |joined| now.is_restored_since(joined))
 }
 
+/// Whether the leader relies on a vote of this member, or on entries that it has acknowledged.
+fn is_counted_on(member: &MasterMember) -> bool {
+    matches!(member.role, MasterRole::Leader | MasterRole::Voter) || member.matched > 0
+}
+
+/// The members of the Raft group, as its leader has applied them. `None`: it does not say, as one of release 0.2.0 does to masters only.
+async fn group(shared: &Shared, node: NodeId, masters: &dyn Master) -> Option<Vec<MasterMember>> {
+    loop {
+        match call::Masters.send(masters, &Caller::Node(node)).await {
+            Err(error) if matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::Unknown) => {
+                shared.clock.sleep(RETRY).await;
+            }
+            group => return Some(group.ok()?.members),
+        }
+    }
+}
+
 /// Waits for other masters, and answers whether this node may be one again.
 pub(super) async fn may_begin_anew(
     shared: &Shared,
@@ -86,15 +103,20 @@ pub(super) async fn may_begin_anew(
             Ok(None) | Err(_) => return Ok(false),
         }
     };
-    if !is_restored_since(cluster::joined(data)?.as_ref(), &membership)
-        || membership.nodes.get(&identity.node).is_none_or(|node| node.roles.master)
-    {
+    let is_released = match group(shared, identity.node, masters).await {
+        Some(members) => !members.iter().any(|member| member.node == identity.node && is_counted_on(member)),
+        None => {
+            is_restored_since(cluster::joined(data)?.as_ref(), &membership)
+                && membership.nodes.get(&identity.node).is_some_and(|node| !node.roles.master)
+        }
+    };
+    if !is_released {
         tracing::error!("this node serves without its master. {}", NodeRemedy::ReplaceMaster);
         return Ok(false);
     }
     // In this order: with neither, this node would begin a cluster of its own.
     cluster::write_joined(data, &membership)?;
     forget_member(&RealDisk, &folder)?;
-    tracing::warn!("the masters were restored; this node votes again after `cairn admin master add`");
+    tracing::warn!("the masters do not count on the lost state; this node votes again after `cairn admin master add`");
     Ok(true)
 }

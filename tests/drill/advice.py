@@ -213,10 +213,18 @@ class Operator:
             return False
         if self.room.type(f"cairn admin master remove {machine.name}").returncode == 0:
             self.voters = [voter for voter in self.voters if voter is not machine]
+            machine.stop(signal.SIGTERM)
         if machine.lacks_state and (machine.data / "master").exists():
             machine.stop(signal.SIGTERM)
             machine.set_aside(machine.data / "master")
         machine.join = [other.url for other in self.room.present() if other is not machine]
+        return True
+
+    def let_vote(self, machine, text):
+        if not machine.is_ready() or machine in self.to_vote:
+            return False
+        if self.room.type(printed(text, "cairn admin master add")).returncode == 0:
+            machine.lacks_state = False
         return True
 
     def replace_node(self, machine, text):
@@ -292,6 +300,7 @@ IN_STATUS = [
     (r"disk \S+ of (?P<node>\S+) is out of service.*If this is a new disk", Operator.declare_new_disk),
     (r"disk \S+ of (?P<node>\S+) is nearly full", Operator.enlarge_disks),
     (r"node (?P<node>\S+) runs, and its master does not answer", lambda self, machine, text: machine.lacks_state and self.replace_master(machine, text)),
+    (r"node (?P<node>\S+) could be one", Operator.let_vote),
     (r"node (?P<node>\S+) is silent.*node replace", Operator.replace_node),
     (r"node (?P<node>\S+) is (drained: it can be unplugged|silent, and the others have all)", Operator.unplug),
     (r"add a node$", Operator.add_node),

@@ -4,6 +4,7 @@
 use super::MasterServer;
 use crate::query;
 use cairn_common::limits::DOWN_AFTER_MS;
+use cairn_common::membership::{Node, NodeState};
 use cairn_common::text::shell_word;
 use std::sync::PoisonError;
 use std::time::Duration;
@@ -28,7 +29,7 @@ fn voter_alarm(name: &str, voter: Voter) -> Option<String> {
     Some(match voter {
         Voter { is_silent: true, runs: false, .. } => return None,
         Voter { is_silent: true, .. } => format!(
-            "node {name} runs, and its master does not answer: its log says why. If its state is lost, take it out with `cairn admin master remove {}`",
+            "node {name} runs, and its master does not answer: its log says why. If its state is lost, take it out with `cairn admin master remove {}`, and start the node again",
             shell_word(name)
         ),
         Voter { lag, .. } if lag > LAG_MAX => {
@@ -36,6 +37,15 @@ fn voter_alarm(name: &str, voter: Voter) -> Option<String> {
         }
         Voter { .. } => return None,
     })
+}
+
+/// Of a node that runs a master outside the group, while that lacks members.
+fn idle_alarm(name: &str, wanted: usize) -> String {
+    format!(
+        "fewer than {wanted} masters are in the group, and node {name} could be one: `cairn admin master add {}`. If fewer are enough, say so with \
+         `cairn admin master voters`",
+        shell_word(name)
+    )
 }
 
 /// Stamps never go back, so after a start with a wrong clock they stay ahead until the right time has reached them.
@@ -74,7 +84,14 @@ impl MasterServer {
             "collection is paused, so deleted files free no space. After a restore, see `cairn admin audit` first; then run `cairn admin collect resume`"
                 .to_owned()
         });
-        of_voters.chain(time_alarm(self.status().stamp.ms(), self.now_ms())).chain(paused).collect()
+        let reports = self.reports.current(&members.membership, now);
+        let runs_master = |node: &&Node| reports.get(&node.id).is_some_and(|heard| heard.report.master_disk.is_some());
+        let wanted = usize::from(members.membership.voters);
+        let nodes = || members.membership.nodes.values().filter(|node| node.state == NodeState::Live);
+        let missing = wanted.saturating_sub(nodes().filter(|node| node.roles.master).count());
+        let idle = nodes().filter(|node| !node.roles.master).filter(runs_master).take(missing);
+        let idle = idle.map(|node| idle_alarm(&node.name, wanted));
+        of_voters.chain(idle).chain(time_alarm(self.status().stamp.ms(), self.now_ms())).chain(paused).collect()
     }
 }
 

@@ -15,7 +15,8 @@
 //!
 //! The count of starts in the log cannot serve here: a member votes before it can write there, and must be known by then.
 
-use crate::server::peers::{MemberReport, PeerReply, PeerRequest};
+use crate::raft::ConfState;
+use crate::server::peers::{LogProgress, MemberReport, PeerReply, PeerRequest};
 use crate::server::{MasterServer, PeerConnections, StartError, periodic};
 use cairn_common::ids::NodeId;
 use cairn_common::net::FrameClient;
@@ -85,6 +86,14 @@ impl ProcessFence {
     pub(crate) fn note(&self, node: NodeId, sign: MemberReport) {
         if let Some(known) = self.0.lock().unwrap_or_else(PoisonError::into_inner).get_mut(&node) {
             known.sign = MemberReport { reached: known.sign.reached.or(sign.reached), ..sign };
+        }
+    }
+
+    /// Forgets how far all but `members` had come: one that was taken out may begin anew.
+    fn forget_progress(&self, members: &[u64]) {
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        for (_, known) in all.iter_mut().filter(|(node, _)| !members.contains(&u64::from(node.0))) {
+            known.sign.reached = LogProgress::default();
         }
     }
 
@@ -167,7 +176,9 @@ pub(crate) async fn run(server: Weak<MasterServer>) {
     let mut refusals = 0;
     while let Some(server) = periodic::next_tick(&server, PAUSE).await {
         let peers = server.peers();
-        let others = peers.witnesses(&server.group_members().conf.voters);
+        let ConfState { voters, voters_outgoing, learners, .. } = server.group_members().conf;
+        let others = peers.witnesses(&voters);
+        server.runs.forget_progress(&[voters, voters_outgoing, learners].concat());
         let others = others.into_iter().filter_map(|node| server.link(node));
         let witnesses: Vec<_> = others.chain(peers.link_to_own_address()).collect();
         let request = PeerRequest::ClaimNode(peers.run, server.sign());

@@ -156,7 +156,7 @@ pub fn was_member(disk: &dyn Disk, folder: &Path) -> io::Result<bool> {
     disk.exists(&witness(folder))
 }
 
-/// Lets a master whose state is lost begin with none. Only for a group that it was never in: that of a later generation.
+/// Lets a master whose state is lost begin with none. Only while the group does not count on it.
 pub fn forget_member(disk: &dyn Disk, folder: &Path) -> io::Result<()> {
     disk.remove(&witness(folder))?;
     disk.sync_dir(folder.parent().unwrap_or(folder))

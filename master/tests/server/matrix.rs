@@ -64,6 +64,8 @@ enum Needs {
     Backup,
     /// To see how the cluster is.
     Monitor,
+    /// That, or to be a node.
+    Group,
     /// A right in the bucket.
     Files,
     /// The same, or to be a gateway.
@@ -136,12 +138,10 @@ fn needs(request: &MasterRequest) -> Needs {
         | R::Upgrade(UpgradeOrder::Hold | UpgradeOrder::Resume | UpgradeOrder::Finish)
         | R::Audit { .. } => Needs::Administrator,
         R::BeginBackup | R::BackupPage { .. } => Needs::Backup,
-        R::Status
-        | R::ClusterStatus
-        | R::HeartbeatsPage(_)
-        | R::Masters
-        | R::Metrics
-        | R::Upgrade(UpgradeOrder::Show) => Needs::Monitor,
+        R::Status | R::ClusterStatus | R::HeartbeatsPage(_) | R::Metrics | R::Upgrade(UpgradeOrder::Show) => {
+            Needs::Monitor
+        }
+        R::Masters => Needs::Group,
         R::Join { .. } => Needs::Joiner,
         R::Heartbeat(_)
         | R::Unattested(_)
@@ -621,20 +621,20 @@ async fn everybody(server: &MasterServer) -> Vec<Somebody> {
         by(Caller::Node(NodeId(99)), None, &[]),
         by(Caller::Node(removed), None, &[]),
         by(Caller::Node(removed), named(ADMIN), &[]),
-        by(Caller::Node(node), None, &[Needs::Someone, Needs::Node]),
+        by(Caller::Node(node), None, &[Needs::Someone, Needs::Node, Needs::Group]),
         by(Caller::Node(node), named(ADMIN), &[]),
         by(Caller::Node(node), asking(ADMIN), &[]),
         by(key(&powerless), asking(ADMIN), &[]),
         by(Caller::Node(gateway), asking(&powerless), &[Needs::Someone]),
         by(Caller::Node(node), Some(Actor::Anonymous), &[]),
-        by(Caller::Node(gateway), None, &[Needs::Someone, Needs::Node, Needs::Gateway, Needs::Access]),
+        by(Caller::Node(gateway), None, &[Needs::Someone, Needs::Node, Needs::Gateway, Needs::Access, Needs::Group]),
         by(Caller::Node(gateway), Some(Actor::Anonymous), &[]),
         by(Caller::Node(gateway), named(&removed_key), &[]),
         by(Caller::Node(gateway), named(&powerless), &[Needs::Someone]),
         by(Caller::Node(gateway), named(&stranger), &[Needs::Someone, Needs::Buckets]),
         by(key(&powerless), None, &[Needs::Someone]),
-        by(key(&monitor), None, &[Needs::Someone, Needs::Monitor]),
-        by(Caller::Node(gateway), named(&monitor), &[Needs::Someone, Needs::Monitor]),
+        by(key(&monitor), None, &[Needs::Someone, Needs::Monitor, Needs::Group]),
+        by(Caller::Node(gateway), named(&monitor), &[Needs::Someone, Needs::Monitor, Needs::Group]),
         by(key(&powerless), named(ADMIN), &[]),
         by(Caller::Anonymous, named(ADMIN), &[]),
         by(key(&elsewhere), None, &[Needs::Someone]),
@@ -650,6 +650,7 @@ async fn everybody(server: &MasterServer) -> Vec<Somebody> {
                 Needs::Administrator,
                 Needs::Backup,
                 Needs::Monitor,
+                Needs::Group,
             ],
         ),
     ]

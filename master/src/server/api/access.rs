@@ -76,6 +76,8 @@ pub(super) enum Requirement<'a> {
     AdminOrMaster,
     /// An access key that may see how the cluster is, or a master.
     Monitor,
+    /// The same, or any node: one that has lost its master's state must know whether it is still in the group.
+    MonitorOrNode,
     /// All of these rights.
     Rights(Vec<Demand<'a>>),
     /// This right, or to be a gateway that acts on its own behalf.
@@ -341,9 +343,9 @@ pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Requireme
         MasterRequest::Status
         | MasterRequest::ClusterStatus
         | MasterRequest::HeartbeatsPage(_)
-        | MasterRequest::Masters
         | MasterRequest::Metrics
         | MasterRequest::Upgrade(UpgradeOrder::Show) => return Requirement::Monitor,
+        MasterRequest::Masters => return Requirement::MonitorOrNode,
         MasterRequest::BeginBackup | MasterRequest::BackupPage { .. } => return Requirement::AdminOrMaster,
         MasterRequest::Join { .. } => return Requirement::Joiner,
         MasterRequest::Heartbeat(_)
@@ -539,11 +541,11 @@ impl Requirement<'_> {
             (Requirement::Someone | Requirement::Session, Caller::Key(_) | Caller::Node(_)) => true,
             // Any master could read it in its state; one that waits outside of the group has none.
             (Requirement::Gateway, Caller::Node(_)) => who.roles.gateway || who.roles.master,
-            (Requirement::Node(None), Caller::Node(_)) => true,
+            (Requirement::Node(None) | Requirement::MonitorOrNode, Caller::Node(_)) => true,
             (Requirement::Node(Some(wanted)), Caller::Node(node)) => node == wanted,
             (Requirement::Joiner, Caller::Joiner(_)) => true,
             (Requirement::ClusterAdmin | Requirement::AdminOrMaster, Caller::Key(_)) => who.cluster_admin,
-            (Requirement::Monitor, Caller::Key(_)) => who.monitors,
+            (Requirement::Monitor | Requirement::MonitorOrNode, Caller::Key(_)) => who.monitors,
             // It has the state, and the cluster's key.
             (Requirement::AdminOrMaster | Requirement::Monitor, Caller::Node(_)) => who.roles.master,
             _ => false,

@@ -98,7 +98,7 @@ impl MasterServer {
             }
             return Ok(token);
         }
-        self.create_join_token(request, Some(known.roles), Some(node)).await
+        self.create_join_token(request, Some(known.roles.of_replacement()), Some(node)).await
     }
 
     /// The newest ring at which a node has reported that it holds nothing for others.

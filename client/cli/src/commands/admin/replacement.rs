@@ -21,7 +21,7 @@ pub(super) struct NodeStart {
 impl NodeStart {
     /// `is_self_signed`: the cluster makes the certificates of its nodes.
     pub(super) fn of(old: &Node, masters: Vec<String>, is_self_signed: bool) -> NodeStart {
-        let role = match old.roles {
+        let role = match old.roles.of_replacement() {
             Roles { master: true, chunkserver: true, gateway: true } => "server",
             Roles { master: true, .. } => "master",
             Roles { chunkserver: true, .. } => "chunkserver",
