@@ -20,17 +20,22 @@ const AHEAD_MAX_MS: u64 = 30 * 60_000;
 struct Voter {
     /// Its master has shown no sign of life for long.
     is_silent: bool,
+    /// It has not answered the leader for long.
+    is_unreachable: bool,
     /// Its node still sends heartbeats; if not, there is an alarm about the node.
     runs: bool,
     lag: u64,
 }
 
-fn voter_alarm(name: &str, voter: Voter) -> Option<String> {
+fn voter_alarm(name: &str, address: &str, voter: Voter) -> Option<String> {
     Some(match voter {
         Voter { is_silent: true, runs: false, .. } => return None,
         Voter { is_silent: true, .. } => format!(
             "node {name} runs, and its master does not answer: its log says why. If its state is lost, take it out with `cairn admin master remove {}`, and start the node again",
             shell_word(name)
+        ),
+        Voter { is_unreachable: true, .. } => format!(
+            "master {name} runs, and does not answer the leader: see whether its log has errors, and whether the leader's machine reaches {address}"
         ),
         Voter { lag, .. } if lag > LAG_MAX => {
             format!("master {name} is {lag} entries behind: do not stop another one until it has caught up")
@@ -74,11 +79,14 @@ impl MasterServer {
             let is_heard = silence.is_some_and(|silence| silence < DOWN_AFTER / 2);
             let voter = Voter {
                 is_silent: silence.unwrap_or(leading_for) >= DOWN_AFTER,
+                is_unreachable: is_heard
+                    && self.unanswered_by(node).unwrap_or(leading_for).min(leading_for) >= DOWN_AFTER,
                 runs: heard_at.is_some_and(|at| now.saturating_sub(at) < DOWN_AFTER / 2),
                 // A new leader does not know yet how far the others are.
                 lag: if is_heard && leading_for >= DOWN_AFTER { group.last.saturating_sub(matched) } else { 0 },
             };
-            voter_alarm(&members.membership.nodes.get(&node)?.name, voter)
+            let node = members.membership.nodes.get(&node)?;
+            voter_alarm(&node.name, &node.address, voter)
         });
         let paused = self.read(query::collection).is_ok_and(|collection| collection.paused).then(|| {
             "collection is paused, so deleted files free no space. After a restore, see `cairn admin audit` first; then run `cairn admin collect resume`"
@@ -102,10 +110,11 @@ mod tests {
     #[test]
     fn a_voter_that_could_not_take_over_is_an_alarm() {
         let fine = Voter { runs: true, lag: LAG_MAX, ..Voter::default() };
-        let alarm = |voter| voter_alarm("m", voter).unwrap_or_default();
+        let alarm = |voter| voter_alarm("m", "http://m", voter).unwrap_or_default();
         assert_eq!(alarm(fine), "");
         assert_eq!(alarm(Voter { is_silent: true, runs: false, ..fine }), "", "its node has one");
         assert!(alarm(Voter { is_silent: true, ..fine }).contains("does not answer"));
+        assert!(alarm(Voter { is_unreachable: true, ..fine }).contains("reaches http://m"));
         assert!(alarm(Voter { lag: LAG_MAX + 1, ..fine }).contains("entries behind"));
     }
 

@@ -120,6 +120,12 @@ impl MasterServer {
         self.runs.silence(node, self.clock.monotonic())
     }
 
+    /// For how long another master has not answered this leader's heartbeats; `None`: it never did. Its own signs of life do not show that it can be
+    /// reached, or that it takes part.
+    pub(crate) fn unanswered_by(&self, node: NodeId) -> Option<Duration> {
+        self.runs.unanswered(node, self.clock.monotonic())
+    }
+
     /// Whether it would be, if it spoke now.
     pub(crate) fn would_admit(&self, node: NodeId, run: u64) -> bool {
         if node == self.node { run == self.peers.run } else { self.runs.would_admit(node, run, self.clock.monotonic()) }
@@ -132,6 +138,9 @@ impl MasterServer {
 
     /// Takes messages of another member.
     pub(crate) fn receive_raft(self: &Arc<Self>, from: NodeId, messages: Vec<Message>) {
+        if messages.iter().any(|message| message.get_msg_type() == MessageType::MsgHeartbeatResponse) {
+            self.runs.note_answer(from);
+        }
         for message in messages {
             if message.from != u64::from(from.0) {
                 tracing::warn!(from = self.called(from), "a Raft message on behalf of another node");

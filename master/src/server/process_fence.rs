@@ -52,6 +52,8 @@ struct NodeProcess {
     run: u64,
     /// When, on this machine's monotonic clock.
     heard: Duration,
+    /// When it last answered this member's entries or heartbeats.
+    answered: Option<Duration>,
     /// The previous run, which has ended whatever it sends.
     before: Option<u64>,
     /// How far any run had come, and whether the accepted one has free space.
@@ -70,8 +72,13 @@ impl ProcessFence {
     /// Whether `run`, of which there is a sign of life, is accepted as `node`.
     pub(crate) fn admit(&self, node: NodeId, run: u64, now: Duration) -> bool {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let known =
-            all.entry(node).or_insert(NodeProcess { run, heard: now, before: None, sign: MemberReport::default() });
+        let known = all.entry(node).or_insert(NodeProcess {
+            run,
+            heard: now,
+            answered: None,
+            before: None,
+            sign: MemberReport::default(),
+        });
         if !known.admits(run, now) {
             return false;
         }
@@ -87,6 +94,19 @@ impl ProcessFence {
         if let Some(known) = self.0.lock().unwrap_or_else(PoisonError::into_inner).get_mut(&node) {
             known.sign = MemberReport { reached: known.sign.reached.or(sign.reached), ..sign };
         }
+    }
+
+    /// Records that a member has answered its leader.
+    pub(crate) fn note_answer(&self, node: NodeId) {
+        if let Some(known) = self.0.lock().unwrap_or_else(PoisonError::into_inner).get_mut(&node) {
+            known.answered = Some(known.heard);
+        }
+    }
+
+    /// For how long it has not; `None`: it never did.
+    pub(crate) fn unanswered(&self, node: NodeId, now: Duration) -> Option<Duration> {
+        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        Some(now.saturating_sub(all.get(&node)?.answered?))
     }
 
     /// Forgets how far all but `members` had come: one that was taken out may begin anew.

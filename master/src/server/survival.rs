@@ -65,12 +65,12 @@ fn spare_zones(voters: &[&str], spare: usize) -> usize {
 }
 
 impl MasterServer {
-    /// The other voters that this leader has not heard lately, or that lack much of its log.
+    /// The other voters that have not answered this leader lately, or that lack much of its log.
     pub(crate) fn voters_behind(&self) -> Vec<NodeId> {
         let group = self.group_members();
         let is_current = |node: &NodeId| {
             let matched = group.progress.iter().find(|member| member.node == *node).map_or(0, |member| member.matched);
-            let silence = self.silence_of_master(*node);
+            let silence = self.unanswered_by(*node);
             silence.is_some_and(|silence| silence <= Duration::from_millis(AWAY_AFTER_MS))
                 && matched > 0
                 && group.last.saturating_sub(matched) <= LAG_MAX

@@ -9,7 +9,7 @@ use cairn_common::membership::Roles;
 use cairn_common::name::FilePath;
 use cairn_common::seam::{Clock, OsRandom, SystemClock};
 use cairn_common::wire::command::Command;
-use cairn_common::wire::master::{Caller, MasterError, MasterReply, MasterRequest};
+use cairn_common::wire::master::{Call as _, Caller, MasterError, MasterReply, MasterRequest, call};
 use cairn_master::{MasterConfig, MasterFrames, MasterSeams, MasterServer, StartError};
 use futures::future::BoxFuture;
 use std::path::Path;
@@ -238,6 +238,44 @@ async fn masters_join_get_votes_and_go_on_without_their_leader() {
         assert_eq!(read_at(member, 51).await, b"last");
     }
     for member in left {
+        member.shutdown.begin();
+        member.server.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_voter_that_speaks_and_cannot_be_reached_is_not_current() {
+    let folders: Vec<_> = (0..3).map(|_| tempfile::tempdir().unwrap()).collect();
+    let (listener, address) = bind().await;
+    let first = serve(&start_at(folders[0].path(), &address).await, listener);
+    let (mut others, mut ports) = (Vec::new(), Vec::new());
+    for node in [2, 3] {
+        let (config, listener) = join(&first.server, folders[node as usize - 1].path(), node).await;
+        let server = MasterServer::start(config, seams()).await.unwrap();
+        // Connections that came in end with this runtime, and with no shutdown.
+        let port = tokio::runtime::Runtime::new().unwrap();
+        let entered = port.enter();
+        others.push(serve(&server, listener));
+        drop(entered);
+        ports.push(port);
+    }
+    let all = [&first, &others[0], &others[1]];
+    let are_behind = async |group: &[&Member], wanted: &[NodeId]| {
+        let look = async |server: &MasterServer| {
+            let behind = call::ClusterStatus.send(server, &admin()).await?.details.voters_behind;
+            let is_so =
+                !server.status().alone && behind == wanted && call::Masters.send(server, &admin()).await?.settled;
+            is_so.then_some(()).ok_or(MasterError::Unavailable(format!("behind: {behind:?}")))
+        };
+        served(group, look).await;
+    };
+    are_behind(&all, &[]).await;
+    // Its port closes, and its own connections stay.
+    let cut = all.iter().rposition(|member| !member.server.status().leading).unwrap();
+    ports.remove(cut - 1).shutdown_background();
+    are_behind(&all, &[NodeId(cut as u32 + 1)]).await;
+    ports.remove(0).shutdown_background();
+    for member in all {
         member.shutdown.begin();
         member.server.stop().await;
     }
