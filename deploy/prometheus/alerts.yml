@@ -114,6 +114,13 @@ groups:
         annotations:
           summary: Disk {{ $labels.disk }} of {{ $labels.node }} is nearly full
           description: If others have space, lower the weight of the node. Type `cairn admin node set {{ $labels.node }} --weight GIB`.
+      - alert: CairnMasterDiskFull
+        expr: cairn_master_disk_free_bytes < clamp(cairn_master_disk_size_bytes / 20, 64 * 2^20, 8 * 2^30)
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The data directory of {{ $labels.instance }} has only {{ $value | humanize1024 }}B free
+          description: A full master takes no writes. Free space on that file system, or enlarge it. Type `cairn admin status`.
 
   - name: cairn-service
     rules:

@@ -398,3 +398,26 @@ fn a_data_folder_of_an_earlier_time_is_refused_also_after_a_restore_and_the_disk
     server.stop();
     std::fs::remove_dir_all(&server.folder).unwrap();
 }
+
+#[test]
+fn a_data_folder_that_hangs_is_an_alarm_until_it_answers_again() {
+    let mut server = Server::new();
+    let mut disk = LoopDisk::make(server.folder.join("data.image"), server.data.clone(), 2 * DISK_BYTES).unwrap();
+    server.start(&[]);
+    let freeze = |how: &str| assert!(Command::new("fsfreeze").arg(how).arg(&server.data).status().unwrap().success());
+    block_on(async {
+        let client = server.client().await;
+        let is_raised =
+            async || Ok(client.status().await?.alarms.iter().any(|alarm| alarm.contains("takes no writes")));
+        freeze("--freeze");
+        let raised = eventually(Duration::from_secs(60), &is_raised).await;
+        freeze("--unfreeze");
+        assert!(raised?);
+        assert!(eventually(Duration::from_secs(60), async || Ok(!is_raised().await?)).await?);
+        Ok(())
+    })
+    .unwrap();
+    server.stop();
+    disk.unmount().unwrap();
+    std::fs::remove_dir_all(&server.folder).unwrap();
+}

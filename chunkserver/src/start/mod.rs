@@ -16,7 +16,7 @@ use crate::api::{ChunkFrames, NodeVerifier, chunk_routes};
 use crate::service::Service;
 use crate::store::Store;
 use crate::store::volume::{FolderError, Volume};
-use crate::tasks::{Heartbeats, Signals};
+use crate::tasks::{Heartbeats, Signals, probe};
 use crate::upkeep::{ChunkserverConnector, Context, Peers, RemoteChunkservers, UpkeepProgress};
 use cairn_common::auth::{NodeKey, TokenKeys};
 use cairn_common::ids::{BootCount, ClusterId, Generation, NodeId, VolumeId};
@@ -114,10 +114,14 @@ impl Chunkserver {
     ) -> Result<Chunkserver, StartError> {
         let (clock, random) = (Arc::clone(&seams.clock), Arc::clone(&seams.random));
         let ways = RemoteChunkservers::new(identity.cluster, Arc::clone(&seams.transport), clock, random);
-        Chunkserver::start_among(identity, config, seams, master, Box::new(ways)).await
+        let mut server = Chunkserver::start_among(identity, config, seams, master, Box::new(ways)).await?;
+        for volume in server.service.store().volumes() {
+            server.tasks.spawn(probe::run(Arc::clone(volume), Arc::clone(&server.clock), server.signals.clone()));
+        }
+        Ok(server)
     }
 
-    /// The same with these connections to the other chunkservers.
+    /// The same with these connections to the other chunkservers, and without probes of idle disks.
     pub(crate) async fn start_among(
         identity: ChunkserverIdentity,
         config: ChunkserverConfig,

@@ -386,3 +386,24 @@ async fn a_foreign_file_in_the_folder_is_left_alone() {
         assert!(node.disk.exists(&Path::new("/disk-1").join(name)).unwrap(), "{name}");
     }
 }
+
+#[tokio::test]
+async fn an_idle_disk_that_cannot_be_read_is_reported_for_as_long_as_that_lasts() {
+    let (node, master) = (TestNode::new(&TWO), TestMaster::new());
+    let _server = node.start(&master).await.unwrap();
+    let until_faults = async |wanted: &[VolumeId]| {
+        for _ in 0..1_000 {
+            let heartbeat = master.last_heartbeat().map(|heartbeat| heartbeat.volumes).unwrap_or_default();
+            if heartbeat.iter().filter(|report| report.fault.is_some()).map(|report| &report.volume).eq(wanted) {
+                return;
+            }
+            node.clock.advance(HEARTBEAT_MS / 4);
+            tokio::time::sleep(std::time::Duration::from_millis(10)).await;
+        }
+        panic!("{:?}", master.last_heartbeat());
+    };
+    node.disk.inject(DiskFault::forever(DiskOp::Read, "/disk-2/volume.identity", DiskErrno::Io));
+    until_faults(&[VolumeId(1_001)]).await;
+    node.disk.heal();
+    until_faults(&[]).await;
+}

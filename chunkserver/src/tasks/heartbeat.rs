@@ -156,7 +156,9 @@ impl Heartbeats {
             self.progress.doubt();
         }
         let (boot, mut upkeep) = (self.boot, self.progress.now());
-        if writes == Writes::Late {
+        // Its index may still answer from memory, and count replicas that cannot be read.
+        let has_unreadable = store.volumes().iter().any(|volume| volume.is_serving() && volume.unreadable().is_some());
+        if writes == Writes::Late || has_unreadable {
             upkeep.complete = Epoch(0);
         }
         let request = MasterRequest::Heartbeat(Heartbeat { boot, volumes, upkeep, state: *state });

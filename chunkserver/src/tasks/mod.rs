@@ -2,6 +2,7 @@
 
 mod heartbeat;
 mod missed_writes;
+pub(crate) mod probe;
 mod signals;
 
 pub(crate) use heartbeat::Heartbeats;

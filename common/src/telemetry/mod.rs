@@ -170,6 +170,8 @@ pub const METRICS: &[Metric] = {
         row("cairn_master_term", GAUGE, &[], "Raft term"),
         row("cairn_master_applied_entries", GAUGE, &[], "Index of the last applied log entry"),
         row("cairn_master_lag_entries", GAUGE, &["member"], "Log entries that a master lacks, as the leader knows it"),
+        row("cairn_master_disk_size_bytes", GAUGE, &[], "Size of the file system that has this master's log and state"),
+        row("cairn_master_disk_free_bytes", GAUGE, &[], "What is free there; 0 without free inodes"),
         row("cairn_master_inline_bytes", GAUGE, &[], "Bytes of small files in the masters' state"),
         row("cairn_master_inline_budget_bytes", GAUGE, &[], "Their budget; that of the leader counts"),
         row("cairn_master_commands_total", COUNTER, &[], "Commands applied"),

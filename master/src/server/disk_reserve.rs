@@ -27,6 +27,10 @@ const PAUSE: Duration = Duration::from_millis(200);
 /// Checks between two attempts to hand over.
 const LOOKS_BETWEEN_HANDOVERS: u32 = 50;
 
+/// Pause between two probes, and how long one may take.
+const PROBE_PAUSE: Duration = Duration::from_secs(10);
+const PROBE_PATIENCE: Duration = Duration::from_secs(10);
+
 /// How much space is free.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum SpaceLevel {
@@ -59,6 +63,8 @@ pub(crate) struct ReservedDisk {
     folder: PathBuf,
     room: Mutex<SpaceLevel>,
     space: Mutex<DiskSpace>,
+    /// Since when a probe has not succeeded, on the monotonic clock.
+    probed_since: Mutex<Option<Duration>>,
 }
 
 impl ReservedDisk {
@@ -66,7 +72,13 @@ impl ReservedDisk {
     pub(crate) fn open(disk: Arc<dyn Disk>, folder: &Path) -> io::Result<ReservedDisk> {
         disk.create_dir_all(folder)?;
         let space = Mutex::new(disk.space(folder)?);
-        let watched = ReservedDisk { disk, folder: folder.to_owned(), room: Mutex::new(SpaceLevel::Low), space };
+        let watched = ReservedDisk {
+            disk,
+            folder: folder.to_owned(),
+            room: Mutex::new(SpaceLevel::Low),
+            space,
+            probed_since: Mutex::default(),
+        };
         if watched.disk.exists(&watched.reserve())? {
             watched.disk.remove(&watched.reserve())?;
         }
@@ -99,7 +111,7 @@ impl ReservedDisk {
     fn look(&self) -> io::Result<SpaceLevel> {
         let space = self.disk.space(&self.folder)?;
         *self.space.lock().unwrap_or_else(PoisonError::into_inner) = space;
-        let free = space.free_bytes;
+        let free = space.usable_bytes();
         let (had, now) = {
             let mut room = self.lock();
             let had = *room;
@@ -123,6 +135,19 @@ impl ReservedDisk {
             _ => {}
         }
         Ok(now)
+    }
+
+    /// Writes and syncs a byte: a disk that hangs fails no call, and an idle master would not notice. Blocks.
+    fn probe(&self) -> io::Result<()> {
+        let path = self.folder.join("probe");
+        let mode = if self.disk.exists(&path)? { OpenMode::Write } else { OpenMode::CreateNew };
+        let file = self.disk.open(&path, mode)?;
+        file.write_all_at(&[0], 0)?;
+        file.sync_data()
+    }
+
+    fn probed_since(&self) -> MutexGuard<'_, Option<Duration>> {
+        self.probed_since.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Whether there was space for it after all.
@@ -246,8 +271,13 @@ impl MasterServer {
 
     /// How its disk is, for the node's report.
     pub fn disk_report(&self) -> MasterDisk {
-        let DiskSpace { total_bytes, free_bytes, .. } = self.disk.space();
-        MasterDisk { total_bytes, free_bytes, is_full: self.disk.room() < SpaceLevel::Enough }
+        let (space, now) = (self.disk.space(), self.clock.monotonic());
+        MasterDisk {
+            total_bytes: space.total_bytes,
+            free_bytes: space.usable_bytes(),
+            is_full: self.disk.room() < SpaceLevel::Enough,
+            is_stalled: self.disk.probed_since().is_some_and(|since| now.saturating_sub(since) >= PROBE_PATIENCE),
+        }
     }
 
     /// The voter with the longest log, among those that were recently active and have free space.
@@ -256,6 +286,21 @@ impl MasterServer {
         let able = members.progress.into_iter().filter(|member| member.active && others.contains(&member.node));
         let able = able.filter(|member| self.has_room(member.node));
         able.max_by_key(|member| member.matched).map(|member| member.node)
+    }
+}
+
+/// Probes the disk periodically, until the master stops.
+pub(crate) async fn probe(server: Weak<MasterServer>) {
+    while let Some(server) = periodic::next_tick(&server, PROBE_PAUSE).await {
+        let disk = Arc::clone(&server.disk);
+        disk.probed_since().get_or_insert(server.clock.monotonic());
+        match server.scans.run(move || disk.probe()).await {
+            Err(error) if matches!(DiskErrorKind::of(&error), DiskErrorKind::Broken | DiskErrorKind::ReadOnly) => {
+                tracing::error!(%error, "the disk of this master cannot be written");
+            }
+            // A full disk has an alarm of its own.
+            _ => *server.disk.probed_since() = None,
+        }
     }
 }
 

@@ -9,6 +9,9 @@ pub(crate) fn note(server: &MasterServer) {
     metrics::gauge!("cairn_master_term").set(status.term as f64);
     metrics::gauge!("cairn_master_leads").set(f64::from(u8::from(status.leading)));
     metrics::gauge!("cairn_master_applied_entries").set(status.applied as f64);
+    let disk = server.disk_report();
+    metrics::gauge!("cairn_master_disk_size_bytes").set(disk.total_bytes as f64);
+    metrics::gauge!("cairn_master_disk_free_bytes").set(disk.free_bytes as f64);
     metrics::counter!("cairn_master_commands_total").absolute(status.commands);
     metrics::counter!("cairn_master_log_entries_total").absolute(status.entries);
     metrics::counter!("cairn_master_log_syncs_total").absolute(status.syncs);

@@ -32,9 +32,18 @@ struct Machine<'a> {
 }
 
 fn disk_alarm(name: &str, machine: &Machine<'_>) -> Option<String> {
+    if machine.disk.is_some_and(|disk| disk.is_stalled) {
+        return Some(format!(
+            "the disk of master {name} takes no writes: see the kernel's log there (`dmesg`), and whether the file system of its data directory is \
+             frozen or read-only"
+        ));
+    }
     if machine.is_full || machine.disk.is_some_and(|disk| disk.is_full) {
         let effect = if machine.leads { "nothing new is stored" } else { "it cannot take the lead" };
-        return Some(format!("the disk of master {name} is nearly full: {effect} until it has free space"));
+        return Some(format!(
+            "the disk of master {name} is nearly full: {effect} until the file system of its data directory has free space and inodes. \
+             Remove what else is on it, enlarge it, or remove small files from the cluster"
+        ));
     }
     let MasterDisk { total_bytes, free_bytes, .. } = machine.disk?;
     (free_bytes < (total_bytes / 100 * SHORT_PERCENT).clamp(SHORT_MIN_BYTES, SHORT_MAX_BYTES)).then(|| {
@@ -116,7 +125,8 @@ mod tests {
     #[test]
     fn a_masters_disk_raises_an_alarm_before_it_is_full() {
         let with = |total_mib: u64, free_mib: u64, is_full| {
-            let disk = MasterDisk { total_bytes: total_mib << 20, free_bytes: free_mib << 20, is_full };
+            let disk =
+                MasterDisk { total_bytes: total_mib << 20, free_bytes: free_mib << 20, is_full, is_stalled: false };
             said(Machine { disk: Some(disk), ..Machine::default() })
         };
         assert_eq!(with(500, 64, false) + &with(100_000, 5_000, false) + &with(10_000_000, 9_000, false), "");
@@ -124,6 +134,8 @@ mod tests {
         assert!(with(100_000, 4_999, false).contains("has only"));
         assert!(with(500, 80, true).contains("master n2 is nearly full"), "its reserve is free then");
         assert!(said(Machine { is_full: true, leads: true, ..Machine::default() }).contains("nothing new is stored"));
+        let disk = MasterDisk { total_bytes: 1 << 40, free_bytes: 1 << 40, is_full: false, is_stalled: true };
+        assert!(said(Machine { disk: Some(disk), ..Machine::default() }).contains("takes no writes"));
     }
 
     #[test]

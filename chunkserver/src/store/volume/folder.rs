@@ -141,6 +141,11 @@ impl VolumeFolder {
         &*self.disk
     }
 
+    /// Reads the identity's file from the device, past all caches.
+    pub(super) fn probe(&self) -> io::Result<()> {
+        self.disk.open(&self.identity_path(), OpenMode::Read)?.read_from_disk(1, 0).map(drop)
+    }
+
     /// Writes the identity durably, and makes the directory of the packs.
     pub(super) fn write_identity(&self, identity: &VolumeIdentity) -> io::Result<()> {
         self.disk.create_dir_all(&self.packs_path())?;

@@ -56,8 +56,8 @@ use job::{Answer, VolumeOp};
 use read::Checked;
 use shared::Shared;
 use std::io;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, PoisonError};
 use tokio::sync::{mpsc, oneshot};
 use worker::VolumeWorker;
 
@@ -121,6 +121,28 @@ impl Volume {
     /// Its space, asked of the file system now. Blocks on the disk.
     pub fn space(&self) -> io::Result<Space> {
         self.shared.space()
+    }
+
+    /// Reads a little from the device. Blocks on the disk.
+    pub(crate) fn probe(&self) -> io::Result<()> {
+        self.shared.folder.probe()
+    }
+
+    /// Why the last probe failed; `None`: it did not.
+    pub(crate) fn unreadable(&self) -> Option<String> {
+        self.shared.unreadable.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(crate) fn set_unreadable(&self, reason: Option<String>) {
+        let mut known = self.shared.unreadable.lock().unwrap_or_else(PoisonError::into_inner);
+        match (&*known, &reason) {
+            (None, Some(reason)) => {
+                tracing::error!(disk = self.shared.folder.label(), reason, "a disk is out of service")
+            }
+            (Some(_), None) => tracing::info!(disk = self.shared.folder.label(), "a disk can be read again"),
+            _ => {}
+        }
+        *known = reason;
     }
 
     /// Groups of changes that were made durable since the start, each with one sync.
@@ -188,7 +210,7 @@ impl Volume {
     pub fn report(&self) -> VolumeReport {
         let fault = match self.health() {
             VolumeHealth::Failed(reason) | VolumeHealth::Retired(reason) => Some(reason),
-            VolumeHealth::Serving => None,
+            VolumeHealth::Serving => self.unreadable(),
         };
         let space = self.shared.last_space().filter(|_| fault.is_none());
         // Before the chunks are counted: a disk that says both that it is draining and that it is empty is taken out.

@@ -60,6 +60,8 @@ pub(super) struct Shared {
     pub(super) damaged: AtomicU64,
     /// Groups that were made durable since the start.
     pub(super) groups: AtomicU64,
+    /// Why the last probe of the disk failed.
+    pub(super) unreadable: Mutex<Option<String>>,
     appended: AtomicU64,
     last_space: Mutex<Option<Space>>,
     scrubbed: Mutex<SlotScrubTimes>,
@@ -120,6 +122,7 @@ impl Shared {
             damaged: AtomicU64::new(damaged),
             groups: AtomicU64::new(0),
             appended: AtomicU64::new(end.to_number()),
+            unreadable: Mutex::new(None),
             last_space: Mutex::new(None),
             scrubbed: Mutex::new(scrubbed),
             health: Mutex::new(VolumeHealth::Serving),
@@ -217,7 +220,7 @@ impl Shared {
         let packs = self.packs();
         let facts = SpaceFacts {
             configured_bytes: self.settings.capacity_bytes,
-            disk_free_bytes: if self.dry.is_full(self.clock.monotonic()) { 0 } else { disk.free_bytes },
+            disk_free_bytes: if self.dry.is_full(self.clock.monotonic()) { 0 } else { disk.usable_bytes() },
             packs_bytes: packs.file_bytes.values().sum(),
             room_bytes: packs.room_bytes,
             reserve_bytes: packs.reserve_bytes,

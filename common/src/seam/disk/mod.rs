@@ -40,8 +40,15 @@ pub struct DiskSpace {
     pub total_bytes: u64,
     /// Free to this process, in bytes.
     pub free_bytes: u64,
-    /// Free inodes.
+    /// Free inodes; [`u64::MAX`] on a file system that makes them as they are needed.
     pub free_inodes: u64,
+}
+
+impl DiskSpace {
+    /// What new files can take, in bytes: nothing without inodes.
+    pub fn usable_bytes(&self) -> u64 {
+        if self.free_inodes == 0 { 0 } else { self.free_bytes }
+    }
 }
 
 /// A file system.
@@ -277,7 +284,7 @@ impl Disk for RealDisk {
         Ok(DiskSpace {
             total_bytes: stat.f_blocks.saturating_mul(stat.f_frsize),
             free_bytes: stat.f_bavail.saturating_mul(stat.f_frsize),
-            free_inodes: stat.f_favail,
+            free_inodes: if stat.f_files == 0 { u64::MAX } else { stat.f_favail },
         })
     }
 

@@ -35,6 +35,9 @@ pub struct MasterDisk {
     pub free_bytes: u64,
     /// The master has given up its reserve, and takes nothing new while it leads.
     pub is_full: bool,
+    /// It has not taken a write for seconds.
+    #[serde(default)]
+    pub is_stalled: bool,
 }
 
 /// A disk that is out of service, and of which it is not known which volume it has.
