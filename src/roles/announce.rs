@@ -40,7 +40,7 @@ async fn say(
         let request = call::Write { session: None, command: command.clone() };
         match request.send(master, &Caller::Node(node)).await {
             Ok(output) => return Ok(output),
-            Err(error) if matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::Unknown) => {
+            Err(error) if matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::Unknown | ErrorKind::NoSpace) => {
                 tracing::info!(%error, "waiting for the masters");
                 shared.clock.sleep(RETRY).await;
             }

@@ -6,7 +6,7 @@ use super::identity::{DataFolder, Identity};
 use super::modes;
 use super::server::Shared;
 use cairn_chunkserver::store::index::RocksIndexes;
-use cairn_chunkserver::{Chunkserver, DiskConfig, StartError};
+use cairn_chunkserver::{Chunkserver, DiskConfig, FailedDisk, StartError};
 use cairn_common::ids::{BootCount, KeyId, NodeId};
 use cairn_common::seam::{Pool, RealDisk};
 use cairn_common::wire::master::{
@@ -26,37 +26,59 @@ const DISK_READERS: usize = 16;
 const INDEX_CACHE_BYTES: usize = 16 << 20;
 const INDEX_BUFFER_BYTES: usize = 8 << 20;
 
-/// What needs masters that lead: the chunkserver's start, or the word that a node without one has started; and, on a master,
-/// that its group is as it should be. Returns the run of a node without a chunkserver.
+/// What has come up.
+#[derive(Default)]
+pub(super) struct Started {
+    pub(super) chunkserver: Option<Chunkserver>,
+    /// The run of a node that is no chunkserver.
+    pub(super) boot: Option<BootCount>,
+    /// Disks that are out of service, and that no heartbeat names.
+    pub(super) unreported: Vec<FailedDisk>,
+}
+
+/// Starts the chunkserver, or says that a node without one has started; and waits until its master's group is as it should be.
 pub(super) async fn start_with_masters(
     shared: &Shared,
     data: &DataFolder,
     identity: &Identity,
     master: &Arc<dyn Master>,
     own: Option<&Arc<MasterServer>>,
-) -> anyhow::Result<(Option<Chunkserver>, Option<BootCount>)> {
+) -> anyhow::Result<Started> {
     if let Some(own) = own {
         own.declare_roles(shared.settings.roles).await;
     }
-    let chunkserver = match start_chunkserver(shared, identity, master, own).await {
+    let started = match start_chunkserver(shared, identity, master, own).await {
         Err(error)
             if matches!(error.downcast_ref(), Some(StartError::Refused(MasterError::Denied)))
                 && admission::take_in(shared, data, identity, master.as_ref()).await =>
         {
-            start_chunkserver(shared, identity, master, own).await?
+            start_chunkserver(shared, identity, master, own).await
         }
-        started => started?,
+        started => started,
     };
-    let boot = match chunkserver {
-        Some(_) => None,
-        None => Some(announce(shared, identity.node, master.as_ref()).await?),
+    let started = match started {
+        Ok(Some(chunkserver)) => {
+            let unreported = chunkserver.faults().iter().filter(|fault| !fault.is_in_heartbeats()).cloned().collect();
+            Started { chunkserver: Some(chunkserver), boot: None, unreported }
+        }
+        Ok(None) => {
+            Started { boot: Some(announce(shared, identity.node, master.as_ref()).await?), ..Started::default() }
+        }
+        Err(error) => match error.downcast_ref() {
+            // The other masters may need its vote. As a chunkserver the node is silent.
+            Some(StartError::NoDisk(faults)) if own.is_some_and(|own| own.has_others() && !own.is_waiting()) => {
+                tracing::error!("this node serves without its chunkserver: {error}");
+                Started { unreported: faults.clone(), ..Started::default() }
+            }
+            _ => return Err(error),
+        },
     };
     if let Some(own) = own
         && !wait_for_group(shared, own, identity.node, master.as_ref()).await
     {
         tracing::warn!("the Raft group is not complete yet; see `cairn admin master ls`");
     }
-    Ok((chunkserver, boot))
+    Ok(started)
 }
 
 /// Waits until the group has the members that it should have and this one has caught up: from then on the loss of one of three stops

@@ -1,6 +1,6 @@
 //! What every node tells the leading master about itself, whatever its roles. An upgrade waits until all have reported the new feature level.
 
-use cairn_chunkserver::Chunkserver;
+use cairn_chunkserver::FailedDisk;
 use cairn_common::ids::NodeId;
 use cairn_common::limits::REPORT_MS;
 use cairn_common::seam::Clock;
@@ -12,17 +12,16 @@ use std::time::Duration;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
-/// Reports until it is dropped. Failures are ignored: the next report follows soon, and readiness notices masters that do not answer.
+/// Reports until it is dropped; also `faults`, which no heartbeat names. Failures are ignored: the next report follows soon, and readiness notices masters that do not answer.
 pub(super) async fn run(
     clock: &dyn Clock,
     master: &dyn Master,
     node: NodeId,
     own: Option<&MasterServer>,
-    chunkserver: Option<&Chunkserver>,
+    faults: &[FailedDisk],
 ) -> Infallible {
-    let faults =
-        chunkserver.map(Chunkserver::faults).unwrap_or_default().iter().filter(|fault| !fault.is_in_heartbeats());
     let unidentified: Vec<_> = faults
+        .iter()
         .map(|fault| UnidentifiedDisk { path: fault.path.display().to_string(), reason: fault.reason.clone() })
         .collect();
     let (caller, started) = (Caller::Node(node), clock.monotonic());

@@ -6,7 +6,7 @@
 
 use super::backup_sources;
 use super::backups::{BackupMarks, BackupTask};
-use super::bring_up::start_with_masters;
+use super::bring_up::{Started, start_with_masters};
 use super::cluster;
 use super::identity::{DataFolder, Identity};
 use super::join;
@@ -207,12 +207,12 @@ async fn run(
     // A start may wait for the end of an upgrade, which waits for this node's report.
     let late_reports = async {
         shared.clock.sleep(START_PATIENCE).await;
-        report::run(shared.clock.as_ref(), &*master, identity.node, own.as_deref(), None).await
+        report::run(shared.clock.as_ref(), &*master, identity.node, own.as_deref(), &[]).await
     };
-    let (chunkserver, boot) = tokio::select! {
+    let Started { chunkserver, boot, unreported } = tokio::select! {
         biased;
         started = started => started?,
-        () = shared.shutdown.begun() => (None, None),
+        () = shared.shutdown.begun() => Started::default(),
         never = late_reports => match never {},
     };
     if let Some(chunkserver) = &chunkserver {
@@ -284,7 +284,7 @@ async fn run(
         is_replaced = until_the_end(shared, chunkserver.as_ref()) => is_replaced,
         never = keys.run() => match never {},
         never = readiness.run() => match never {},
-        never = report::run(clock, &*master, node, own_master, chunks) => match never {},
+        never = report::run(clock, &*master, node, own_master, &unreported) => match never {},
     };
 
     while serving.join_next().await.is_some() {}

@@ -81,7 +81,16 @@ def lose_disk(round):
 
 def unmount_disk(round):
     machine = round.any_machine()
-    disk = round.any_disk(machine)
+    unmount(round, machine, round.any_disk(machine))
+
+
+def unmount_all_disks(round):
+    machine = round.any_machine()
+    for disk in machine.disks:
+        unmount(round, machine, disk)
+
+
+def unmount(round, machine, disk):
     round.hit(machine, f"starts without disk {disk.name} mounted")
     if disk not in machine.elsewhere and disk.exists():
         machine.elsewhere[disk] = machine.set_aside(disk)
@@ -202,7 +211,7 @@ OPERATIONS = [add_node, add_disk, drain_node, drain_disk, rotate_key, fill]
 ROLLBACKS = [roll_data_directory_back, roll_disk_back]
 ACCIDENTS = [
     *[power_cut, power_cut_of_all, pause, move_clock, move_all_clocks],
-    *[lose_disk, unmount_disk, swap_disks, lose_data_directory, lose_master, lose_all_masters, lose_machine],
+    *[lose_disk, unmount_disk, unmount_all_disks, swap_disks, lose_data_directory, lose_master, lose_all_masters, lose_machine],
     *ROLLBACKS,
 ]
 NODES_MIN = {lose_machine: 3, drain_node: 4}

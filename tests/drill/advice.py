@@ -202,6 +202,10 @@ class Operator:
 
     def replace_disk(self, machine, text):
         machine.stop(signal.SIGTERM)
+        if images := re.findall(r"`(touch [^`]*/old-image'?)`", text):
+            for command in images:
+                self.room.type(command)
+            return
         for disk in machine.disks:
             if quoted(disk / "new-disk") in text:
                 machine.set_aside(disk)
@@ -296,8 +300,8 @@ IN_LOGS = [
 ]
 IN_STATUS = [
     (r"cairn master restore", Operator.restore),
-    (r"disk \S+ of (?P<node>\S+) is out of service.*put another disk or directory in its place", Operator.replace_disk),
-    (r"disk \S+ of (?P<node>\S+) is out of service.*If this is a new disk", Operator.declare_new_disk),
+    (r"disk .+? of (?P<node>\S+) is out of service.*put another disk or directory in its place", Operator.replace_disk),
+    (r"disk .+? of (?P<node>\S+) is out of service.*If this is a new disk", Operator.declare_new_disk),
     (r"disk \S+ of (?P<node>\S+) is nearly full", Operator.enlarge_disks),
     (r"node (?P<node>\S+) runs, and its master does not answer", lambda self, machine, text: machine.lacks_state and self.replace_master(machine, text)),
     (r"node (?P<node>\S+) could be one", Operator.let_vote),

@@ -11,6 +11,7 @@ ROWS = {
     '"only 1 of 3 masters can be reached"': "3:power_cut_of_all",
     "a machine is lost permanently": "3:lose_machine",
     "a disk has failed": "3:lose_disk",
+    "a disk was rolled back": "1:add_disk+roll_disk_back",
     "a disk is not mounted, or is in another machine": "3:swap_disks+unmount_disk",
     "a node's data directory is lost, but not its disks": "3:lose_data_directory",
     "a node's data directory was rolled back": "3:roll_data_directory_back",

@@ -155,3 +155,8 @@ fn nodes_with_all_roles_come_back_from_a_backup_that_is_older_than_one_of_them()
 fn masters_from_before_a_restore_end_and_come_back_as_members_of_the_restored_group() {
     backup::old_masters_return_after_a_restore(None).unwrap();
 }
+
+#[test]
+fn nodes_without_a_usable_disk_keep_their_votes() {
+    masters::two_of_three_start_without_disks().unwrap();
+}

@@ -1,6 +1,6 @@
 //! The boot handshake with the masters, and starting the volumes between its two halves.
 
-use super::disks::{Candidate, FailedDisk, NEW_DISK, forget_declared, set_apart};
+use super::disks::{Candidate, FailedDisk, NEW_DISK, OLD_IMAGE, forget_declared, set_apart};
 use super::{ChunkserverConfig, ChunkserverIdentity, ChunkserverSeams, StartError};
 use crate::store::volume::{Admission, Volume, VolumeIdentity, VolumeSeams, VolumeSettings};
 use crate::tasks::Signals;
@@ -8,6 +8,7 @@ use cairn_common::error::ErrorKind;
 use cairn_common::ids::{BootCount, Generation, NodeId, Stamp, VolumeId};
 use cairn_common::membership::Node;
 use cairn_common::remedy::NodeRemedy;
+use cairn_common::text::shell_path;
 use cairn_common::wire::Extensible;
 use cairn_common::wire::command::{Command, CommandOutput, NewerDisk, Refusal, TakeIn};
 use cairn_common::wire::master::{Call, Caller, Master, MasterError, call};
@@ -45,7 +46,7 @@ pub(super) async fn boot(
             return Err(StartError::NoDisk(std::mem::take(faults)));
         }
     }
-    let (mut offered, mut served_in) = (Vec::new(), None);
+    let (mut offered, mut served_in, mut is_state_older) = (Vec::new(), None, false);
     loop {
         let known = disks.iter().filter_map(|disk| disk.identity.as_ref());
         let command = Command::Boot {
@@ -68,6 +69,12 @@ pub(super) async fn boot(
                 let Some(index) = disks.iter().position(unwanted) else {
                     return Err(StartError::Refused(MasterError::Refused(refusal.clone())));
                 };
+                if let Refusal::StaleVolume { stored, current, .. } = *refusal
+                    && stored < current
+                    && disks[index].accept_old_image(current)
+                {
+                    continue;
+                }
                 let mut obstacle = String::new();
                 if !offered.contains(&volume) && !is_behind(refusal) {
                     offered.push(volume);
@@ -87,11 +94,22 @@ pub(super) async fn boot(
                         NodeRemedy::LeaveOldState,
                         NodeRemedy::KeepDisk
                     ),
+                    Refusal::StaleVolume { .. } => format!(
+                        "{refusal}. If the disk of today is lost and no copy of this one runs, serve what this one has: `touch {}`, and start the node \
+                         again. {replace}",
+                        shell_path(&path.join(OLD_IMAGE))
+                    ),
                     _ => format!("{refusal}{obstacle}. {replace}"),
                 };
+                is_state_older |= matches!(refusal, Refusal::StaleVolume { .. }) && !is_behind(refusal);
                 faults.push(FailedDisk { path, volume: Some(volume), reason, retire: false });
                 if disks.is_empty() {
-                    return Err(StartError::NoDisk(std::mem::take(faults)));
+                    let faults = std::mem::take(faults);
+                    return Err(if is_state_older {
+                        StartError::OlderState(faults)
+                    } else {
+                        StartError::NoDisk(faults)
+                    });
                 }
             }
             Err(error) => return Err(StartError::Refused(error)),
@@ -196,8 +214,8 @@ pub(super) async fn bring_up(
         let start = move || {
             let seams = VolumeSeams { clock, random: &*random, indexes: &*indexes, failed, threads };
             let started = Volume::start(disk.folder, admission, &seams, settings);
-            if disk.declared_new && started.is_ok() {
-                forget_declared(&*files, &at);
+            if let Some(marker) = disk.declared.filter(|_| started.is_ok()) {
+                forget_declared(&*files, &at, marker);
             }
             started
         };
@@ -248,7 +266,7 @@ async fn until_answered<C: Call + Clone>(
 ) -> Result<C::Reply, MasterError> {
     loop {
         match request.clone().send(master, &Caller::Node(node)).await {
-            Err(error) if matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::Unknown) => {
+            Err(error) if matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::Unknown | ErrorKind::NoSpace) => {
                 tracing::info!(%error, "waiting for the masters");
                 seams.clock.sleep(RETRY).await;
             }

@@ -8,7 +8,7 @@
 
 use super::{ChunkserverConfig, ChunkserverIdentity, ChunkserverSeams, DiskConfig, StartError};
 use crate::store::volume::{FolderError, FolderState, VolumeFolder, VolumeIdentity};
-use cairn_common::ids::VolumeId;
+use cairn_common::ids::{BootCount, VolumeId};
 use cairn_common::membership::Volume;
 use cairn_common::seam::{Disk, DurabilityWarning};
 use cairn_common::text::shell_path;
@@ -48,28 +48,40 @@ pub(super) struct Candidate {
     pub(super) folder: VolumeFolder,
     /// Its identity; `None`: it is empty and becomes a new volume.
     pub(super) identity: Option<VolumeIdentity>,
-    /// An operator has declared it a new disk.
-    pub(super) declared_new: bool,
+    /// The file by which an operator has declared what it is: [`NEW_DISK`] if it is empty, else [`OLD_IMAGE`].
+    pub(super) declared: Option<&'static str>,
 }
 
 impl Candidate {
     /// Whether nothing in it says that it is the disk that should be there.
     pub(super) fn may_be_unmounted(&self) -> bool {
-        self.identity.is_none() && !self.declared_new
+        self.identity.is_none() && self.declared.is_none()
+    }
+
+    /// Lets an old image pass for the disk that has served in the run `current`, if an operator has asked for that. It is like a disk that has lost
+    /// replicas: no receipt of an earlier run counts, and the node compares what it has before it confirms anything.
+    pub(super) fn accept_old_image(&mut self, current: BootCount) -> bool {
+        let Some(identity) = self.identity.as_mut().filter(|_| self.declared.is_some()) else { return false };
+        tracing::warn!(disk = %self.config.path.display(), "an old image serves in the place of its disk");
+        identity.boot = current;
+        true
     }
 }
 
 /// The file by which an operator declares an empty directory a new disk. Removed once the disk has its identity.
 pub(super) const NEW_DISK: &str = "new-disk";
 
-/// What to type for that.
+/// The file by which an operator lets an old image of a disk serve. Removed once it does.
+pub(super) const OLD_IMAGE: &str = "old-image";
+
+/// What to type to declare a disk new.
 fn to_declare_new(disk: &Path) -> String {
     format!("touch {}", shell_path(&disk.join(NEW_DISK)))
 }
 
-/// Forgets that a disk was declared new: the declaration counts once.
-pub(super) fn forget_declared(disk: &dyn Disk, path: &Path) {
-    let mark = path.join(NEW_DISK);
+/// Forgets what a disk was declared to be: the declaration counts once.
+pub(super) fn forget_declared(disk: &dyn Disk, path: &Path, marker: &str) {
+    let mark = path.join(marker);
     if let Err(error) = disk.remove(&mark).and_then(|()| disk.sync_dir(path)) {
         tracing::warn!(%error, file = %mark.display(), "this file has had its effect, and cannot be removed; remove it");
     }
@@ -134,24 +146,19 @@ pub(super) async fn probe_disks(
         let looked = seams.reading.run(move || look(seam, path)).await;
         let out = |volume, reason| FailedDisk { path: disk.path.clone(), volume, reason, retire: false };
         match looked {
-            Ok((folder, FolderState::Empty, declared_new)) => {
-                candidates.push(Candidate { config: disk.clone(), folder, identity: None, declared_new });
+            Ok((folder, FolderState::Empty, declared)) => {
+                candidates.push(Candidate { config: disk.clone(), folder, identity: None, declared });
             }
             Ok((_, FolderState::Retired(volume, reason), _)) => {
                 faults.push(FailedDisk { retire: true, ..out(Some(volume.volume), format!("retired: {reason}")) });
             }
-            Ok((folder, FolderState::Volume(volume), _)) => {
+            Ok((folder, FolderState::Volume(volume), declared)) => {
                 check_belonging(identity, disk, &volume)?;
                 let same = |other: &&Candidate| other.identity.as_ref().is_some_and(|it| it.volume == volume.volume);
                 if let Some(other) = candidates.iter().find(same) {
                     return Err(StartError::Twice { first: other.config.path.clone(), second: disk.path.clone() });
                 }
-                candidates.push(Candidate {
-                    config: disk.clone(),
-                    folder,
-                    identity: Some(volume),
-                    declared_new: false,
-                });
+                candidates.push(Candidate { config: disk.clone(), folder, identity: Some(volume), declared });
             }
             // Another process serves it, most likely this node's: it is unsafe to continue.
             Err(error @ FolderError::Locked(_)) => return Err(error.into()),
@@ -164,8 +171,8 @@ pub(super) async fn probe_disks(
     Ok((candidates, faults))
 }
 
-/// Its directory, locked; its state; and whether an operator has declared it a new disk.
-fn look(disk: Arc<dyn Disk>, path: PathBuf) -> Result<(VolumeFolder, FolderState, bool), FolderError> {
+/// Its directory, locked; its state; and what an operator has declared it to be.
+fn look(disk: Arc<dyn Disk>, path: PathBuf) -> Result<(VolumeFolder, FolderState, Option<&'static str>), FolderError> {
     let folder = VolumeFolder::lock(Arc::clone(&disk), &path)?;
     match disk.doubt(&path) {
         Ok(None) | Err(_) => {}
@@ -173,9 +180,13 @@ fn look(disk: Arc<dyn Disk>, path: PathBuf) -> Result<(VolumeFolder, FolderState
         Ok(Some(doubt)) => tracing::warn!(disk = %path.display(), "{doubt}"),
     }
     let state = folder.state()?;
-    let declared_new = state == FolderState::Empty
-        && disk.exists(&path.join(NEW_DISK)).map_err(|error| FolderError::Disk(path, error))?;
-    Ok((folder, state, declared_new))
+    let declared = if state == FolderState::Empty {
+        disk.exists(&path.join(NEW_DISK)).map_err(|error| FolderError::Disk(path, error))?.then_some(NEW_DISK)
+    } else {
+        // A disk that fails is judged by the volume's start, which can retire it.
+        disk.exists(&path.join(OLD_IMAGE)).unwrap_or(false).then_some(OLD_IMAGE)
+    };
+    Ok((folder, state, declared))
 }
 
 fn check_belonging(

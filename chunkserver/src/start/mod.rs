@@ -80,6 +80,9 @@ pub enum StartError {
     /// No disk is fit for service; what is wrong with each.
     #[error("no disk of this node is fit for service: {}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))]
     NoDisk(Vec<FailedDisk>),
+    /// The same, and a disk is newer than the masters' state: nothing must go on from that.
+    #[error("no disk of this node is fit for service: {}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))]
+    OlderState(Vec<FailedDisk>),
     /// A disk was not brought up for lack of open files or memory: nothing is wrong with it, so it is not taken out.
     #[error("a disk could not be opened. {0}")]
     Short(FailedDisk),

@@ -407,3 +407,42 @@ async fn an_idle_disk_that_cannot_be_read_is_reported_for_as_long_as_that_lasts(
     node.disk.heal();
     until_faults(&[]).await;
 }
+
+#[tokio::test]
+async fn an_old_image_serves_once_an_operator_has_asked_for_that() {
+    let (mut node, master) = (TestNode::new(&TWO[..1]), TestMaster::new());
+    let chunk = chunk(1, 1_000);
+    let server = node.start(&master).await.unwrap();
+    server.service().put(put_request(&chunk, 7), chunk.clone()).await.unwrap();
+    node.stop(server).await;
+    copy(&node, "/disk-1", "/image");
+    node.stop(node.start(&master).await.unwrap()).await;
+    node.config.disks[0].path = "/image".into();
+    let error = node.start(&master).await.err().unwrap();
+    assert!(error.to_string().contains("`touch /image/old-image`"), "{error}");
+    let marker = Path::new("/image/old-image");
+    node.disk.replace(marker, b"").unwrap();
+    let server = node.start(&master).await.unwrap();
+    server.service().get(get_request(&chunk)).await.unwrap();
+    assert!(!node.disk.exists(marker).unwrap());
+    node.stop(server).await;
+    node.config.disks[0].path = "/disk-1".into();
+    assert!(node.start(&master).await.is_err(), "the other one is the old image now");
+}
+
+#[tokio::test]
+async fn a_start_waits_for_a_master_whose_disk_is_full() {
+    let (node, master) = (TestNode::new(&TWO), TestMaster::new());
+    master.answer_next_with(MasterError::NoRoom);
+    let passing = async {
+        loop {
+            node.clock.advance(500);
+            tokio::task::yield_now().await;
+        }
+    };
+    tokio::select! {
+        biased;
+        server = node.start(&master) => drop(server.unwrap()),
+        () = passing => unreachable!(),
+    }
+}

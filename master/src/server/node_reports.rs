@@ -13,7 +13,7 @@ const HEARD: Duration = Duration::from_secs(60);
 const VERSION_MAX: usize = 64;
 /// Unidentified disks that are kept of a node, and characters of each text about one.
 const DISKS_MAX: usize = 16;
-const DISK_TEXT_MAX: usize = 512;
+const DISK_TEXT_MAX: usize = 1024;
 
 /// By how much a clock is ahead of the time.
 pub(super) fn ahead_ms(clock_ms: u64, now_ms: u64) -> i64 {

@@ -416,3 +416,21 @@ pub fn growing_and_shrinking(seed: u64) -> Result<Counted> {
         Ok(Counted::of(4, &oracle))
     })
 }
+
+/// Two of three nodes with all roles start while their disks are not mounted. The masters serve, and name the disks.
+pub fn two_of_three_start_without_disks() -> Result<()> {
+    block_on(async {
+        let cluster = Cluster::start(Plan { replicas: Some(3), ..Plan::new(Shape::Nodes(3)) })?;
+        for name in ["node-2", "node-3"] {
+            cluster.kill(name, "TERM")?;
+            std::fs::rename(&cluster.disks(name)[0], cluster.folder().join(format!("{name}.disk")))?;
+            cluster.start_process(name)?;
+        }
+        let client = client_with_bucket(&cluster).await?;
+        let are_named =
+            async || Ok(client.status().await?.alarms.iter().filter(|alarm| alarm.contains("mount it")).count() == 2);
+        ensure!(eventually(Duration::from_secs(60), are_named).await?, "{:?}", client.status().await?.alarms);
+        client.close().await;
+        cluster.wipe()
+    })
+}
