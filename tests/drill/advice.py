@@ -266,13 +266,10 @@ class Operator:
         """It is right after a restore, which has cost files their names."""
         return self.has_gone_back and self.room.type(printed(text, "cairn admin collect run"))
 
-    def set_clocks(self, _machine, text):
+    def set_clocks(self, _machine, _text):
         wrong = [machine for machine in self.room.present() if machine.clock != self.room.time_offset]
         for machine in wrong:
             machine.set_clock(self.room.time_offset)
-        if "restart" in text and not wrong:
-            for machine in self.room.present():
-                machine.stop(signal.SIGTERM)
 
     def enlarge_disks(self, machine, _text):
         machine.stop(signal.SIGTERM)

@@ -45,9 +45,9 @@ impl TimeSpec {
     pub(crate) async fn stamp_to_undo(&self, client: &Client, bucket: &BucketName) -> Result<Stamp, Failure> {
         let TimeSpec::Ago(age) = self else { return self.stamp(client, bucket).await };
         let time = client.cluster_time().await?;
-        if let Some(until_ms) = time.and_then(stands_until_ms) {
+        if let Some(newest_ms) = time.and_then(ahead_at_ms) {
             let message =
-                format!("the cluster's time is ahead until {}, so an age would take back too much", moment(until_ms));
+                format!("the cluster's time is ahead, at {}, so an age would take back too much", moment(newest_ms));
             return Err(
                 Failure::new(Exit::Usage, message).advise("leave --since out to take back one change at a time")
             );
@@ -62,8 +62,8 @@ fn ago(age: Duration, time: Option<ClusterTime>) -> Stamp {
     Stamp::before_ms(now_ms.saturating_sub(u64::try_from(age.as_millis()).unwrap_or(u64::MAX)))
 }
 
-/// The time that all changes get, if that is further ahead than the clocks of masters may be apart.
-fn stands_until_ms(time: ClusterTime) -> Option<u64> {
+/// The time that changes get now, if that is further ahead than the clocks of masters may be apart.
+fn ahead_at_ms(time: ClusterTime) -> Option<u64> {
     Some(time.newest.ms()).filter(|newest_ms| *newest_ms > time.now_ms + CLOCKS_APART_MAX_MS)
 }
 
@@ -102,6 +102,6 @@ mod tests {
     fn an_age_counts_from_the_time_of_the_masters() {
         let time = |newest_ms| ClusterTime { now_ms: 60_000, newest: Stamp::from_ms(newest_ms) };
         assert_eq!(ago(Duration::from_secs(5), Some(time(1))), Stamp::before_ms(55_000));
-        assert_eq!((stands_until_ms(time(61_000)), stands_until_ms(time(900_000))), (None, Some(900_000)));
+        assert_eq!((ahead_at_ms(time(61_000)), ahead_at_ms(time(900_000))), (None, Some(900_000)));
     }
 }

@@ -2,6 +2,7 @@
 //! next failure.
 
 use super::MasterServer;
+use super::time::AHEAD_MAX_MS;
 use crate::query;
 use cairn_common::limits::DOWN_AFTER_MS;
 use cairn_common::membership::{Node, NodeState};
@@ -12,8 +13,6 @@ use std::time::Duration;
 const DOWN_AFTER: Duration = Duration::from_millis(DOWN_AFTER_MS);
 /// A voter that lacks more entries of the log is far behind.
 pub(super) const LAG_MAX: u64 = 10_000;
-/// The cluster's time may be ahead by this much without an alarm. A restore moves it ahead by less.
-const AHEAD_MAX_MS: u64 = 30 * 60_000;
 
 /// What the leader knows of another voter.
 #[derive(Clone, Copy, Debug, Default)]
@@ -58,8 +57,8 @@ fn time_alarm(newest_ms: u64, now_ms: u64) -> Option<String> {
     let ahead_ms = newest_ms.saturating_sub(now_ms);
     (ahead_ms > AHEAD_MAX_MS).then(|| {
         format!(
-            "the cluster's time is ahead of the clock, and stands still for {} h {} min more: until then changes bear that time, and nothing \
-             expires. If the clock is wrong, set it right and restart the masters",
+            "the cluster's time is {} h {} min ahead of the clock, and runs at half speed until that has caught up: changes bear that time, \
+             and what expires lasts twice as long. If the clock is wrong, set it right",
             ahead_ms / 3_600_000,
             ahead_ms / 60_000 % 60
         )
@@ -119,8 +118,8 @@ mod tests {
     }
 
     #[test]
-    fn a_time_that_is_far_ahead_is_an_alarm_which_says_for_how_long() {
+    fn a_time_that_is_far_ahead_is_an_alarm_which_says_how_far() {
         assert_eq!(time_alarm(1_000 + AHEAD_MAX_MS, 1_000), None);
-        assert!(time_alarm(1_000 + 125 * 60_000, 1_000).unwrap().contains("for 2 h 5 min more"));
+        assert!(time_alarm(1_000 + 125 * 60_000, 1_000).unwrap().contains("is 2 h 5 min ahead"));
     }
 }

@@ -3,7 +3,6 @@
 
 use crate::query::{self, LifecycleWork};
 use crate::server::MasterServer;
-use cairn_common::ids::Stamp;
 use cairn_common::lifecycle::EvaluationTime;
 use cairn_common::limits::EXPIRED_AT_ONCE_MAX;
 use cairn_common::name::BucketName;
@@ -62,7 +61,7 @@ impl LifecycleWalk {
     /// Ends what has ended in a batch of a bucket; returns the key to continue after, if there is more.
     async fn stretch(&self, server: &MasterServer, bucket: BucketName) -> Result<Option<Option<String>>, MasterError> {
         let day = server.lifecycle_day;
-        let at = EvaluationTime { now: Stamp::from_ms(server.clock.wall_ms()), day };
+        let at = EvaluationTime { now: server.stamp_now(), day };
         let (name, after) = (bucket.clone(), self.after.clone());
         let look =
             move |view: &dyn crate::store::MetaView| query::lifecycle_work(view, &name, after.as_deref(), STRETCH, at);

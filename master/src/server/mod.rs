@@ -39,7 +39,7 @@ mod time;
 mod unattested;
 mod webhooks;
 
-use self::time::{CorrectedClock, TrustedClock};
+use self::time::{CorrectedClock, StampClock, TrustedClock};
 use crate::query::QueryError;
 use crate::raft::{GroupError, GroupMembers, GroupStatus, LogStore as _, RaftMember};
 use crate::state::{self, MembershipIndex};
@@ -103,6 +103,8 @@ pub struct MasterServer {
     pub(crate) clock: Arc<dyn Clock>,
     /// The same, which other masters have a say in.
     pub(crate) time: Arc<TrustedClock>,
+    /// The time that commands bear.
+    stamps: Arc<StampClock>,
     pub(crate) random: Arc<dyn Random>,
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) scans: Pool,
@@ -214,7 +216,8 @@ impl MasterServer {
         // Before the first entry is applied again.
         checkpoints.learn_levels(&peers, &Vec::from_iter(answers.into_keys())).await;
         let first_entry = log.truncated()?.0 + 1;
-        let group = start_group(node, &peers, &snapshots, machine, log)?;
+        let stamps = Arc::new(StampClock::new(Arc::clone(&time), Arc::clone(&seen)));
+        let group = start_group(node, &peers, &snapshots, machine, log, Arc::clone(&stamps))?;
         let server = Arc::new(MasterServer {
             node,
             cluster,
@@ -223,6 +226,7 @@ impl MasterServer {
             stores,
             clock: seams.clock,
             time,
+            stamps,
             random: seams.random,
             transport: seams.transport,
             scans: Pool::new(SCANS_MAX),
@@ -411,6 +415,11 @@ impl MasterServer {
         self.clock.wall_ms()
     }
 
+    /// The time that a command would bear now, about: whatever is compared with stamps goes by this.
+    pub(crate) fn stamp_now(&self) -> Stamp {
+        Stamp::from_ms(self.stamps.wall_ms())
+    }
+
     /// The clock for the other roles of this process: the machine's, unless this master does not go by that.
     pub fn corrected_clock(&self) -> Arc<dyn Clock> {
         Arc::new(CorrectedClock(Arc::clone(&self.time)))
@@ -445,7 +454,7 @@ impl MasterServer {
     pub(crate) async fn dry_run(&self, envelope: Envelope) -> Result<CommandOutput, MasterError> {
         self.check_level(&envelope.command)?;
         self.check_room(&envelope.command)?;
-        let (members, now) = (self.members()?, Stamp::from_ms(self.clock.wall_ms()));
+        let (members, now) = (self.members()?, self.stamp_now());
         let outcome = self.read_on_pool(move |view| {
             let last = view.row(&ClockKey)?.unwrap_or(Stamp::ZERO);
             Ok(state::dry_run(view, Some(&members), now.max(last.next(1)), &envelope)?)

@@ -21,6 +21,8 @@ const SHORT_MAX_BYTES: u64 = 8 << 30;
 #[derive(Clone, Copy, Debug, Default)]
 struct Machine<'a> {
     leads: bool,
+    /// Its master is the only voter.
+    is_alone: bool,
     disk: Option<MasterDisk>,
     /// Its master has told the others that it is full.
     is_full: bool,
@@ -63,10 +65,11 @@ fn clock_alarm(name: &str, machine: &Machine<'_>) -> Option<String> {
         (false, _) if machine.is_overruled => "off".to_owned(),
         (false, _) => return None,
     };
-    Some(match (machine.is_overruled, machine.leads) {
-        (true, true) => {
-            format!("the clock of master {name} is {how} and is not gone by: set it right, then restart it")
-        }
+    Some(match (machine.is_overruled, machine.is_alone) {
+        (true, true) => format!(
+            "the clock of master {name} is {how} and is not gone by: set it right. If it is right, it counts after a minute; after a jump of \
+             half a year or more, start the master with --believe-clock"
+        ),
         (true, false) => format!("the clock of master {name} is {how} and is not gone by: set it right"),
         (false, _) => format!(
             "the clock of node {name} is {how}, and will refuse tokens and signatures if that grows: set it right, or that of the leading master"
@@ -101,7 +104,7 @@ impl MasterServer {
             if node.id == self.node {
                 (machine.leads, machine.disk) = (true, Some(self.disk_report()));
                 machine.ahead_ms = ahead_ms(self.own_ms(), self.now_ms());
-                machine.is_overruled = self.time.alarm().is_some();
+                (machine.is_overruled, machine.is_alone) = (self.time.alarm().is_some(), voters.is_empty());
             } else if voters.contains(&node.id) {
                 let silence = self.silence_of_master(node.id);
                 let is_heard = silence.is_some_and(|silence| silence < Duration::from_millis(DOWN_AFTER_MS / 2));

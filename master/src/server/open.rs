@@ -6,6 +6,7 @@ use crate::server::disk_reserve::ReservedDisk;
 use crate::server::machine::{FIRST, StoreMachine, conf_in, init_state};
 use crate::server::peers::{RaftSender, SnapshotServer};
 use crate::server::stores::Stores;
+use crate::server::time::StampClock;
 use crate::store::MetaStore as _;
 use cairn_common::ids::{NodeId, Stamp};
 use cairn_common::limits::CLOCK_JUMP_MAX_DAYS;
@@ -79,6 +80,7 @@ pub(super) fn start_group(
     snapshots: &Arc<SnapshotServer>,
     machine: StoreMachine,
     log: EngineLog,
+    clock: Arc<StampClock>,
 ) -> Result<Arc<RaftMember>, LogError> {
     // The links report unreachable members to the group, and the group sends through the links.
     let group: Arc<OnceLock<Weak<RaftMember>>> = Arc::default();
@@ -104,7 +106,7 @@ pub(super) fn start_group(
         retention: LogRetention::keeping_from(log.truncated()?.0 + 1),
         fatal: Box::new(end_process),
     };
-    let started = Arc::new(RaftMember::start(config, machine, log, Arc::clone(&peers.seams.clock))?);
+    let started = Arc::new(RaftMember::start(config, machine, log, clock)?);
     let _ = group.set(Arc::downgrade(&started));
     Ok(started)
 }

@@ -6,7 +6,6 @@ use crate::query;
 use crate::server::lifecycle::LifecycleWalk;
 use crate::server::master_metrics;
 use crate::server::{MasterServer, periodic};
-use cairn_common::ids::Stamp;
 use cairn_common::membership::{Membership, NodeState, VolumeState};
 use cairn_common::wire::command::{Command, CommandOutput};
 use cairn_common::wire::master::MasterError;
@@ -57,7 +56,7 @@ pub(crate) async fn run(server: Weak<MasterServer>) {
 }
 
 async fn look(server: &MasterServer) -> Result<(), MasterError> {
-    let now = Stamp::from_ms(server.clock.wall_ms());
+    let now = server.stamp_now();
     let sessions = server.read_on_pool(move |view| query::sessions_due(view, now, SESSIONS_AT_ONCE)).await?;
     // With no session to end, the command only gives the state a newer stamp.
     if !sessions.is_empty() || is_any_disk_draining(&server.members()?.membership) {

@@ -76,7 +76,7 @@ impl MasterServer {
             Caller::Node(node) => (!self.was_removed(*node)).then(|| self.keyring.node_handshake(*node)),
             Caller::Joiner(id) => {
                 let row = self.read(|view| query::join_token(view, id))?;
-                let good = row.filter(|row| row.expires > Stamp::from_ms(self.clock.wall_ms()));
+                let good = row.filter(|row| row.expires > self.stamp_now());
                 good.and_then(|row| self.keyring.open_join_secret(id, &row.secret))
             }
         })

@@ -55,7 +55,7 @@ impl MasterServer {
         self.must_lead()?;
         // A master that dies before it has stored the last one could not open what is sealed under the next.
         if let Some(row) = self.cluster_keys_row()?.filter(|row| !row.is_rotating)
-            && self.clock.wall_ms().saturating_sub(row.begun.ms()) < KEY_SETTLE_MS
+            && self.stamp_now().ms().saturating_sub(row.begun.ms()) < KEY_SETTLE_MS
         {
             let reason = "the nodes are still storing the key that has just been replaced. Try again in a minute";
             return Err(Refusal::Invalid(reason.to_owned()).into());
@@ -86,7 +86,7 @@ impl MasterServer {
                 missing.join(", ")
             )));
         }
-        let age_ms = self.clock.wall_ms().saturating_sub(row.begun.ms());
+        let age_ms = self.stamp_now().ms().saturating_sub(row.begun.ms());
         if age_ms < KEY_OVERLAP_MS && !now {
             let hours = (KEY_OVERLAP_MS - age_ms).div_ceil(3_600_000);
             return Err(refused(format!(

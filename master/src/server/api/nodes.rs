@@ -195,7 +195,7 @@ impl MasterServer {
         self.must_lead()?;
         let token = JoinToken::new(self.random.as_ref(), roles);
         let (id, secret) = (token.id.clone(), token.secret());
-        let expires = Stamp::from_ms(self.clock.wall_ms() + JOIN_TOKEN_TTL_MS);
+        let expires = self.stamp_now().plus_ms(JOIN_TOKEN_TTL_MS);
         let sealed_secret = self.keyring.seal_join_secret(self.random.as_ref(), &id, &secret);
         let sealed = Command::ChangeSecret(Box::new(SecretChange::AddJoinToken {
             id: id.clone(),

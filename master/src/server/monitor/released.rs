@@ -3,7 +3,6 @@
 use crate::query;
 use crate::server::MasterServer;
 use cairn_common::chunk::ChunkAddress;
-use cairn_common::ids::Stamp;
 use cairn_common::limits::{RELEASED_FORGOTTEN_MAX, RELEASED_KEPT_MS};
 use cairn_common::wire::command::Command;
 use cairn_common::wire::master::MasterError;
@@ -27,7 +26,7 @@ impl ReleasedSweep {
         if now < self.not_before {
             return Ok(());
         }
-        let (after, before) = (self.after, Stamp::from_ms(server.clock.wall_ms().saturating_sub(RELEASED_KEPT_MS)));
+        let (after, before) = (self.after, server.stamp_now().minus_ms(RELEASED_KEPT_MS));
         let limits = (LOOKS, RELEASED_FORGOTTEN_MAX);
         let (chunks, next) =
             server.read_on_pool(move |view| query::released_before(view, after, before, limits)).await?;

@@ -77,7 +77,7 @@ impl RoomKeeper {
         let coming: u64 = self.coming.iter().map(|(_, bytes)| bytes).sum();
         let missing = wanted.saturating_sub(room.free.saturating_add(coming));
         let floor_ms = u64::try_from(policy.history_floor.as_millis()).unwrap_or(u64::MAX);
-        let floor = Stamp::from_ms(server.clock.wall_ms().saturating_sub(floor_ms));
+        let floor = server.stamp_now().minus_ms(floor_ms);
         let next = self.next(&held, floor).filter(|_| missing > 0);
         let gives_way = missing == 0 || next.is_some() || !self.coming.is_empty();
         server.watch.note_room(Some(alarm(100 - room.free_percent(), policy, gives_way, &held)));

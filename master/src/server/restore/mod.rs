@@ -169,8 +169,11 @@ fn begin_generation(
     let ahead = clock.0.saturating_sub(Stamp::from_ms(header.made_ms).plus_ms(CLOCKS_APART_MAX_MS).0);
     let gap = if seeded_bug("restore-without-gap") { 0 } else { STAMPS.saturating_sub(ahead).max(STAMPS_MIN) };
     let age_ms = now_ms.saturating_sub(header.made_ms).min(TIME_AHEAD_MAX_MS);
-    let stamp =
-        Stamp(clock.0.saturating_add(gap + age_ms * STAMPS_PER_MS)).max(Stamp::from_ms(header.made_ms + age_ms));
+    // A time that was far ahead has gone on at half speed.
+    let run_ms = if ahead > STAMPS { age_ms / 2 } else { 0 };
+    let stamp = Stamp(clock.0.saturating_add(gap + age_ms * STAMPS_PER_MS))
+        .plus_ms(run_ms)
+        .max(Stamp::from_ms(header.made_ms + age_ms));
     let seconds = seconds(now_ms);
     membership.generation = Generation(membership.generation.0 + 1);
     membership.revision = above(membership.revision, now_ms, CHANGES);

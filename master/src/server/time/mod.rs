@@ -4,12 +4,19 @@
 //! masters do not trust their own wall clocks: they ask each other, and use what most of them agree on. Between two comparisons
 //! time runs by the monotonic clock, which does not jump. See docs/decisions/0014-masters-that-cannot-be-lost.md.
 
+mod stamps;
+
+pub(crate) use stamps::{AHEAD_MAX_MS, StampClock};
+
 use cairn_common::ids::NodeId;
-use cairn_common::limits::CLOCKS_APART_MAX_MS;
+use cairn_common::limits::{CLOCK_JUMP_MAX_DAYS, CLOCKS_APART_MAX_MS};
 use cairn_common::seam::{Clock, seeded_bug};
 use futures::future::BoxFuture;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
+
+/// A lone master goes by a clock that has jumped once it has stayed so for this long.
+const JUMP_PATIENCE: Duration = Duration::from_secs(60);
 
 /// A clock that is checked against other masters'. Its wall time is trusted; [`TrustedClock::own_ms`] is what the machine
 /// reports.
@@ -28,6 +35,8 @@ struct Anchored {
     /// Whether a quorum has answered since this master started.
     agreed: bool,
     alarm: Option<String>,
+    /// Since when the machine's clock is not gone by, on the monotonic clock.
+    overruled_since: Option<Duration>,
 }
 
 /// The result of comparing the masters' clocks.
@@ -60,7 +69,13 @@ impl TrustedClock {
     pub(crate) fn new(machine: Arc<dyn Clock>, last_ms: Option<u64>) -> TrustedClock {
         let own_ms = machine.wall_ms();
         let wall_ms = last_ms.map_or(own_ms, |last_ms| last_ms.min(own_ms));
-        let anchored = Anchored { wall_ms, at: machine.monotonic(), agreed: last_ms.is_none(), alarm: None };
+        let anchored = Anchored {
+            wall_ms,
+            at: machine.monotonic(),
+            agreed: last_ms.is_none(),
+            alarm: None,
+            overruled_since: None,
+        };
         TrustedClock { machine, state: Mutex::new(anchored), wrong_clocks: Mutex::default() }
     }
 
@@ -83,10 +98,14 @@ impl TrustedClock {
     pub(crate) fn compare(&self, others: &[u64], quorum: usize) {
         let (own_ms, now_ms) = (self.own_ms(), self.wall_ms());
         let mut state = self.lock();
+        let (at, apart_ms) = (self.machine.monotonic(), own_ms.abs_diff(now_ms));
+        let since = state.overruled_since.unwrap_or(at);
+        // As far as a start would believe it.
+        let is_believed = at.saturating_sub(since) >= JUMP_PATIENCE && apart_ms / 86_400_000 <= CLOCK_JUMP_MAX_DAYS;
         let agreement = match judge(own_ms, others, quorum) {
             _ if seeded_bug("believe-own-clock") => Agreement::Own,
             // Alone, only its own monotonic clock can say that it jumped.
-            Agreement::Own if others.is_empty() && own_ms.abs_diff(now_ms) > CLOCKS_APART_MAX_MS => {
+            Agreement::Own if others.is_empty() && apart_ms > CLOCKS_APART_MAX_MS && !is_believed => {
                 Agreement::Theirs(now_ms)
             }
             agreement => agreement,
@@ -95,8 +114,7 @@ impl TrustedClock {
             Agreement::Own => (own_ms, None),
             Agreement::Theirs(wall_ms) => {
                 let apart = own_ms.abs_diff(wall_ms) / 1000;
-                let alarm =
-                    format!("a master's clock is {apart} s off and is not gone by: set it right, then restart it");
+                let alarm = format!("a master's clock is {apart} s off and is not gone by: set it right");
                 (wall_ms, Some(alarm))
             }
             Agreement::Unheard => return,
@@ -104,7 +122,7 @@ impl TrustedClock {
         if let Some(alarm) = alarm.as_ref().filter(|_| state.alarm.is_none()) {
             tracing::warn!(alarm, "alarm");
         }
-        *state = Anchored { wall_ms, at: self.machine.monotonic(), agreed: true, alarm };
+        *state = Anchored { wall_ms, at, agreed: true, overruled_since: alarm.is_some().then_some(since), alarm };
     }
 
     /// Notes which of the clocks that were just compared are off.

@@ -97,3 +97,37 @@ fn the_other_roles_go_by_the_time_of_their_master_once_it_has_overruled_the_mach
     clock.compare(&[], 1);
     assert_eq!(corrected.wall_ms(), NOON);
 }
+
+#[test]
+fn a_lone_master_follows_a_jump_of_weeks_after_a_minute_and_one_of_years_never() {
+    const WEEK: u64 = 7 * 86_400_000;
+    for (to, is_followed) in [(NOON + 3 * WEEK, true), (NOON - 3 * WEEK, true), (NOON + DECADE, false)] {
+        let machine = Set::at(NOON);
+        let clock = TrustedClock::new(Arc::clone(&machine) as Arc<_>, None);
+        machine.jump_to(to);
+        for _ in 0..12 {
+            clock.compare(&[], 1);
+            assert!(clock.alarm().is_some() && clock.wall_ms() - NOON < 60_000);
+            machine.pass(5_000);
+        }
+        clock.compare(&[], 1);
+        assert_eq!((clock.wall_ms() == to + 60_000, clock.alarm().is_none()), (is_followed, is_followed));
+    }
+}
+
+#[test]
+fn stamps_that_are_far_ahead_go_on_at_half_speed_until_the_clock_is_near() {
+    const HOUR: u64 = 3_600_000;
+    let machine = Set::at(NOON);
+    let time = Arc::new(TrustedClock::new(Arc::clone(&machine) as Arc<_>, None));
+    let stamps = StampClock::new(time, Arc::default());
+    assert_eq!(stamps.after(NOON + AHEAD_MAX_MS), NOON);
+    let mut newest = stamps.after(NOON + 3 * HOUR);
+    for half_hours in 7..10 {
+        machine.pass(HOUR);
+        newest = stamps.after(newest);
+        assert_eq!(newest, NOON + half_hours * HOUR / 2);
+    }
+    machine.pass(HOUR);
+    assert_eq!(stamps.after(newest), NOON + 4 * HOUR);
+}
