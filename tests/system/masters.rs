@@ -160,3 +160,22 @@ fn masters_from_before_a_restore_end_and_come_back_as_members_of_the_restored_gr
 fn nodes_without_a_usable_disk_keep_their_votes() {
     masters::two_of_three_start_without_disks().unwrap();
 }
+
+#[test]
+fn an_address_that_resets_or_answers_502_does_not_keep_a_client_from_the_next() {
+    use cairn_tests::cluster::{Cluster, Plan, Shape};
+    use std::io::{Read as _, Write as _};
+    let cluster = Cluster::start(Plan::new(Shape::Nodes(1))).unwrap();
+    let good = cluster.processes().unwrap()[0].addresses["node"].clone();
+    for answer in ["", "HTTP/1.1 502 Bad Gateway\r\ncontent-length: 0\r\n\r\n"] {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let masters = format!("http://{},{good}", listener.local_addr().unwrap());
+        cairn_common::seam::spawn_thread("proxy", move || {
+            for mut connection in listener.incoming().flatten() {
+                let _ = connection.read(&mut [0; 1024]).and_then(|_| connection.write_all(answer.as_bytes()));
+            }
+        });
+        cluster.cli_json(&["--masters", &masters, "admin", "join-token", "create"]).unwrap();
+    }
+    cluster.wipe().unwrap();
+}

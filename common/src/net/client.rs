@@ -247,7 +247,11 @@ impl FrameClient {
         &self,
         credential: &PeerCredential,
     ) -> Result<Result<(AuthenticatedStream, Hello), HandshakeError>, CallError> {
-        let io = self.transport.connect(&self.address).await?;
+        let io = self.transport.connect(&self.address).await.map_err(|error| match error {
+            // No call was sent yet, so another node may be asked.
+            CallError::Lost { address, reason } => CallError::Unreachable { address, reason },
+            error => error,
+        })?;
         self.reached.store(true, Ordering::Relaxed);
         Ok(handshake::connect(io, self.random.as_ref(), credential, self.cluster).await)
     }

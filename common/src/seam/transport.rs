@@ -179,7 +179,12 @@ impl Transport for HttpTransport {
         tracing::trace!(target: HTTP_LOG, "{address}/v1/frames: {}", response.status());
         if response.status() != http::StatusCode::SWITCHING_PROTOCOLS {
             let reason = format!("status {} instead of a frame connection", response.status());
-            return Err(CallError::Refused { address: address.to_owned(), reason });
+            let address = address.to_owned();
+            // A proxy or a service mesh answers so for a node that is down.
+            return Err(match response.status().is_server_error() {
+                true => CallError::Unreachable { address, reason },
+                false => CallError::Refused { address, reason },
+            });
         }
         let io = response.upgrade().await.map_err(|error| call_error(address, &error))?;
         Ok(Box::new(io))
