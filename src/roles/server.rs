@@ -112,7 +112,7 @@ pub(super) async fn serve(settings: RoleSettings, shutdown: Shutdown, health: He
     let stopping = tokio::select! {
         biased;
         stopping = run(&shared, &data, &identity, ports, (metrics, slots.clone())) => stopping,
-        failed = tls::keep_fresh(own.as_ref(), files, &data, (shared.clock.as_ref(), &shared.certificates_changed)) => {
+        failed = tls::keep_fresh(own.as_ref(), files, &data, &shared) => {
             failed
         }
     };

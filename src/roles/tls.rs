@@ -6,11 +6,12 @@
 //! `tls/ca.pem`, whom it trusts and clients should; `tls/node.json`, its certificate and key in one file, so that a crash never
 //! leaves one without the other.
 //!
-//! Certificates are replaced while the process serves: its own when a third of their life is left, given ones when their files
+//! Certificates are replaced while the process serves: its own when a third of their life is left, given and trusted ones when their files
 //! change (checked every minute, and immediately on SIGHUP). Open connections stay.
 
 use super::cluster;
 use super::identity::{DataFolder, Identity};
+use super::server::Shared;
 use super::settings::RoleSettings;
 use anyhow::{Context as _, bail};
 use async_trait::async_trait;
@@ -30,7 +31,6 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
-use tokio::sync::Notify;
 
 /// How often certificates are looked at.
 const LOOK: Duration = Duration::from_secs(60);
@@ -79,21 +79,27 @@ impl Slots {
 }
 
 /// The network, by whom this process trusts now: that changes while it serves.
-pub(super) struct TrustingTransport(RwLock<Arc<HttpTransport>>);
+pub(super) struct TrustingTransport(RwLock<(Vec<u8>, Arc<HttpTransport>)>);
 
 impl TrustingTransport {
     pub(super) fn new(settings: &RoleSettings, data: &DataFolder) -> anyhow::Result<TrustingTransport> {
-        Ok(TrustingTransport(RwLock::new(Arc::new(transport(settings, data)?))))
+        let trusted = all_trusted(settings, data)?;
+        let transport = transport(&trusted)?;
+        Ok(TrustingTransport(RwLock::new((trusted, transport))))
     }
 
     /// Trusts from here on what the files say now. Connections that are open stay.
     pub(super) fn renew(&self, settings: &RoleSettings, data: &DataFolder) -> anyhow::Result<()> {
-        *self.0.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(transport(settings, data)?);
+        let trusted = all_trusted(settings, data)?;
+        if trusted != self.0.read().unwrap_or_else(PoisonError::into_inner).0 {
+            let transport = transport(&trusted)?;
+            *self.0.write().unwrap_or_else(PoisonError::into_inner) = (trusted, transport);
+        }
         Ok(())
     }
 
     fn current(&self) -> Arc<HttpTransport> {
-        Arc::clone(&self.0.read().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.0.read().unwrap_or_else(PoisonError::into_inner).1)
     }
 }
 
@@ -108,8 +114,8 @@ impl Transport for TrustingTransport {
     }
 }
 
-/// The network as this process may trust it now: by `tls/ca.pem` and `--ca-file`, else by the system's certificates.
-fn transport(settings: &RoleSettings, data: &DataFolder) -> anyhow::Result<HttpTransport> {
+/// What `tls/ca.pem` and `--ca-file` hold now.
+fn all_trusted(settings: &RoleSettings, data: &DataFolder) -> anyhow::Result<Vec<u8>> {
     let mut trusted = Vec::new();
     let own = data.file("tls/ca.pem");
     if RealDisk.exists(&own)? {
@@ -120,8 +126,13 @@ fn transport(settings: &RoleSettings, data: &DataFolder) -> anyhow::Result<HttpT
         trusted.push(b'\n');
         trusted.extend(given.as_bytes());
     }
-    let trust = if trusted.is_empty() { TlsTrust::System } else { TlsTrust::Pem(trusted) };
-    HttpTransport::new(&trust).map_err(anyhow::Error::msg).context("trusted certificates")
+    Ok(trusted)
+}
+
+/// The network by these certificates, or by those of the system if there are none.
+fn transport(trusted: &[u8]) -> anyhow::Result<Arc<HttpTransport>> {
+    let trust = if trusted.is_empty() { TlsTrust::System } else { TlsTrust::Pem(trusted.to_vec()) };
+    HttpTransport::new(&trust).map(Arc::new).map_err(anyhow::Error::msg).context("trusted certificates")
 }
 
 /// The network outside of the cluster, where webhooks are: it trusts whom the system trusts. Where there are no certificates of a system, whom the
@@ -339,8 +350,9 @@ pub(super) async fn keep_fresh(
     own: Option<&OwnCertificates>,
     files: Option<(&TlsFiles, &CertificateSlot)>,
     data: &DataFolder,
-    (clock, changed): (&dyn Clock, &Notify),
+    shared: &Shared,
 ) -> anyhow::Result<()> {
+    let (clock, changed) = (&shared.clock, &shared.certificates_changed);
     let mut hangup = signal(SignalKind::hangup()).context("cannot watch for SIGHUP")?;
     loop {
         tokio::select! {
@@ -350,10 +362,17 @@ pub(super) async fn keep_fresh(
             () = clock.sleep(LOOK) => {}
         }
         if let Some((files, slot)) = files {
+            let has_expired = |expires_ms: Option<u64>| expires_ms.is_some_and(|ms| ms < clock.wall_ms());
             match files.load() {
+                Ok(certificate) if has_expired(certificate.expires_ms()) && !has_expired(slot.expires_ms()) => {
+                    tracing::error!(file = %files.certificate.display(), "this certificate has expired; the old one stays");
+                }
                 Ok(certificate) => slot.set(&certificate),
                 Err(error) => tracing::error!(%error, "cannot read the certificate again; the old one stays"),
             }
+        }
+        if let Err(error) = shared.trust.renew(&shared.settings, data) {
+            tracing::error!("cannot read the trusted certificates again; the old ones stay: {error:#}");
         }
         if let Some(own) = own
             && let Err(error) = own.renew(data).await

@@ -9,6 +9,7 @@ mod audit;
 mod away;
 mod bench;
 mod bucket_logs;
+mod certificates;
 mod chaos;
 mod cli;
 mod cluster;

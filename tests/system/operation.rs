@@ -39,7 +39,7 @@ fn stopwatch() -> impl Fn() -> Duration {
 }
 
 /// Waits until something is so.
-fn soon(what: &str, mut is_so: impl FnMut() -> bool) {
+pub(crate) fn soon(what: &str, mut is_so: impl FnMut() -> bool) {
     let elapsed = stopwatch();
     while !is_so() {
         assert!(elapsed() < SOON, "after {SOON:?}: {what}");
@@ -174,7 +174,7 @@ fn a_node_that_stops_serves_until_load_balancers_have_noticed() {
 }
 
 /// A server whose standard error is the journal, as far as it can tell, and its standard output another file.
-fn start(folder: &Path, options: &[&str]) -> Child {
+pub(crate) fn start(folder: &Path, options: &[&str]) -> Child {
     let log = File::create(folder.join("log")).unwrap();
     let status = log.metadata().unwrap();
     let mut command = Command::new(program().unwrap());

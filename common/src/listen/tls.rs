@@ -96,6 +96,19 @@ impl Certificate {
             .is_some_and(|checked| checked.is_err_and(|error| is_authority(&error)))
     }
 
+    /// When it expires, in milliseconds since 1970; `None`: that is not known.
+    pub fn expires_ms(&self) -> Option<u64> {
+        let leaf = self.0.cert.first()?;
+        // A check after expiry reports when it expired.
+        let checked = self.check(std::slice::from_ref(leaf), ServerName::from(Ipv4Addr::LOCALHOST), AFTER_ALL_MS)?;
+        match checked.err()? {
+            rustls::Error::InvalidCertificate(CertificateError::ExpiredContext { not_after, .. }) => {
+                not_after.as_secs().checked_mul(1000)
+            }
+            _ => None,
+        }
+    }
+
     /// Those of `names` that it is not for; all, if none of the authorities issued it or it has expired.
     pub fn missing(&self, names: &[String], authorities_pem: &[u8], now_ms: u64) -> Vec<String> {
         let authorities: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(authorities_pem).collect();
@@ -164,17 +177,7 @@ impl CertificateSlot {
 
     /// When the current certificate expires, in milliseconds since 1970; `None`: there is none, or its expiry is not known.
     pub fn expires_ms(&self) -> Option<u64> {
-        let certificate = Certificate(self.current.load_full()?);
-        let leaf = certificate.0.cert.first()?;
-        // A check after expiry reports when it expired.
-        let checked =
-            certificate.check(std::slice::from_ref(leaf), ServerName::from(Ipv4Addr::LOCALHOST), AFTER_ALL_MS)?;
-        match checked.err()? {
-            rustls::Error::InvalidCertificate(CertificateError::ExpiredContext { not_after, .. }) => {
-                not_after.as_secs().checked_mul(1000)
-            }
-            _ => None,
-        }
+        Certificate(self.current.load_full()?).expires_ms()
     }
 
     /// What a server needs to accept connections. HTTP/1.1 is the only protocol offered.
