@@ -67,7 +67,8 @@ pub fn shell_word(text: &str) -> String {
     if !text.is_empty() && text.chars().all(is_plain) {
         text.to_owned()
     } else {
-        format!("'{}'", text.replace('\'', "'\\''"))
+        // No backslash: what is escaped for a terminal would have it twice.
+        format!("'{}'", text.replace('\'', "'\"'\"'"))
     }
 }
 

@@ -247,7 +247,7 @@ mod tests {
     fn a_secret_is_no_program() {
         assert_eq!(
             (shell_word("a/b+c=="), shell_word("p$((6*7))"), shell_word("it's")),
-            ("a/b+c==".into(), "'p$((6*7))'".into(), "'it'\\''s'".into())
+            ("a/b+c==".into(), "'p$((6*7))'".into(), r#"'it'"'"'s'"#.into())
         );
         assert_eq!((shell_word(""), python("a\"+\"\\x41")), ("''".to_owned(), r#""a\"+\"\\x41""#.to_owned()));
     }
