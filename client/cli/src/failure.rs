@@ -188,6 +188,12 @@ impl fmt::Display for Failure {
 impl From<MasterError> for Failure {
     fn from(error: MasterError) -> Failure {
         let failure = Failure::of_kind(error.kind(), error.to_string());
+        if error == MasterError::NoRoom {
+            return failure.advise(
+                "free space on the file system of the master's data directory, or remove small files with cairn rm --now. \
+                 cairn admin status names the master",
+            );
+        }
         let MasterError::Refused(refusal) = &error else { return failure };
         let exit = match refusal {
             Refusal::MustEncrypt(_) | Refusal::Unsupported(_) => Exit::Unsupported,
@@ -330,6 +336,12 @@ mod tests {
     use super::*;
     use cairn_common::ids::BucketId;
     use cairn_common::name::FilePath;
+
+    #[test]
+    fn a_full_master_is_not_mended_by_more_disks() {
+        let advice = Failure::from(MasterError::NoRoom).advice.unwrap();
+        assert!(advice.contains("master's data directory") && !advice.contains("add a disk"), "{advice}");
+    }
 
     #[test]
     fn every_kind_of_error_has_its_exit_code() {
