@@ -237,6 +237,10 @@ async fn run(
             marks: BackupMarks::new(&shared.settings.disks, identity.cluster, cluster::joined(data)?.as_ref()),
         };
         serving.spawn(keeper.run(shared.shutdown.clone()));
+    } else if own.is_some() {
+        tracing::warn!(
+            "--backup-pause 0: no automatic backups while this master leads. Make yours with `cairn admin backup FILE`"
+        );
     }
     let mut gateway = None;
     if shared.settings.roles.gateway && !shared.shutdown.has_begun() {
