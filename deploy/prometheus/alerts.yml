@@ -10,6 +10,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer"
           description: See there why the process does not run or cannot be reached. Type `journalctl -u cairn -e`.
+      - alert: CairnGone
+        expr: max by (job) (max_over_time(up{job=~"cairn(/.*)?"}[1d])) unless max by (job) (up{job=~"cairn(/.*)?"})
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: Prometheus finds no process of {{ $labels.job }} any more, so no other alert can fire
+          description: If the cluster was removed, this ends after a day. On Kubernetes, type `kubectl get pods -A -l app.kubernetes.io/name=cairn`.
       - alert: CairnNoLeader
         expr: max by (job) (cairn_cluster_reachable) == 0
         for: 1m
@@ -126,7 +133,8 @@ groups:
     rules:
       - alert: CairnErrors
         expr: >-
-          1 - sum by (job, instance) (rate(cairn_gateway_requests_total{status!~"5.."}[5m]))
+          (sum by (job, instance) (rate(cairn_gateway_requests_total{status=~"5.."}[5m]))
+          or 0 * sum by (job, instance) (rate(cairn_gateway_requests_total[5m])))
           / sum by (job, instance) (rate(cairn_gateway_requests_total[5m])) > 0.01
         for: 10m
         labels: { severity: warning }

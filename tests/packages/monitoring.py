@@ -62,6 +62,32 @@ def check_dashboard():
     assert not unknown, f"Grafana does not know these parts of the dashboard: {unknown}"
 
 
+def check_alerts_fire(folder):
+    """On series that a healthy cluster does not have: each alert here, and no other."""
+    cases = {
+        "CairnErrors": {'cairn_gateway_requests_total{job="cairn",instance="a",status="503"}': "0+60x30"},
+        "CairnGone": {'up{job="cairn/space/name",instance="a"}': "1x5 stale"},
+        "CairnMasterDiskFull": {"cairn_master_disk_free_bytes": "1000000x30", "cairn_master_disk_size_bytes": "1000000000x30"},
+    }
+    tests = [
+        {
+            "interval": "1m",
+            "input_series": [{"series": name, "values": values} for name, values in series.items()],
+            "promql_expr_test": [
+                {
+                    "expr": 'count by (alertname) (ALERTS{alertstate="firing"})',
+                    "eval_time": "25m",
+                    "exp_samples": [{"labels": f'{{alertname="{alert}"}}', "value": 1}],
+                }
+            ],
+        }
+        for alert, series in cases.items()
+    ]
+    file = pathlib.Path(folder) / "alerts-test.yml"
+    file.write_text(yaml.safe_dump({"rule_files": [str(ALERTS)], "tests": tests}))
+    run(PROMETHEUS / "promtool", "test", "rules", file)
+
+
 def expressions():
     """Each with where it stands, as it has an answer while nothing is wrong."""
     for panel in DASHBOARD["panels"]:
@@ -144,6 +170,7 @@ class Prometheus:
 def main():
     check_dashboard()
     with tempfile.TemporaryDirectory(prefix="cairn-test-monitoring-") as folder:
+        check_alerts_fire(folder)
         cluster, stop = Cluster(folder), threading.Event()
         prometheus = None
         try:
