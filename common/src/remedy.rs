@@ -4,6 +4,7 @@
 //! request. Each does so in one `match`, so a new remedy does not compile until every interface can word it. Nodes and the like
 //! go by their names, which is what people type. What is to be done on a node's machine is a [`NodeRemedy`].
 
+use crate::seam::seeded_bug;
 use crate::text::shell_path;
 use crate::wire::command::Refusal;
 use std::fmt;
@@ -81,6 +82,7 @@ impl fmt::Display for NodeRemedy<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         const UNTIL: &str = "until `cairn admin audit` has no findings: some files may have no other replica";
         match self {
+            NodeRemedy::KeepDisk if seeded_bug("advise-erase") => write!(f, "Empty the directory"),
             NodeRemedy::KeepDisk => write!(f, "Keep what is on it {UNTIL}"),
             NodeRemedy::ReplaceDisk { marker } => write!(
                 f,

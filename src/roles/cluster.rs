@@ -17,7 +17,7 @@ use cairn_common::auth::{ClusterKey, Secret};
 use cairn_common::ids::{ClusterId, Generation, NodeId};
 use cairn_common::membership::Membership;
 use cairn_common::remedy::NodeRemedy;
-use cairn_common::seam::{Disk as _, RealDisk};
+use cairn_common::seam::{Disk as _, RealDisk, seeded_bug};
 use cairn_common::wire;
 use cairn_master::{Bootstrap, MasterServer};
 use std::path::{Path, PathBuf};
@@ -72,7 +72,7 @@ pub(super) fn check_first_start(settings: &RoleSettings, data: &DataFolder) -> a
     }
     let shown = settings.data.display();
     let is_known = lost_state::identity_from_disks(settings, data).is_some();
-    for disk in settings.disks.iter().filter(|_| !is_known) {
+    for disk in settings.disks.iter().filter(|_| !is_known && !seeded_bug("found-beside-old-disks")) {
         let owner = owner_of(&RealDisk, disk);
         if let Some(cluster) = owner.with_context(|| format!("cannot see whether {} is a new disk", disk.display()))? {
             bail!(
@@ -176,7 +176,7 @@ pub(super) async fn make_if_new(shared: &Shared, data: &DataFolder, own: &Master
         return Ok(());
     }
     let settings = &shared.settings;
-    for disk in &settings.disks {
+    for disk in settings.disks.iter().filter(|_| !seeded_bug("found-beside-old-disks")) {
         // Disks get their identity from a master that has its state.
         if let Some(cluster) = owner_of(&RealDisk, disk)? {
             let shown = settings.data.display();

@@ -12,7 +12,9 @@ use cairn_common::auth::ClusterKey;
 use cairn_common::backup::BackupReader;
 use cairn_common::ids::{NodeId, Stamp};
 use cairn_common::membership::{Membership, check_name};
-use cairn_common::seam::{Clock as _, Disk as _, HttpTransport, OpenMode, RealDisk, SystemClock, TlsTrust, Transport};
+use cairn_common::seam::{
+    Clock as _, Disk as _, HttpTransport, OpenMode, RealDisk, SystemClock, TlsTrust, Transport, seeded_bug,
+};
 use cairn_master::{Replay, RestoreError, RestoredMaster, has_state, rehearse, restore};
 use clap::Parser;
 use futures::future::join_all;
@@ -185,6 +187,7 @@ fn open_backup(
     let key = parse_key(&file).with_context(|| format!("--cluster-key FILE is needed: {}", file.display()))?;
     runtime.block_on(async {
         let mut sources: Vec<Source> = disks.iter().map(|(path, disk)| Source::disk(path, disk.node)).collect();
+        sources.retain(|_| !seeded_bug("restore-without-disks"));
         sources.extend(connect(args, &key).await?);
         let finder = BackupFinder::search(sources, key).await?;
         let backup = finder.newest(args.stamp.map(Stamp), &data.file("gathered.backup")).await?;

@@ -62,10 +62,15 @@ def power_cut_of_all(round):
         round.hit(machine, "loses power").off_until = time.monotonic() + round.dice.choice([0, 0, 4])
 
 
-def pause(round):
+def long_pause(round):
+    """Writes miss the node."""
+    pause(round, [15])
+
+
+def pause(round, seconds=(2, 8)):
     machine = round.any_machine()
     if machine.runs():
-        machine.paused_until = time.monotonic() + round.dice.choice([2, 8, 15])
+        machine.paused_until = time.monotonic() + round.dice.choice(seconds)
         machine.process.send_signal(signal.SIGSTOP)
         round.nodes_hit.add(machine)
         round.room.tell(f"ACCIDENT {machine.name}: is paused")
@@ -210,7 +215,7 @@ def rotate_key(round):
 OPERATIONS = [add_node, add_disk, drain_node, drain_disk, rotate_key, fill]
 ROLLBACKS = [roll_data_directory_back, roll_disk_back]
 ACCIDENTS = [
-    *[power_cut, power_cut_of_all, pause, move_clock, move_all_clocks],
+    *[power_cut, power_cut_of_all, pause, long_pause, move_clock, move_all_clocks],
     *[lose_disk, unmount_disk, unmount_all_disks, swap_disks, lose_data_directory, lose_master, lose_all_masters, lose_machine],
     *ROLLBACKS,
 ]

@@ -80,6 +80,8 @@ class Operator:
                 machine.paused_until = None
                 self.room.tell(f"{machine.name} continues")
             if machine.process is not None and not machine.is_ready():
+                if machine.lacks_state and "a new cluster; its first access key" in machine.last_log():
+                    raise Finding(f"{machine.name} has founded another cluster")
                 complaints = machine.complaints()
                 if not any(self.obey(IN_LOGS, text, machine) for text in complaints[:2]) and machine.process and not machine.runs():
                     self.room.tell(f"{machine.name} has ended: {complaints[:1]}")
@@ -110,6 +112,9 @@ class Operator:
             if health == "good" and self.room.disturbed + GOOD_LAGS < asked:
                 if not all_serve:
                     raise Finding("the health is good while a node does not serve")
+                has_drained = any("disk drain" in line for line in self.room.typed)
+                if not has_drained and any(machine.elsewhere for machine in self.room.present()):
+                    raise Finding("the health is good while a disk is away")
                 if not self.rotates:
                     return
             time.sleep(0.7)

@@ -16,6 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 import accidents
 import table
 from advice import NoBackupLeft, Operator
+from bugs import BUGS
 from files import BUCKET, SIZES, Files
 from machines import Finding, Room
 
@@ -82,6 +83,17 @@ def run(room, seed, nodes, script):
         room.close()
 
 
+def must_find(wanted, *arguments):
+    """The same with a program that has a bug."""
+    try:
+        run(*arguments)
+    except Finding as finding:
+        if wanted in str(finding):
+            return
+        raise
+    raise Finding("the bug is not noticed")
+
+
 def main():
     kinds = {kind.__name__: kind for kind in accidents.OPERATIONS + accidents.ACCIDENTS}
     parser = argparse.ArgumentParser(description=__doc__)
@@ -90,21 +102,32 @@ def main():
     parser.add_argument("--jobs", type=int, default=3, help="clusters at a time")
     parser.add_argument("--case", action="append", metavar="NODES:KIND[+KIND]", help=f"instead of seeds: {', '.join(kinds)}")
     parser.add_argument("--table", action="store_true", help="instead of seeds: the accidents in the table of docs/administration.md")
+    parser.add_argument("--bugs", action="store_true", help="instead of seeds: find the seeded bugs of CAIRN_SEEDED_BIN")
     options = parser.parse_args()
     commands = table.commands_by_case()
     options.case = list(commands) if options.table else options.case
-    runs = [(f"--first {seed}", seed, None, None) for seed in range(options.first, options.first + options.seeds)]
+
+    def scripted(case):
+        nodes, names = case.split(":")
+        return options.first, int(nodes), [kinds[name] for name in names.split("+")]
+
+    runs = [(f"--first {seed}", None, seed, None, None) for seed in range(options.first, options.first + options.seeds)]
     if options.case:
-        cases = [case.split(":") for case in options.case]
-        runs = [(f"--case {nodes}:{names}", options.first, int(nodes), [kinds[name] for name in names.split("+")]) for nodes, names in cases]
+        runs = [(f"--case {case}", None, *scripted(case)) for case in options.case]
+    if options.bugs:
+        runs = [(f"--bugs, {bug}", bug, *scripted(case)) for bug, (case, _) in BUGS.items()]
     top = pathlib.Path(tempfile.mkdtemp(prefix="cairn-drill-"))
     subprocess.run(["cc", "-O2", "-shared", "-fPIC", "-o", top / "clock.so", HERE / "clock.c"], check=True)
 
     def attempt(chosen):
-        title, *arguments = chosen
-        room = Room(pathlib.Path(tempfile.mkdtemp(dir=top)), os.environ["CAIRN_BIN"], top / "clock.so")
+        title, bug, *arguments = chosen
+        program = os.environ["CAIRN_SEEDED_BIN" if bug else "CAIRN_BIN"]
+        room = Room(pathlib.Path(tempfile.mkdtemp(dir=top)), program, top / "clock.so", bug)
         try:
-            run(room, *arguments)
+            if bug:
+                must_find(BUGS[bug][1], room, *arguments)
+            else:
+                run(room, *arguments)
             for command in commands.get(title.removeprefix("--case "), []):
                 if not any(line.replace(" --json", "").startswith(command) for line in room.typed):
                     raise Finding(f"the manual says `{command}`, which no message has led to")

@@ -108,12 +108,15 @@ class Machine:
         except (OSError, ValueError):
             return False
 
-    def complaints(self):
-        """The errors in the log of its last run, the newest first."""
+    def last_log(self):
+        """That of its last run."""
         with open(self.folder / "log", "rb") as log:
             log.seek(self.log_read)
-            lines = log.read().decode(errors="replace").splitlines()
-        return [line for line in reversed(lines) if re.match(r"\S+ ERROR |cairn: |error: ", line)]
+            return log.read().decode(errors="replace")
+
+    def complaints(self):
+        """The errors in it, the newest first."""
+        return [line for line in reversed(self.last_log().splitlines()) if re.match(r"\S+ ERROR |cairn: |error: ", line)]
 
     def set_aside(self, path):
         """Moves a directory away, and returns where to."""
@@ -123,7 +126,7 @@ class Machine:
 class Room:
     """The machines of one cluster."""
 
-    def __init__(self, folder, program, clock_library):
+    def __init__(self, folder, program, clock_library, bug):
         self.folder, self.program, self.clock_library = folder, program, clock_library
         self.machines, self.journal, self.typed = [], [], []
         self.began = self.disturbed = time.monotonic()
@@ -134,7 +137,7 @@ class Room:
         (folder / "bin").mkdir()
         (folder / "bin/cairn").symlink_to(program)
         self.environment = {"PATH": f"{folder}/bin:{os.environ['PATH']}", "HOME": str(folder)}
-        self.environment |= {name: os.environ[name] for name in ["CAIRN_SEEDED_BUG"] if name in os.environ}
+        self.environment |= {"CAIRN_SEEDED_BUG": bug} if bug else {}
 
     def tell(self, text):
         self.disturbed = time.monotonic()

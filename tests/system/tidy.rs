@@ -163,7 +163,8 @@ fn every_metric_that_is_counted_is_described() {
 
 #[test]
 fn every_seeded_bug_is_in_the_program_and_caught_by_a_test() {
-    let sources = sources();
+    let mut sources = sources();
+    sources.push(("tests/drill/bugs.py".into(), include_str!("../drill/bugs.py").to_owned()));
     for bug in SEEDED_BUGS {
         let (call, name) = (format!("seeded_bug(\"{bug}\")"), format!("\"{bug}\""));
         let is_test = |path: &Path| path.iter().any(|part| part == "tests" || part == "tests.rs");

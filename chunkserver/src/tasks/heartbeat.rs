@@ -11,7 +11,7 @@ use cairn_common::error::ErrorKind;
 use cairn_common::ids::{BootCount, Epoch, NodeId, VolumeId};
 use cairn_common::limits::{AWAY_AFTER_MS, HEARTBEAT_MS};
 use cairn_common::membership::VolumeState;
-use cairn_common::seam::Clock;
+use cairn_common::seam::{Clock, seeded_bug};
 use cairn_common::wire::command::{Command, Refusal};
 use cairn_common::wire::master::{
     Caller, Heartbeat, Master, MasterCall, MasterError, MasterReply, MasterRequest, StatePosition, VolumeReport,
@@ -94,6 +94,9 @@ impl Heartbeats {
 
     /// Chunks may be missing: starts a round, and claims nothing until its end.
     fn compare_again(&self) {
+        if seeded_bug("no-round-after-absence") {
+            return;
+        }
         self.progress.doubt();
         self.view.kick();
     }
@@ -152,7 +155,7 @@ impl Heartbeats {
         let mut volumes = store.reports();
         volumes.extend(self.faults.iter().filter_map(report_of));
         let was_away = |heard_at: Duration| self.clock.monotonic().saturating_sub(heard_at) > AWAY;
-        if was_away(*heard_at) {
+        if was_away(*heard_at) && !seeded_bug("no-round-after-absence") {
             self.progress.doubt();
         }
         let (boot, mut upkeep) = (self.boot, self.progress.now());

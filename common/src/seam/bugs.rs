@@ -41,6 +41,13 @@ pub const SEEDED_BUGS: &[&str] = &[
     "weights-from-heartbeats",
     "miscount-files",
     "lead-beside-restore",
+    // Coming back, and health: tests/drill/bugs.py.
+    "restore-without-disks",
+    "found-beside-old-disks",
+    "advise-erase",
+    "hide-failed-disks",
+    "no-round-after-absence",
+    "overstate-survival",
     // No bug: the process knows one feature level less than it does, as the release before would.
     "older-release",
     // No bugs of ours: the machine's wall clock is off.

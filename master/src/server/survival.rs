@@ -8,6 +8,7 @@ use super::group_alarms::LAG_MAX;
 use crate::query;
 use cairn_common::ids::NodeId;
 use cairn_common::limits::AWAY_AFTER_MS;
+use cairn_common::seam::seeded_bug;
 use cairn_common::wire::master::{MasterError, Survival};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::PoisonError;
@@ -36,7 +37,7 @@ struct Facts<'a> {
 fn survival(facts: &Facts<'_>) -> Option<Survival> {
     let copies = usize::from(facts.copies).min(facts.ring.len());
     if facts.has_lost_chunks || copies < 2 {
-        return Some(Survival::default());
+        return Some(Survival { disks: u8::from(seeded_bug("overstate-survival")), ..Survival::default() });
     }
     let doubtful: Vec<&str> =
         facts.ring.iter().filter(|(_, replicas)| *replicas != Replicas::Confirmed).map(|(zone, _)| *zone).collect();

@@ -4,6 +4,7 @@ use super::{ClusterFacts, NodeReport, SilenceLimits, in_ring, may_hold_chunks};
 use cairn_common::ids::Stamp;
 use cairn_common::limits::LOST_NAMED_MAX;
 use cairn_common::membership::{Membership, Node, NodeState, VolumeState};
+use cairn_common::seam::seeded_bug;
 use cairn_common::text::shell_word;
 use cairn_common::wire::master::VolumeReport;
 
@@ -53,6 +54,7 @@ fn disk(node: &Node, report: &VolumeReport) -> Option<String> {
     let (label, name) = (&report.label, &node.name);
     let state = node.volumes.get(&report.volume)?.state;
     match &report.fault {
+        Some(_) if seeded_bug("hide-failed-disks") => None,
         Some(fault) if state.is_in_service() => Some(format!("disk {label} of {name} is out of service: {fault}")),
         Some(fault) => Some(format!(
             "disk {label} of {name} is out of service for good: {fault}. Replace it, or take it off the node's list of disks"
