@@ -48,8 +48,15 @@ impl NodeKeysFollower<'_> {
     async fn look(&mut self, left_since: &mut Option<Duration>) -> anyhow::Result<bool> {
         let next = self.identity.next_key.as_ref().map(|key| *blake3::hash(key.expose()).as_bytes());
         let keys = call::NodeKeys { next }.send(self.master, &Caller::Node(self.identity.node)).await?;
+        let settings = &self.shared.settings;
         if let Some((present, next)) = keys.cluster {
             self.keep_cluster_key(present, next).await?;
+        } else if settings.roles.master
+            && settings.tls_self_signed
+            && tls::note_retired_key(self.data, &keys.authorities)?
+        {
+            // A master that was taken out of the group learns no new key.
+            self.shared.certificates_changed.notify_one();
         }
         self.keep_trust(&keys.authorities, left_since)?;
         self.keep_keys(&keys)

@@ -32,6 +32,8 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
 
+/// The certificate of an authority whose key this node still has, and the cluster no longer.
+const RETIRED: &str = "tls/retired.pem";
 /// How often certificates are looked at.
 const LOOK: Duration = Duration::from_secs(60);
 /// Pause between tries to get a certificate that the process cannot start without.
@@ -177,16 +179,23 @@ pub(super) fn store_authority(data: &DataFolder, pem: &str) -> anyhow::Result<()
     std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o644)).context("cannot share tls/ca.pem")
 }
 
-/// The issuer of certificates.
-enum Issuer {
-    /// This process: it is a master, and has the key that the authority follows from.
-    Own,
-    Masters(Arc<dyn Master>),
+/// Notes, durably, if the key in this data directory is of none of the cluster's `authorities`. Returns whether that is news.
+pub(super) fn note_retired_key(data: &DataFolder, authorities: &str) -> anyhow::Result<bool> {
+    let own = CertificateAuthority::of(&cluster::read_key(data)?).certificate_pem()?;
+    let path = data.file(RETIRED);
+    if authorities.contains(&own) || RealDisk.read(&path).is_ok_and(|noted| noted == own.as_bytes()) {
+        return Ok(false);
+    }
+    RealDisk.replace(&path, own.as_bytes()).with_context(|| format!("cannot write {RETIRED}"))?;
+    Ok(true)
 }
 
 /// Certificates by the cluster's own authority, for this node.
 pub(super) struct OwnCertificates {
-    issuer: Issuer,
+    /// It issues them itself, unless it was taken out of the group and the cluster's key was replaced since.
+    is_master: bool,
+    /// Whom it asks otherwise.
+    masters: Arc<dyn Master>,
     caller: Caller,
     /// The node's display name.
     node_name: String,
@@ -235,13 +244,19 @@ impl OwnCertificates {
         masters: Arc<dyn Master>,
         (clock, random): (Arc<dyn Clock>, Arc<dyn Random>),
     ) -> OwnCertificates {
-        let issuer = match settings.roles.master {
-            true => Issuer::Own,
-            false => Issuer::Masters(masters),
-        };
         let (caller, names) = (Caller::Node(identity.node), names(settings, node_url));
         let (node_name, told) = (settings.name.clone(), Mutex::default());
-        OwnCertificates { issuer, caller, node_name, names, told, slot, clock, random }
+        OwnCertificates {
+            is_master: settings.roles.master,
+            masters,
+            caller,
+            node_name,
+            names,
+            told,
+            slot,
+            clock,
+            random,
+        }
     }
 
     /// Shows the certificate that is kept, or gets one. Waits for the masters as long as it takes.
@@ -259,8 +274,8 @@ impl OwnCertificates {
     /// Makes sure that the certificate shown is of this authority, for these names, and good for a while. Names that wait for an administrator are
     /// asked for again each time.
     async fn renew(&self, data: &DataFolder) -> anyhow::Result<()> {
-        if let Issuer::Own = &self.issuer {
-            trust_as_well(data, &CertificateAuthority::of(&cluster::read_key(data)?).certificate_pem()?)?;
+        if let Some(authority) = self.own_authority(data)? {
+            trust_as_well(data, &authority.certificate_pem()?)?;
         }
         let now = self.clock.wall_ms();
         let missing_before = self.show_stored(data, now)?;
@@ -327,16 +342,25 @@ impl OwnCertificates {
         *told = missing.to_vec();
     }
 
+    /// The cluster's authority, if this node has the key that it follows from.
+    fn own_authority(&self, data: &DataFolder) -> anyhow::Result<Option<CertificateAuthority>> {
+        if !self.is_master {
+            return Ok(None);
+        }
+        let authority = CertificateAuthority::of(&cluster::read_key(data)?);
+        let retired = data.file(RETIRED);
+        let is_retired =
+            RealDisk.exists(&retired)? && RealDisk.read(&retired)? == authority.certificate_pem()?.as_bytes();
+        Ok((!is_retired).then_some(authority))
+    }
+
     async fn issue(&self, data: &DataFolder, key: &LeafKey, now_ms: u64) -> anyhow::Result<String> {
-        match &self.issuer {
-            Issuer::Own => {
-                let authority = CertificateAuthority::of(&cluster::read_key(data)?);
-                Ok(authority.issue(&self.names, key.public(), now_ms, self.random.as_ref())?)
-            }
-            Issuer::Masters(masters) => {
+        match self.own_authority(data)? {
+            Some(authority) => Ok(authority.issue(&self.names, key.public(), now_ms, self.random.as_ref())?),
+            None => {
                 let public_key = bytes::Bytes::copy_from_slice(key.public());
                 let request = call::Certificate { names: self.names.clone(), public_key };
-                let (authority, certificate) = request.send(masters.as_ref(), &self.caller).await?;
+                let (authority, certificate) = request.send(self.masters.as_ref(), &self.caller).await?;
                 trust_as_well(data, &authority)?;
                 Ok(certificate)
             }

@@ -131,3 +131,34 @@ fn the_clusters_key_is_replaced_under_load_and_every_ca_file_works_until_the_old
     })
     .unwrap();
 }
+
+#[test]
+fn a_master_that_was_removed_gets_a_certificate_of_the_new_key() {
+    block_on(async {
+        let cluster = Cluster::start(Plan { tls: true, ..Plan::new(Shape::Nodes(3)) })?;
+        let old_ca = read(&cluster.authority("node-1"))?;
+        succeeds(&cluster, &["admin", "master", "remove", "node-3"])?;
+        succeeds(&cluster, &["admin", "cluster-key", "rotate"])?;
+        let both = succeeds(&cluster, &["admin", "cluster-key", "ca"])?;
+        let new_ca = both.strip_prefix(old_ca.as_str()).context("the present authority comes first")?;
+        let client = connect(&cluster, "node-1", &both).await??;
+        let has_spread = async || Ok(client.cluster_key_status().await?.missing.is_empty());
+        ensure!(eventually(PATIENCE, has_spread).await?, "the next key does not spread");
+        client.close().await;
+        succeeds(&cluster, &["admin", "cluster-key", "retire", "--now"])?;
+
+        let trust = cluster.folder().join("new-ca.pem");
+        std::fs::write(&trust, new_ca)?;
+        let is_renewed = async || {
+            let mut curl = std::process::Command::new("curl");
+            curl.args(["--silent", "--noproxy", "*", "--max-time", "10", "--cacert"]).arg(&trust);
+            Ok(curl.arg(format!("{}/healthz", node_url(&cluster, "node-3")?)).output()?.status.success())
+        };
+        ensure!(eventually(PATIENCE, is_renewed).await?, "it shows a certificate of the retired key");
+        cluster.kill("node-3", "KILL")?;
+        cluster.start_process("node-3")?;
+        ensure!(is_renewed().await?, "after a restart it goes back to the retired key");
+        cluster.wipe()
+    })
+    .unwrap();
+}
