@@ -3,6 +3,7 @@
 use crate::address::Remote;
 use crate::probe::certificate_advice;
 use crate::remedy;
+use crate::wrap::wrapped;
 use cairn_admin::{AdminError, Missing};
 use cairn_client::settings::SettingsError;
 use cairn_client::{ConnectError, Error, GetError, PutError};
@@ -140,6 +141,13 @@ impl Failure {
     pub(crate) fn advise(mut self, advice: impl Into<String>) -> Failure {
         self.advice = Some(advice.into());
         self
+    }
+
+    /// The same as its text, for a terminal: in short lines, each with its line break, behind `head`.
+    pub(crate) fn wrapped(&self, head: &str) -> String {
+        let path = self.path.as_ref().filter(|path| !self.message.starts_with(path.as_str()));
+        let text = path.map_or_else(|| self.message.clone(), |path| format!("{path}: {}", self.message));
+        wrapped(head, &text) + &self.advice.as_ref().map_or_else(String::new, |advice| wrapped("  ", advice))
     }
 
     fn of_kind(kind: ErrorKind, message: String) -> Failure {
@@ -336,6 +344,13 @@ mod tests {
     use super::*;
     use cairn_common::ids::BucketId;
     use cairn_common::name::FilePath;
+
+    #[test]
+    fn a_long_failure_fits_a_terminal_and_stays_text() {
+        let shown = Failure::new(Exit::Network, "word ".repeat(60)).at("a\nb").advise("cairn ls").wrapped("error: ");
+        assert!(shown.starts_with("error: a\\nb: word") && shown.ends_with("\n  cairn ls\n"), "{shown}");
+        assert!(shown.lines().all(|line| line.len() <= 100), "{shown}");
+    }
 
     #[test]
     fn a_full_master_is_not_mended_by_more_disks() {

@@ -39,6 +39,7 @@ mod transfer;
 mod units;
 mod walk;
 mod wildcards;
+mod wrap;
 
 pub use cairn_admin::moment;
 pub use run::main;

@@ -254,7 +254,10 @@ impl Output {
         }
         self.bar().suspend(|| match self.mode {
             Mode::Json => eprintln!("{}", error_json(failure)),
-            _ if self.color && io::stderr().is_terminal() => eprintln!("\u{1b}[1;31merror:\u{1b}[0m {failure}"),
+            _ if io::stderr().is_terminal() => {
+                let head = if self.color { "\u{1b}[1;31merror:\u{1b}[0m" } else { "error:" };
+                eprint!("{}", failure.wrapped("error: ").replacen("error:", head, 1));
+            }
             _ => eprintln!("error: {failure}"),
         });
     }
