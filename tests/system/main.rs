@@ -27,6 +27,7 @@ mod history;
 mod keep_going;
 mod kills;
 mod library;
+mod local_files;
 mod masters;
 mod memory;
 mod mounts;

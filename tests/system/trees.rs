@@ -15,19 +15,19 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-fn one_node() -> Cluster {
+pub(crate) fn one_node() -> Cluster {
     Cluster::start(Plan { replicas: Some(1), ..Plan::new(Shape::Nodes(1)) }).unwrap()
 }
 
 /// Exit code and lines of JSON.
-fn run(cluster: &Cluster, arguments: &[&str]) -> (Option<i32>, Vec<Value>) {
+pub(crate) fn run(cluster: &Cluster, arguments: &[&str]) -> (Option<i32>, Vec<Value>) {
     let output = cluster.cli(&[&["--json"], arguments].concat()).unwrap();
     let lines = String::from_utf8(output.stdout).unwrap();
     (output.status.code(), lines.lines().map(|line| serde_json::from_str(line).unwrap()).collect())
 }
 
 /// What a command that succeeds did: `type path` of each line but the summary.
-fn done(cluster: &Cluster, arguments: &[&str]) -> Vec<String> {
+pub(crate) fn done(cluster: &Cluster, arguments: &[&str]) -> Vec<String> {
     let lines = cluster.cli_json(arguments).unwrap();
     let lines = lines.iter().filter(|line| line["type"] != "summary");
     lines.map(|line| format!("{} {}", line["type"].as_str().unwrap(), line["path"].as_str().unwrap())).collect()
@@ -39,11 +39,11 @@ fn moved(cluster: &Cluster) -> (u64, u64) {
     (counted("cairn_chunk_bytes_put_total"), counted("cairn_chunk_bytes_read_total"))
 }
 
-fn text(path: &Path) -> &str {
+pub(crate) fn text(path: &Path) -> &str {
     path.to_str().unwrap()
 }
 
-fn write(path: PathBuf, seed: u64, length: u64) {
+pub(crate) fn write(path: PathBuf, seed: u64, length: u64) {
     std::fs::create_dir_all(path.parent().unwrap()).unwrap();
     std::fs::write(path, TestBody { seed, length }.bytes()).unwrap();
 }

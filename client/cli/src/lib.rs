@@ -32,6 +32,7 @@ mod route;
 mod run;
 mod s3_client;
 mod sigv4;
+mod sink;
 mod stdin;
 mod targets;
 mod time_spec;

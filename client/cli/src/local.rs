@@ -6,6 +6,7 @@
 use crate::attributes::LocalAttributes;
 use crate::early_sync::EarlySync;
 use crate::failure::{Exit, Failure};
+use crate::sink::is_sink;
 use bytes::Bytes;
 use cairn_common::seam::{OsRandom, Pool, Random as _};
 use futures::{Stream, StreamExt as _};
@@ -231,7 +232,14 @@ pub(crate) async fn write_file(
 /// Creates the directories of `relative` below `root`, following no symbolic link there; returns the file's path.
 pub(crate) fn prepare(root: &Path, relative: &Path) -> Result<PathBuf, Failure> {
     make_folders(root, relative.parent().unwrap_or(Path::new("")))?;
-    Ok(root.join(relative))
+    let path = root.join(relative);
+    // A link is replaced, and what it leads to is left alone.
+    if !path.is_symlink() && is_sink(&path) {
+        let failure =
+            Failure::new(Exit::Conflict, "it is a device or a pipe, which is not replaced").at(path.display());
+        return Err(failure.advise("to write into it, name it as the destination of cairn get"));
+    }
+    Ok(path)
 }
 
 /// Creates `root` and the directories of `relative` below it, following no symbolic link below it.

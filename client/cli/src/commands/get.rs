@@ -2,7 +2,7 @@
 //! interruption, even by `kill -9`, the next download to the same path resumes.
 
 use super::cat::{Left, to_stdout};
-use super::reading::{current, decrypted, folder_hint};
+use super::reading::{current, decrypted, folder_hint, read};
 use super::records::ActionRecord;
 use super::sources::{Source, SourceFile};
 use crate::address::{Address, Remote};
@@ -15,6 +15,7 @@ use crate::files_above::{self, FilesAbove, PathStatus};
 use crate::filter::{Filter, FilterArgs};
 use crate::gateway_client::verified;
 use crate::local::{Partial, make_folders, prepare, write_file};
+use crate::sink::{is_sink, is_standard_output, write_into};
 use crate::targets::{Targets, refuse_shared_names};
 use crate::time_spec::AtArgs;
 use crate::transfer::{ItemOutcome, Tally, each};
@@ -53,7 +54,7 @@ pub(crate) struct GetArgs {
 impl GetArgs {
     /// Whether the file is written to standard output.
     pub(crate) fn to_stdout(&self) -> bool {
-        self.paths.len() > 1 && self.paths.last().is_some_and(|path| path == "-")
+        self.paths.len() > 1 && self.paths.last().is_some_and(|path| path == "-" || is_standard_output(path.as_ref()))
     }
 }
 
@@ -70,8 +71,9 @@ pub(crate) async fn run(session: &CommandContext, mut args: GetArgs) -> Result<T
     let target = last.unwrap_or_else(|| "./".into());
     let into = target.as_bytes().ends_with(b"/");
     let target = match Address::parse(&target)? {
+        Address::Local(path) if is_sink(&path) => return streamed(session, args, Some(&path)).await,
         Address::Local(path) => path,
-        Address::Standard => return standard(session, args).await,
+        Address::Standard => return streamed(session, args, None).await,
         Address::Remote(remote) => {
             let failure = Failure::new(Exit::Usage, "the destination must be a local path").at(remote);
             return Err(failure.advise("cairn cp copies within Cairn"));
@@ -103,22 +105,28 @@ fn remote(source: &OsString) -> Result<Remote, Failure> {
     Address::parse(source)?.into_remote("write what to fetch as cairn://bucket/key; cairn put stores local files")
 }
 
-async fn standard(session: &CommandContext, args: GetArgs) -> Result<Tally, Failure> {
+/// Writes one file into a device or a pipe, or else to standard output.
+async fn streamed(session: &CommandContext, args: GetArgs, sink: Option<&Path>) -> Result<Tally, Failure> {
     let [source] = &args.paths[..] else {
+        let place = if sink.is_some() { "a device or a pipe" } else { "standard output" };
         return Err(
-            Failure::new(Exit::Usage, "only one file can go to standard output").advise("cairn cat takes several")
+            Failure::new(Exit::Usage, format!("only one file can go to {place}")).advise("cairn cat takes several")
         );
     };
     let from = remote(source)?;
     let client = args.at.client(session, &from).await?;
     let fetched = async {
-        match session.dry_run {
-            true => Ok(current(&client, &from.file()?).await?.length),
-            false => to_stdout(session, &client, &from, Left::All).await,
+        match sink {
+            _ if session.dry_run => Ok(current(&client, &from.file()?).await?.length),
+            Some(sink) => {
+                let (_, body) = read(session, &client, from.profile.as_deref(), &from.file()?).await?;
+                write_into(&session.pool, sink, pin!(flowing(session, &from, body))).await
+            }
+            None => to_stdout(session, &client, &from, Left::All).await,
         }
     };
     let bytes = fetched.await.map_err(|failure| folder_hint(failure, &from))?;
-    ActionRecord::from("get", &from, "-", Some(bytes)).print(session)?;
+    ActionRecord::from("get", &from, sink.unwrap_or(Path::new("-")).display(), Some(bytes)).print(session)?;
     Ok(Tally::one(bytes))
 }
 

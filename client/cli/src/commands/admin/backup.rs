@@ -5,6 +5,7 @@ use crate::context::CommandContext;
 use crate::failure::{Exit, Failure};
 use crate::local::{Partial, write_file};
 use crate::output::OutputRecord;
+use crate::sink::{is_sink, is_standard_output, write_into};
 use crate::transfer::Tally;
 use crate::units::{moment, parse_age, printable, size};
 use cairn_admin::Operation as _;
@@ -59,7 +60,12 @@ pub(super) async fn run(session: &CommandContext, args: BackupArgs) -> Result<Ta
     if args.file.is_dir() {
         return Err(Failure::new(Exit::Usage, "it is a directory").at(args.file.display()));
     }
-    let mut tries = 0;
+    if is_standard_output(&args.file) && args.file != Path::new("/dev/null") {
+        let failure = Failure::new(Exit::Usage, "standard output is for the backup's stamp").at(args.file.display());
+        return Err(failure.advise("name a file or another pipe, such as >(gzip > backup.gz)"));
+    }
+    // A pipe cannot take back what it has got.
+    let mut tries = if is_sink(&args.file) { TRIES } else { 0 };
     let record = loop {
         match fetch(session, &client, &args).await {
             Err(failure) if failure.exit == Exit::Network && tries < TRIES => tries += 1,
@@ -101,6 +107,9 @@ async fn fetch(session: &CommandContext, client: &Client, args: &BackupArgs) -> 
 /// Writes a backup into a file; how many bytes it has.
 async fn store(session: &CommandContext, backup: Backup, file: &Path) -> Result<u64, Failure> {
     let pieces = backup.into_pieces().map_err(Failure::from).boxed();
+    if is_sink(file) {
+        return write_into(&session.pool, file, pieces).await;
+    }
     let place = file.to_owned();
     let disk = session.disk.clone();
     // A partial file left by another backup is of another point in time.

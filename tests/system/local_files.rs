@@ -1,0 +1,44 @@
+//! What the command line does to things on this machine that are no plain files, and how it reads filters.
+
+use crate::trees::{one_node, run, text, write};
+use cairn_tests::content::TestBody;
+use std::fs::OpenOptions;
+use std::os::unix::fs::{FileTypeExt as _, symlink};
+use std::process::Command;
+
+#[test]
+fn pipes_and_open_files_are_written_into_and_never_replaced() {
+    let cluster = one_node();
+    let folder = cluster.folder().join("local");
+    let (pipe, stdout, log) = (folder.join("pipe"), folder.join("stdout"), folder.join("log"));
+    let body = TestBody { seed: 1, length: 3 << 20 }.bytes();
+    write(folder.join("f"), 1, 3 << 20);
+    cluster.cli_json(&["mb", "abc"]).unwrap();
+    cluster.cli_json(&["put", text(&folder.join("f")), "cairn://abc/pipe"]).unwrap();
+    assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+    let through_pipe = |arguments: &[&str]| {
+        let place = pipe.clone();
+        let reader = std::thread::spawn(move || std::fs::read(place).unwrap());
+        cluster.cli_json(arguments).unwrap();
+        assert!(pipe.symlink_metadata().unwrap().file_type().is_fifo());
+        reader.join().unwrap()
+    };
+    assert!(through_pipe(&["get", "cairn://abc/pipe", text(&pipe)]) == body);
+    assert!(!through_pipe(&["admin", "backup", text(&pipe)]).is_empty());
+    assert_eq!(run(&cluster, &["get", "cairn://abc/pipe", &format!("{}/", text(&folder))]).0, Some(6));
+    assert!(pipe.symlink_metadata().unwrap().file_type().is_fifo());
+
+    let masked = folder.join("masked");
+    std::fs::create_dir(&masked).unwrap();
+    symlink(&pipe, masked.join("pipe")).unwrap();
+    cluster.cli_json(&["get", "cairn://abc/pipe", text(&masked)]).unwrap();
+    assert!(masked.join("pipe").is_file(), "a link inside a directory is not followed");
+
+    symlink("/proc/self/fd/1", &stdout).unwrap();
+    assert!(cluster.cli(&["get", "cairn://abc/pipe", text(&stdout)]).unwrap().stdout == body);
+    std::fs::write(&log, "before").unwrap();
+    let mut appending = cluster.cli_command(&["get", "cairn://abc/pipe", text(&stdout)]);
+    assert!(appending.stdout(OpenOptions::new().append(true).open(&log).unwrap()).status().unwrap().success());
+    assert!(std::fs::read(&log).unwrap() == [b"before", &body[..]].concat() && stdout.is_symlink());
+    cluster.wipe().unwrap();
+}
