@@ -1,6 +1,6 @@
 //! What the command line does to things on this machine that are no plain files, and how it reads filters.
 
-use crate::trees::{one_node, run, text, write};
+use crate::trees::{done, one_node, run, text, write};
 use cairn_tests::content::TestBody;
 use std::fs::OpenOptions;
 use std::os::unix::fs::{FileTypeExt as _, symlink};
@@ -40,5 +40,24 @@ fn pipes_and_open_files_are_written_into_and_never_replaced() {
     let mut appending = cluster.cli_command(&["get", "cairn://abc/pipe", text(&stdout)]);
     assert!(appending.stdout(OpenOptions::new().append(true).open(&log).unwrap()).status().unwrap().success());
     assert!(std::fs::read(&log).unwrap() == [b"before", &body[..]].concat() && stdout.is_symlink());
+    cluster.wipe().unwrap();
+}
+
+#[test]
+fn a_sync_removes_nothing_that_is_excluded_from_the_top() {
+    let cluster = one_node();
+    let site = cluster.folder().join("site");
+    write(site.join("index"), 1, 10);
+    write(site.join("secrets/id"), 2, 10);
+    cluster.cli_json(&["mb", "abc"]).unwrap();
+    let whole = format!("{}/secrets", text(&site));
+    let stored = done(&cluster, &["put", "-r", &format!("{}/", text(&site)), "cairn://abc/", "--exclude", &whole]);
+    assert_eq!(stored.len(), 1, "{stored:?}");
+    for pattern in ["/secrets", "./secrets/", &whole] {
+        let arguments = ["sync", "--delete", "cairn://abc/", text(&site), "--exclude", pattern, "--exclude", "*.{a,b}"];
+        let said = String::from_utf8(cluster.cli(&arguments).unwrap().stderr).unwrap();
+        assert!(site.join("secrets/id").exists(), "{pattern}");
+        assert!(said.contains("nothing matches --exclude '*.{a,b}'\n"), "{said}");
+    }
     cluster.wipe().unwrap();
 }

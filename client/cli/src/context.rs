@@ -2,6 +2,7 @@
 
 use crate::clients::Clients;
 use crate::failure::Failure;
+use crate::filter::Filter;
 use crate::gateway_client::GatewayClient;
 use crate::local::DiskFull;
 use crate::output::Output;
@@ -9,7 +10,7 @@ use crate::profile::{ConnectionArgs, ConnectionSettings, Credential, KeySource};
 use cairn_client::RateLimiter;
 use cairn_common::seam::Pool;
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use tokio::sync::Mutex;
 
 /// What a command works with.
@@ -30,6 +31,8 @@ pub(crate) struct CommandContext {
     pub(crate) jobs: usize,
     /// Whether no address is a pattern.
     pub(crate) literal: bool,
+    /// Its `--include` and `--exclude`, once they are read.
+    pub(crate) filter: OnceLock<Filter>,
     /// Whether downloads found the disk full.
     pub(crate) disk: DiskFull,
     /// Threads for local files: one for each item, and one that looks ahead.
@@ -61,6 +64,7 @@ impl CommandContext {
             pace: RateLimiter::new(None),
             jobs,
             literal: false,
+            filter: OnceLock::new(),
             disk: DiskFull::default(),
             pool: Pool::new(jobs + 1),
         }

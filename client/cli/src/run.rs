@@ -94,6 +94,9 @@ async fn run(cli: Cli, name: &'static str, dry_run: bool) -> Exit {
 /// Runs the verb, and lets the third replicas of what it stored finish.
 async fn execute(session: &CommandContext, verb: Verb) -> Result<Tally, Failure> {
     let result = verb.run(session).await;
+    if let Some(unmatched) = session.filter.get().filter(|_| result.is_ok()).and_then(|filter| filter.unmatched()) {
+        session.out.note(&unmatched);
+    }
     session.clients.close().await;
     result
 }

@@ -51,7 +51,7 @@ pub(super) async fn trips(
         let failure = Failure::new(Exit::Usage, "several sources need a destination to go into").at(&destination);
         return Err(failure.advise(format!("end it with a slash: {destination}/")));
     }
-    let filter = args.filter.build()?;
+    let filter = args.filter.build(session)?;
     let (mut trips, mut targets) = (Vec::with_capacity(args.paths.len()), Vec::new());
     for source in &args.paths {
         let found = Source::new(session, remote(source)?, args.recursive)?;

@@ -113,7 +113,7 @@ pub(super) async fn compare(
         _ => return Err(Failure::new(Exit::Usage, "both sides are local").advise("diff -r compares directories")),
     };
     let CompareOptions { size_only, links, filter } = compared;
-    let filter = filter.build()?;
+    let filter = other.rooted(one.rooted(filter.build(session)?));
     let both = pairs(one.files(session, links, &filter), other.files(session, links, &filter));
     let differences = AtomicU64::new(0);
     let compared = Comparison { session, one: &one, other: &other, client: &client, size_only };

@@ -45,7 +45,7 @@ impl OutputRecord for UsageRecord {
 
 /// Runs `du`.
 pub(crate) async fn run(session: &CommandContext, args: DuArgs) -> Result<Tally, Failure> {
-    let filter = args.filter.build()?;
+    let filter = args.filter.build(session)?;
     if args.addresses.is_empty() {
         let (mut tally, mut hidden) = (Tally::default(), false);
         for info in session.clients.current().await?.buckets().await? {

@@ -51,7 +51,7 @@ impl FindArgs {
 
 /// Runs `find`. Nothing found is no failure, but an address with nothing below it is.
 pub(crate) async fn run(session: &CommandContext, args: FindArgs) -> Result<Tally, Failure> {
-    let filter = args.filter.build()?;
+    let filter = args.filter.build(session)?;
     let now_ms = SystemClock::new().wall_ms();
     let mut tally = Tally::default();
     for text in &args.addresses {

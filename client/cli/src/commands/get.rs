@@ -83,7 +83,7 @@ pub(crate) async fn run(session: &CommandContext, mut args: GetArgs) -> Result<T
         let failure = Failure::new(Exit::Usage, "several sources need a destination to go into").at(target.display());
         return Err(failure.advise(format!("end it with a slash: {}/", target.display())));
     }
-    let filter = args.filter.build()?;
+    let filter = args.filter.build(session)?;
     let mut downloads = Vec::with_capacity(args.paths.len());
     for source in &args.paths {
         downloads.push(Download::new(session, source, (args.recursive, &args.at), (&target, into)).await);

@@ -88,7 +88,7 @@ impl Source {
         };
         let start = address_of(prefix);
         let (destination, prefix) = (destination.clone(), prefix.clone());
-        let files = walk(path, links, filter.clone(), session.pool.clone()).filter_map(move |found| {
+        let files = walk(path.clone(), links, filter.below(&path), session.pool.clone()).filter_map(move |found| {
             future::ready(match found {
                 WalkEntry::File(file) if !is_partial(&file.path) && (!prefix.is_empty() || !file.name.is_empty()) => {
                     let name = destination.with_key(format!("{prefix}{}", file.name)).to_string();
@@ -117,20 +117,21 @@ impl Source {
             Source::Standard { key } => return stream::iter([Ok(UploadItem::Standard { key })]).boxed(),
             Source::Folder { path, prefix } => (path, prefix),
         };
-        let found = walk(path, links, filter.clone(), session.pool.clone()).map(move |found| match found {
-            WalkEntry::Unread(_, failure) => Err(failure),
-            WalkEntry::Skipped(path, why) => Ok(UploadItem::Skip(path, why)),
-            WalkEntry::File(file) if is_partial(&file.path) => {
-                Ok(UploadItem::Skip(file.path, "an interrupted download"))
-            }
-            WalkEntry::File(file) if prefix.is_empty() && file.name.is_empty() => {
-                Ok(UploadItem::Skip(file.path, NOTHING))
-            }
-            WalkEntry::File(file) => {
-                bar.inc_length(file.length);
-                Ok(UploadItem::File { key: format!("{prefix}{}", file.name), path: file.path })
-            }
-        });
+        let found =
+            walk(path.clone(), links, filter.below(&path), session.pool.clone()).map(move |found| match found {
+                WalkEntry::Unread(_, failure) => Err(failure),
+                WalkEntry::Skipped(path, why) => Ok(UploadItem::Skip(path, why)),
+                WalkEntry::File(file) if is_partial(&file.path) => {
+                    Ok(UploadItem::Skip(file.path, "an interrupted download"))
+                }
+                WalkEntry::File(file) if prefix.is_empty() && file.name.is_empty() => {
+                    Ok(UploadItem::Skip(file.path, NOTHING))
+                }
+                WalkEntry::File(file) => {
+                    bar.inc_length(file.length);
+                    Ok(UploadItem::File { key: format!("{prefix}{}", file.name), path: file.path })
+                }
+            });
         found.boxed()
     }
 }

@@ -81,7 +81,7 @@ pub(crate) async fn run(session: &CommandContext, mut args: PutArgs) -> Result<T
     }
     let client = session.clients.of(&destination).await?;
     client.bucket(&destination.bucket).await.at(&destination)?;
-    let filter = args.filter.build()?;
+    let filter = args.filter.build(session)?;
     let sources: Vec<_> = args.paths.iter().map(|source| Source::new(args.recursive, &destination, source)).collect();
     let targets = sources.iter().flatten().map(|source| source.targets(session, args.links, &filter, &destination));
     refuse_shared_names(targets.collect()).await?;

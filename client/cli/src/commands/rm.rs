@@ -45,7 +45,7 @@ pub(crate) struct RmArgs {
 
 /// Runs `rm`.
 pub(crate) async fn run(session: &CommandContext, args: RmArgs) -> Result<Tally, Failure> {
-    let filter = args.filter.build()?;
+    let filter = args.filter.build(session)?;
     let mut tally = Tally::default();
     for text in &args.addresses {
         match address_of(session, &args, &filter, text).await {

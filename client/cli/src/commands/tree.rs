@@ -51,7 +51,7 @@ impl OutputRecord for OutlineRecord {
 /// Runs `tree`.
 pub(crate) async fn run(session: &CommandContext, args: OutlineArgs) -> Result<Tally, Failure> {
     let remote = Remote::parse(&args.address)?;
-    let filter = args.filter.build()?;
+    let filter = args.filter.build(session)?;
     let client = session.clients.of(&remote).await?;
     let prefix = remote.prefix();
     let strip = prefix.len();

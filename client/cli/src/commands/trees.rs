@@ -56,6 +56,14 @@ impl Tree {
         }
     }
 
+    /// A filter in which patterns may begin with the whole path of this side.
+    pub(super) fn rooted(&self, filter: Filter) -> Filter {
+        match self {
+            Tree::Local(root) => filter.below(root),
+            Tree::Remote(..) => filter,
+        }
+    }
+
     /// Its files, in order.
     pub(super) fn files(&self, session: &CommandContext, links: Links, filter: &Filter) -> TreeStream {
         match self {

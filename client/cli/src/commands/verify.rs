@@ -77,7 +77,7 @@ pub(crate) async fn run(session: &CommandContext, args: VerifyArgs) -> Result<Ta
         let into = local.as_os_str().as_bytes().ends_with(b"/");
         DownloadPaths::new(&from, &local, into, local.is_dir())
     });
-    let files = source.files(client.clone(), args.filter.build()?);
+    let files = source.files(client.clone(), args.filter.build(session)?);
     let root = from.clone();
     let item = move |file: SourceFile| {
         bar.inc_length(file.length.unwrap_or(0));

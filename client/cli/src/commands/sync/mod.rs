@@ -85,7 +85,7 @@ pub(crate) async fn run(session: &CommandContext, args: SyncArgs) -> Result<Tall
         source.must_be_there().await?;
     }
     session.out.start_progress();
-    let filter = args.compared.filter.build()?;
+    let filter = destination.rooted(source.rooted(args.compared.filter.build(session)?));
     let links = args.compared.links;
     // What is written to or removed from is never found through a link.
     let both = || {
