@@ -314,7 +314,7 @@ fn patterns_mean_the_files_they_match_unless_addresses_are_literal() {
         let short = |line: String| line.replace("cairn://abc/p/", "");
         done(&cluster, arguments).into_iter().map(short).collect()
     };
-    assert_eq!(listed(&["ls", "abc/p/*.jpg"]), ["file *.jpg", "file a.jpg", "file b.jpg"]);
+    assert_eq!(listed(&["ls", "abc/p/*.jp?"]), ["file *.jpg", "file a.jpg", "file b.jpg"]);
     assert_eq!(listed(&["ls", "abc/p/?"]), ["prefix d/"]);
     assert_eq!(listed(&["ls", "-r", "abc/p/?"]), ["file d/e.jpg", "file d/f/g.jpg"]);
     assert_eq!(listed(&["ls", "--literal", "abc/p/*.jpg"]), ["file *.jpg"]);
@@ -807,5 +807,28 @@ fn a_mistyped_source_fails_in_every_verb() {
     assert_eq!(run(&cluster, &["diff", typo, "cairn://abc/typo2"]).0, Some(5));
     assert_eq!(run(&cluster, &["restore", "-r", "--at", "1s", typo]).0, Some(5));
     std::fs::remove_dir_all(folder).unwrap();
+    cluster.wipe().unwrap();
+}
+
+#[test]
+fn an_exact_name_wins_over_a_pattern() {
+    let cluster = one_node();
+    let folder = cluster.folder().join("in");
+    let others = ["Album 2/b.mp3", "Liv.mp3", "Whoa.mp3", "Why!/d"];
+    let meant = [
+        ("Album [2020]/*.mp3", "Album [2020]/a.mp3"),
+        ("Who?.mp3", "Who?.mp3"),
+        ("Why?/*", "Why?/c"),
+        ("[Live]*", "[Live] e"),
+    ];
+    for name in meant.iter().map(|(_, name)| name).chain(&others) {
+        write(folder.join(name), 1, 10);
+    }
+    cluster.cli_json(&["mb", "abc"]).unwrap();
+    cluster.cli_json(&["put", "-r", &format!("{}/", text(&folder)), "cairn://abc/"]).unwrap();
+    for (given, name) in meant {
+        assert_eq!(done(&cluster, &["rm", &format!("abc/{given}")]), [format!("rm cairn://abc/{name}")]);
+    }
+    assert_eq!(done(&cluster, &["ls", "-r", "abc"]), others.map(|name| format!("file cairn://abc/{name}")));
     cluster.wipe().unwrap();
 }

@@ -1,13 +1,18 @@
 //! `*`, `?` and `**` in the address of what is read, copied or removed: a directory, and which names below it.
 //!
 //! The same patterns as in `--include`, compared with the whole name. Like in a shell, a matching directory means its contents wherever
-//! a plain directory does: with `-r`. Destinations are taken literally, and with `--literal` everything is.
+//! a plain directory does: with `-r`. Destinations are taken literally, and with `--literal` everything is. What exists under exactly the name
+//! that was given is no pattern: neither the file `Who?.mp3`, nor the directory in `Album [2020]/*.mp3`.
 
 use crate::address::Remote;
 use crate::context::CommandContext;
 use crate::failure::{Exit, Failure};
 use crate::filter::OPTIONS;
+use cairn_client::Client;
+use cairn_common::wire::master::{ListAfter, ListRequest};
+use futures::TryStreamExt as _;
 use glob::Pattern;
+use std::pin::pin;
 
 /// Which names below a directory match.
 #[derive(Clone, Debug)]
@@ -19,18 +24,36 @@ pub(crate) struct Wildcards {
 
 impl Wildcards {
     /// The directory above the first component that has wildcards, and the pattern below it; an address without any as it is, and so
-    /// every one where the command takes them literally.
-    pub(crate) fn of(session: &CommandContext, given: &Remote) -> Result<(Remote, Option<Wildcards>), Failure> {
-        if session.literal { Ok((given.clone(), None)) } else { Wildcards::split(given) }
+    /// every one where the command takes them literally, or that is the name of something.
+    pub(crate) async fn of(
+        session: &CommandContext,
+        client: &Client,
+        given: &Remote,
+    ) -> Result<(Remote, Option<Wildcards>), Failure> {
+        if session.literal || !given.key.contains(['*', '?']) {
+            return Ok((given.clone(), None));
+        }
+        let is_file = !given.slash && first_key(client, given, &given.key).await?.is_some_and(|key| key == given.key);
+        if is_file || first_key(client, given, &given.prefix()).await?.is_some() {
+            session.out.note(&format!("{given} exists, so it is not read as a pattern"));
+            return Ok((given.clone(), None));
+        }
+        for end in literal_ends(&given.key) {
+            if first_key(client, given, &given.key[..end]).await?.is_some() {
+                return Wildcards::split(given, end);
+            }
+        }
+        Wildcards::split(given, 0)
     }
 
-    fn split(remote: &Remote) -> Result<(Remote, Option<Wildcards>), Failure> {
-        let Some(first) = remote.key.find(['*', '?']) else { return Ok((remote.clone(), None)) };
-        // A class before the first of them is part of the pattern, too.
-        let first = remote.key[..first].find('[').unwrap_or(first);
+    /// `literal`: bytes at the beginning of the key that mean themselves.
+    fn split(remote: &Remote, literal: usize) -> Result<(Remote, Option<Wildcards>), Failure> {
+        // A class before the first wildcard is part of the pattern, too.
+        let first = remote.key[literal..].find(['*', '?', '[']).filter(|_| remote.key[literal..].contains(['*', '?']));
+        let Some(first) = first.map(|first| literal + first) else { return Ok((remote.clone(), None)) };
         let folder = remote.key[..first].rfind('/').map_or(0, |slash| slash + 1);
-        let text = &remote.key[folder..];
-        let pattern = Pattern::new(text.strip_suffix('/').unwrap_or(text));
+        let text = Pattern::escape(&remote.key[folder..first]) + &remote.key[first..];
+        let pattern = Pattern::new(text.strip_suffix('/').unwrap_or(&text));
         let pattern = pattern.map_err(|error| {
             let failure = Failure::new(Exit::Usage, format!("the pattern cannot be read: {error}")).at(remote);
             failure.advise("if it is a key: --literal")
@@ -63,12 +86,33 @@ impl Wildcards {
     }
 }
 
+/// Where the beginnings of a key end that may be names although they read as patterns, the longest first: directories, and text up to a `]`.
+fn literal_ends(key: &str) -> impl Iterator<Item = usize> {
+    let ends = key.rmatch_indices(['/', ']']).map(|(at, _)| at + 1);
+    ends.filter(|end| key[..*end].contains(['*', '?', '[']) && key[*end..].contains(['*', '?']))
+}
+
+/// The first key with a prefix. None if that cannot be listed at all: the listing for the pattern then says why.
+async fn first_key(client: &Client, at: &Remote, prefix: &str) -> Result<Option<String>, Failure> {
+    let (bucket, prefix) = (at.bucket.clone(), prefix.to_owned());
+    let request = ListRequest { bucket, prefix, delimiter: None, after: ListAfter::Start, limit: 1, at: None };
+    let mut pages = pin!(client.clone().list_pages(request).map_err(Failure::from));
+    loop {
+        match pages.try_next().await {
+            Ok(Some(page)) if page.files.is_empty() => {}
+            Ok(page) => return Ok(page.map(|page| page.files[0].key.as_str().to_owned())),
+            Err(failure) if matches!(failure.exit, Exit::Denied | Exit::NotFound) => return Ok(None),
+            Err(failure) => return Err(failure.at(at)),
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn split(text: &str) -> (String, Wildcards) {
-        let (folder, wildcards) = Wildcards::split(&Remote::parse(text).unwrap()).unwrap();
+        let (folder, wildcards) = Wildcards::split(&Remote::parse(text).unwrap(), 0).unwrap();
         (folder.to_string(), wildcards.unwrap())
     }
 
@@ -85,10 +129,10 @@ mod tests {
         }
         for text in ["abc", "abc/a[1]", "abc/d/"] {
             let remote = Remote::parse(text).unwrap();
-            let (same, none) = Wildcards::split(&remote).unwrap();
+            let (same, none) = Wildcards::split(&remote, 0).unwrap();
             assert!(same == remote && none.is_none());
         }
-        assert_eq!(Wildcards::split(&Remote::parse("abc/a***b").unwrap()).unwrap_err().exit, Exit::Usage);
+        assert_eq!(Wildcards::split(&Remote::parse("abc/a***b").unwrap(), 0).unwrap_err().exit, Exit::Usage);
     }
 
     #[test]

@@ -54,11 +54,13 @@ pub(super) async fn trips(
     let filter = args.filter.build(session)?;
     let (mut trips, mut targets) = (Vec::with_capacity(args.paths.len()), Vec::new());
     for source in &args.paths {
-        let found = Source::new(session, remote(source)?, args.recursive)?;
+        let given = remote(source)?;
+        let client = at.client(session, &given).await?;
+        let found = Source::new(session, &client, given, args.recursive).await?;
         let (source, descends) = (found.at.clone(), found.descends());
         refuse_into_itself(&source, &destination, descends)?;
         let way = CopyEndpoints {
-            source: at.client(session, &source).await?,
+            source: client,
             target: session.clients.of(&destination).await?,
             profiles: (source.profile.clone(), destination.profile.clone()),
             only_new: args.no_clobber,

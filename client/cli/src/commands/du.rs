@@ -70,7 +70,7 @@ pub(crate) async fn run(session: &CommandContext, args: DuArgs) -> Result<Tally,
         let (files, bytes) = if let Some(usage) = whole {
             usage
         } else {
-            let files = Source::new(session, remote.clone(), true)?.files(client, filter.clone());
+            let files = Source::new(session, &client, remote.clone(), true).await?.files(client, filter.clone());
             let sum =
                 |(files, bytes), file: SourceFile| async move { Ok((files + 1, bytes + file.length.unwrap_or(0))) };
             files.try_fold((0, 0), sum).await?

@@ -56,8 +56,8 @@ pub(crate) async fn run(session: &CommandContext, args: FindArgs) -> Result<Tall
     let mut tally = Tally::default();
     for text in &args.addresses {
         let given = Remote::parse(text)?;
-        let (remote, wildcards) = Wildcards::of(session, &given)?;
-        let client = session.clients.of(&remote).await?;
+        let client = session.clients.of(&given).await?;
+        let (remote, wildcards) = Wildcards::of(session, &client, &given).await?;
         let folder = remote.prefix();
         let prefix = format!("{folder}{}", wildcards.as_ref().map_or("", Wildcards::start));
         if wildcards.is_none() {

@@ -144,8 +144,9 @@ impl Download {
         (recursive, at): (bool, &AtArgs),
         (target, into): (&Path, bool),
     ) -> Result<Download, Failure> {
-        let source = Source::new(session, remote(source)?, recursive)?;
-        let client = at.client(session, &source.at).await?;
+        let given = remote(source)?;
+        let client = at.client(session, &given).await?;
+        let source = Source::new(session, &client, given, recursive).await?;
         let places = DownloadPaths::new(&source.at, target, into, target.is_dir());
         Ok(Download { source, client, places })
     }

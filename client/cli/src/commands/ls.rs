@@ -70,8 +70,8 @@ pub(crate) async fn run(session: &CommandContext, args: LsArgs) -> Result<Tally,
 
 async fn list(session: &CommandContext, text: &str, recursive: bool, at: &AtArgs) -> Result<Tally, Failure> {
     let given = Remote::parse(text)?;
-    let (remote, wildcards) = Wildcards::of(session, &given)?;
-    let client = at.client(session, &remote).await?;
+    let client = at.client(session, &given).await?;
+    let (remote, wildcards) = Wildcards::of(session, &client, &given).await?;
     let told = |failure: Failure| failure.at(&given);
     let mut tally = below(session, &client, &remote, (wildcards.as_ref(), recursive)).await.map_err(told)?;
     if !remote.is_bucket() && !remote.slash {

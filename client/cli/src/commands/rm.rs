@@ -58,11 +58,11 @@ pub(crate) async fn run(session: &CommandContext, args: RmArgs) -> Result<Tally,
 
 async fn address_of(session: &CommandContext, args: &RmArgs, filter: &Filter, text: &str) -> Result<Tally, Failure> {
     let given = Remote::parse(text)?;
-    let source = Source::new(session, given.clone(), args.recursive)?;
+    let client = session.clients.of(&given).await?;
+    let source = Source::new(session, &client, given.clone(), args.recursive).await?;
     let remote = source.at.clone();
     // Below a pattern only what it matches is meant.
     let forgets = args.now && args.recursive && remote == given;
-    let client = session.clients.of(&remote).await?;
     if source.descends() && remote.is_bucket() && !args.yes && !session.dry_run {
         let usage = client.bucket(&remote.bucket).await.at(&remote)?.usage.visible();
         let all = usage.map_or_else(|| "all".to_owned(), |usage| format!("all {}", usage.files));

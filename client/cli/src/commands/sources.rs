@@ -62,8 +62,13 @@ pub(super) struct Source {
 
 impl Source {
     /// Looks for wildcards, unless the command takes addresses literally.
-    pub(super) fn new(session: &CommandContext, given: Remote, recursive: bool) -> Result<Source, Failure> {
-        let (at, wildcards) = Wildcards::of(session, &given)?;
+    pub(super) async fn new(
+        session: &CommandContext,
+        client: &Client,
+        given: Remote,
+        recursive: bool,
+    ) -> Result<Source, Failure> {
+        let (at, wildcards) = Wildcards::of(session, client, &given).await?;
         Ok(Source { given, at, wildcards, recursive })
     }
 

@@ -68,9 +68,10 @@ struct Item {
 
 /// Runs `verify`.
 pub(crate) async fn run(session: &CommandContext, args: VerifyArgs) -> Result<Tally, Failure> {
-    let source = Source::new(session, Remote::parse(&args.address)?, args.recursive)?;
+    let given = Remote::parse(&args.address)?;
+    let client = session.clients.of(&given).await?;
+    let source = Source::new(session, &client, given, args.recursive).await?;
     let from = source.at.clone();
-    let client = session.clients.of(&from).await?;
     session.out.start_progress();
     let bar = session.out.bar().clone();
     let places = args.local.map(|local| {
