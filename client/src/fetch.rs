@@ -49,6 +49,7 @@ pub(crate) async fn fetch(inner: &Arc<ClientInner>, wanted: &ChunkRead) -> Resul
     let mut patience = Backoff::new(inner.clock.as_ref(), READ_PATIENCE);
     let mut failures = BTreeMap::new();
     let mut replicas = wanted.replicas.as_ref().clone();
+    let mut has_old_tokens = true;
     loop {
         if let Some(bytes) = ask_all(inner, wanted, replicas, &mut failures).await {
             return Ok(bytes);
@@ -56,6 +57,10 @@ pub(crate) async fn fetch(inner: &Arc<ClientInner>, wanted: &ChunkRead) -> Resul
         // The page named the likely nodes only, and its tokens may be old: every node may be asked, with new ones.
         let every = every_node(inner, wanted).await?;
         replicas = every.into_iter().filter(|(node, _)| !failures.get(node).is_some_and(is_final)).collect();
+        // A node that refused an old token is asked with a new one, however long a silent node has taken.
+        if std::mem::take(&mut has_old_tokens) {
+            failures.retain(|_, error| !matches!(error, ChunkError::Token(_)));
+        }
         let nodes_left = replicas.iter().any(|(node, _)| !failures.contains_key(node));
         if !nodes_left && (replicas.is_empty() || !patience.wait().await) {
             let tried = failures.into_iter().collect();
