@@ -93,7 +93,7 @@ class Operator:
     def recover(self, seconds=300):
         """Returns when the cluster says `good`, and nothing has happened for longer than that may be out of date."""
         deadline = time.monotonic() + seconds
-        while time.monotonic() < min(deadline, self.room.disturbed + QUIET_MAX):
+        while time.monotonic() < deadline and (time.monotonic() < self.room.disturbed + QUIET_MAX or "some minutes at most" in self.last_seen):
             self.tend_machines()
             asked, asking = time.monotonic(), self.room.begin("cairn --json admin status")
             # The command waits for masters, and the operator has other things to do.

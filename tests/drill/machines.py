@@ -103,8 +103,10 @@ class Machine:
         return self.process is not None and self.process.poll() is None
 
     def is_ready(self):
+        # The load asks from another thread.
+        process = self.process
         try:
-            return self.runs() and json.loads((self.data / "ready").read_text())["pid"] == self.process.pid
+            return process is not None and process.poll() is None and json.loads((self.data / "ready").read_text())["pid"] == process.pid
         except (OSError, ValueError):
             return False
 
