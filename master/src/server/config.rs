@@ -123,7 +123,8 @@ pub enum StartError {
     /// Its own backups have more.
     #[error(
         "the log in {folder} ends with entry {has}, and this node's disks know of a backup up to entry {backed_up}: an old copy was put in its \
-         place. Bring the right directory back if you can. {}. {}",
+         place. If other masters have old copies too, stop them now: they may go on from that time. Bring the right directory back if you can. \
+         {}. {}",
         NodeRemedy::LeaveOldState,
         NodeRemedy::ReplaceMaster
     )]
