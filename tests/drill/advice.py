@@ -181,6 +181,19 @@ class Operator:
         machine.join = [other.url for other in self.room.present() if other is not machine]
         machine.token = None
 
+    def give_token(self, machine, _text):
+        """To a machine that lost its data directory before its disks knew the cluster."""
+        if machine.token or self.masters_are_lost():
+            return False
+        nodes = self.room.records("admin node ls").get("node", [])
+        is_known = any(node["name"] == machine.name and node["state"] != "removed" for node in nodes)
+        done = self.room.type(f"cairn --json admin node replace {machine.name}" if is_known else "cairn admin join-token create")
+        if done.returncode == 0:
+            machine.set_token(json.loads(done.stdout.splitlines()[0])["token"] if is_known else done.stdout)
+            machine.lacks_state = False
+            self.to_vote = [other for other in self.to_vote if other is not machine]
+        return True
+
     def put_disks_back(self, machine, _text):
         if not machine.elsewhere:
             return False
@@ -298,6 +311,7 @@ IN_LOGS = [
     (r"put a copy of cluster\.key into it", Operator.give_cluster_key),
     (r"put another disk or directory in its place", Operator.replace_disk),
     (r"If this is a new disk", Operator.declare_new_disk),
+    (r"--join-token FILE is needed", Operator.give_token),
     (r"cairn admin master remove", Operator.replace_master),
 ]
 IN_STATUS = [

@@ -71,6 +71,11 @@ class Machine:
     def url(self):
         return f"http://127.0.0.1:{self.node_port}"
 
+    def set_token(self, token):
+        self.token = self.folder / "token"
+        self.token.touch(mode=0o600)
+        self.token.write_text(token)
+
     def set_clock(self, seconds):
         self.clock = seconds
         with open(self.folder / "clock", "r+b") as file:
@@ -198,9 +203,8 @@ class Room:
         """One that joins when it is started."""
         urls = [machine.url for machine in self.present()]
         machine = Machine(self, name or f"node-{len(self.machines) + 1}")
-        machine.join, machine.token = urls, machine.folder / "token"
-        machine.token.touch(mode=0o600)
-        machine.token.write_text(token)
+        machine.join = urls
+        machine.set_token(token)
         return machine
 
     def keep_cluster_key(self, machine):
