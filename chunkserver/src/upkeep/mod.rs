@@ -21,6 +21,7 @@ mod drain_disks;
 mod drop_unowned;
 mod duplicates;
 mod fetch;
+mod pace;
 mod peers;
 mod progress;
 mod rate_limit;
@@ -39,13 +40,12 @@ use crate::store::Store;
 use crate::tasks::Signals;
 use cairn_common::limits::{FETCH_BYTES_PER_SECOND, SCRUB_BYTES_PER_SECOND, UPKEEP_PAUSE_MS, UPKEEP_RETRY_MS};
 use cairn_common::seam::{Clock, Pool};
+use pace::{IDLE_PARTS, Pace};
 use rate_limit::RateLimiter;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Comparing takes at most one part in so many of the time…
-const IDLE_PARTS: u32 = 20;
-/// …but nothing waits for longer than this to be compared again.
+/// Nothing waits for longer than this to be compared again.
 const REST_MAX: Duration = Duration::from_secs(60 * 60);
 /// The same while a disk is short of space: what was removed is to be free soon.
 const REST_WHEN_FULL_MAX: Duration = Duration::from_secs(3 * 60);
@@ -120,9 +120,9 @@ impl Context {
     }
 
     async fn rounds(&self) {
-        let mut single = false;
+        let (mut single, mut pace) = (false, Pace::default());
         loop {
-            let (compared, pause) = match self.round().await {
+            let (compared, pause, parts) = match self.round().await {
                 Ok(round) => {
                     single = single || matches!(self.leave_one_of_each().await, Ok(true));
                     self.drain_disks().await;
@@ -137,12 +137,12 @@ impl Context {
                         self.clock.sleep(self.retry()).await;
                         continue;
                     }
-                    (round.compared, pause)
+                    (round.compared, pause, pace.after(round.left_missing()))
                 }
-                Err(round::RoundError::Epoch) => (Duration::ZERO, self.retry()),
+                Err(round::RoundError::Epoch) => (Duration::ZERO, self.retry(), 0),
                 Err(error) => {
                     tracing::debug!(%error, "a round of upkeep was interrupted");
-                    (Duration::ZERO, self.retry())
+                    (Duration::ZERO, self.retry(), 0)
                 }
             };
             // However large the node is, and however much news there is, comparing stays a part of what it does. What was fetched,
@@ -150,7 +150,7 @@ impl Context {
             let compared = compared.min(REST_MAX / IDLE_PARTS);
             self.clock.sleep(compared).await;
             let rest_max = if self.is_short_of_room() { REST_WHEN_FULL_MAX } else { REST_MAX };
-            self.rest(pause.max((compared * IDLE_PARTS).min(rest_max))).await;
+            self.rest(pause.max((compared * parts).min(rest_max))).await;
         }
     }
 

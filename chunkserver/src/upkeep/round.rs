@@ -55,7 +55,12 @@ pub(super) struct Round {
 impl Round {
     /// Whether another round will find more to do.
     pub(super) fn left_something(&self) -> bool {
-        self.missing.chunks > 0 || self.foreign.chunks > 0
+        self.left_missing() || self.foreign.chunks > 0
+    }
+
+    /// Whether this node still lacks chunks that some other may have.
+    pub(super) fn left_missing(&self) -> bool {
+        self.missing.chunks > 0
     }
 
     /// Whether a chunk is good on no node.
