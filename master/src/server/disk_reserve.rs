@@ -10,7 +10,7 @@ use crate::server::{MasterServer, periodic};
 use cairn_common::bucket::BucketChange;
 use cairn_common::ids::NodeId;
 use cairn_common::seam::DiskErrorKind;
-use cairn_common::seam::{Disk, DiskSpace, OpenMode};
+use cairn_common::seam::{Disk, DiskSpace, OpenMode, Pool};
 use cairn_common::wire::command::{BatchItem, Command};
 use cairn_common::wire::master::{MasterDisk, MasterError};
 use std::io;
@@ -291,10 +291,12 @@ impl MasterServer {
 
 /// Probes the disk periodically, until the master stops.
 pub(crate) async fn probe(server: Weak<MasterServer>) {
+    // Not `scans`: to wait behind long scans would look like a disk that hangs.
+    let pool = Pool::new(1);
     while let Some(server) = periodic::next_tick(&server, PROBE_PAUSE).await {
         let disk = Arc::clone(&server.disk);
         disk.probed_since().get_or_insert(server.clock.monotonic());
-        match server.scans.run(move || disk.probe()).await {
+        match pool.run(move || disk.probe()).await {
             Err(error) if matches!(DiskErrorKind::of(&error), DiskErrorKind::Broken | DiskErrorKind::ReadOnly) => {
                 tracing::error!(%error, "the disk of this master cannot be written");
             }
