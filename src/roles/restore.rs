@@ -66,13 +66,26 @@ pub(super) struct RestoreArgs {
 pub(super) fn run(args: RestoreArgs) -> anyhow::Result<()> {
     let data = DataFolder::open(&RealDisk, &args.data)?;
     let folder = data.file("master");
+    let (disks, known) = (disks(&args)?, data.identity(&RealDisk)?);
+    if let Some(known) = &known
+        && let Some((path, disk)) = disks.iter().find(|(_, disk)| disk.cluster != known.cluster)
+    {
+        bail!(
+            "{data} is of cluster {}, and the disk {} of cluster {}. A node that starts with an empty data directory and without its \
+             disks begins a new cluster. To restore that of the disk, move {data} away, and give --cluster-key FILE with a copy of the \
+             earlier cluster.key",
+            known.cluster,
+            path.display(),
+            disk.cluster,
+            data = args.data.display()
+        );
+    }
     if !args.dry_run && has_state(&RealDisk, &folder)? {
         return Err(RestoreError::NotEmpty(folder.display().to_string()).into());
     }
-    let disks = disks(&args)?;
     let runtime = Runtime::new().context("cannot start the runtime")?;
     let (backup, finder) = open_backup(&args, &data, &disks, &runtime)?;
-    let (header, known) = (&backup.header, data.identity(&RealDisk)?);
+    let header = &backup.header;
     let of_disks = disks.iter().map(|(path, disk)| (path, disk.cluster));
     for (path, cluster) in known.iter().map(|known| (&args.data, known.cluster)).chain(of_disks) {
         ensure!(
