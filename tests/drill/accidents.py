@@ -207,7 +207,10 @@ def drain_disk(round):
 
 
 def rotate_key(round):
-    round.room.must("cairn admin cluster-key rotate")
+    while (done := round.room.type("cairn admin cluster-key rotate")).returncode:
+        if "Try again in a minute" not in done.stderr or round.room.typed.count("cairn admin cluster-key rotate") > 20:
+            raise Finding(done.stderr)
+        time.sleep(5)
     round.operator.rotates = True
 
 

@@ -307,7 +307,7 @@ class Operator:
 
 IN_LOGS = [
     (r"cairn master restore", Operator.restore),
-    (r"put it back there", Operator.put_disks_back),
+    (r"put it back there|--require-data says that it must", Operator.put_disks_back),
     (r"put a copy of cluster\.key into it", Operator.give_cluster_key),
     (r"put another disk or directory in its place", Operator.replace_disk),
     (r"If this is a new disk", Operator.declare_new_disk),

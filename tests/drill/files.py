@@ -104,9 +104,11 @@ class Files:
 
     def check(self, names, when):
         for name in names:
-            status, _, content = self.request(self.dice.choice(self.serving()), "GET", name)
-            if status == 503 and b"open it again" in content:
-                # A file stays open for a day, which a clock has just skipped.
+            for _ in range(10):
                 status, _, content = self.request(self.dice.choice(self.serving()), "GET", name)
+                if status != 503 or b"open it again" not in content:
+                    break
+                # A file stays open for a day. Each master skips that day when it has accepted a jump of the clocks.
+                time.sleep(1)
             if (status, content) != (200, body(name, self.known[name].size)):
                 raise Finding(f"{when}, {name} is not readable: {status} {content[:400] if status != 200 else 'other bytes'}")

@@ -92,6 +92,8 @@ class Machine:
         command += [word for disk in self.disks for word in ("--disk", disk)]
         command += [word for url in self.join for word in ("--join", url)]
         command += ["--join-token", self.token] if self.token else []
+        # Nothing else tells a machine without any of its mounts from a new one (docs/production.md).
+        command += ["--require-data"] if all(disk in self.elsewhere for disk in self.disks) else []
         with open(self.folder / "log", "ab") as log:
             self.log_read = log.tell()
             self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=self.environment())
