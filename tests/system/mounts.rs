@@ -421,3 +421,19 @@ fn a_data_folder_that_hangs_is_an_alarm_until_it_answers_again() {
     disk.unmount().unwrap();
     std::fs::remove_dir_all(&server.folder).unwrap();
 }
+
+#[test]
+fn a_restore_into_the_directory_of_a_cluster_that_began_without_the_disks_says_so() {
+    let (mut old, mut new) = (Server::new(), Server::new());
+    for server in [&mut old, &mut new] {
+        server.start(&[]);
+        server.stop();
+    }
+    new.disks.clone_from(&old.disks);
+    let refused = new.restore().output().unwrap();
+    let told = String::from_utf8_lossy(&refused.stderr);
+    assert!(!refused.status.success() && told.contains("a copy of the earlier cluster.key"), "{told}");
+    for server in [old, new] {
+        std::fs::remove_dir_all(&server.folder).unwrap();
+    }
+}
