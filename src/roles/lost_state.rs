@@ -114,8 +114,13 @@ pub(super) async fn may_begin_anew(
         tracing::error!("this node serves without its master. {}", NodeRemedy::ReplaceMaster);
         return Ok(false);
     }
-    // In this order: with neither, this node would begin a cluster of its own.
+    // In this order: with neither `joined` nor the mark of a member, this node would begin a cluster of its own; and the state of a
+    // master without an identity beside it is refused at the next start.
     cluster::write_joined(data, &membership)?;
+    if data.identity(&RealDisk)?.is_none() {
+        // It was taken from the disks, and the masters have accepted it.
+        data.store_identity(&RealDisk, identity)?;
+    }
     forget_member(&RealDisk, &folder)?;
     tracing::warn!("the masters do not count on the lost state; this node votes again after `cairn admin master add`");
     Ok(true)
