@@ -15,7 +15,7 @@ use cairn_chunkserver::owner_of;
 use cairn_client::settings::variable;
 use cairn_common::auth::{ClusterKey, Secret};
 use cairn_common::ids::{ClusterId, Generation, NodeId};
-use cairn_common::membership::Membership;
+use cairn_common::membership::{Membership, NodeState};
 use cairn_common::remedy::NodeRemedy;
 use cairn_common::seam::{Disk as _, RealDisk, seeded_bug};
 use cairn_common::wire;
@@ -122,6 +122,8 @@ pub(super) fn other_masters(
     identity: &Identity,
 ) -> anyhow::Result<Vec<String>> {
     let joined = joined(data)?.into_iter().flat_map(|joined| joined.nodes.into_values());
+    // A restore leaves a removed master without an address, which only keeps its number from being used.
+    let joined = joined.filter(|node| node.state != NodeState::Removed);
     let others = joined.filter(|node| node.roles.master && node.id != identity.node).map(|node| node.address);
     Ok(settings.join.iter().flatten().cloned().chain(others).collect())
 }

@@ -423,6 +423,21 @@ fn a_data_folder_that_hangs_is_an_alarm_until_it_answers_again() {
 }
 
 #[test]
+fn a_restored_master_that_loses_its_state_again_waits_for_no_master_that_never_was() {
+    let mut server = Server::new();
+    server.start(&[]);
+    server.store("a");
+    server.back_up();
+    assert!(server.lose().status().unwrap().success());
+    server.start(&[]);
+    server.stop();
+    std::fs::remove_dir_all(server.data.join("master")).unwrap();
+    let told = server.start(&[]);
+    assert!(!server.serves() && !told.contains("waits for other masters"), "{told}");
+    std::fs::remove_dir_all(&server.folder).unwrap();
+}
+
+#[test]
 fn a_restore_into_the_directory_of_a_cluster_that_began_without_the_disks_says_so() {
     let (mut old, mut new) = (Server::new(), Server::new());
     for server in [&mut old, &mut new] {
