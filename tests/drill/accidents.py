@@ -106,7 +106,7 @@ def swap_disks(round):
     """Within a machine, or between two."""
     one, other = round.any_machine(), round.any_machine()
     first, second = one.disks[0], other.disks[-1]
-    if one.elsewhere or other.elsewhere or not (first.exists() and second.exists()):
+    if first == second or one.elsewhere or other.elsewhere or not (first.exists() and second.exists()):
         return
     round.hit(one, f"has disk {second.name} of {other.name} in place of {first.name}")
     round.hit(other, "and the reverse")

@@ -293,6 +293,11 @@ class Operator:
         machine.stop(signal.SIGTERM)
         machine.disk_mib *= 2
 
+    def add_disks(self, _machine, _text):
+        for machine in self.room.present():
+            machine.stop(signal.SIGTERM)
+            machine.disks.append(machine.folder / f"more-{len(self.room.journal)}")
+
     def upload_again(self, _machine, text):
         """Only files whose bytes are really gone: to send others again would hide that Cairn does not find them."""
         listed = self.room.records(printed(text, "cairn admin damaged").removeprefix("cairn ")).get("damaged", [])
@@ -324,6 +329,7 @@ IN_STATUS = [
     (r"node (?P<node>\S+) is silent.*node replace", Operator.replace_node),
     (r"node (?P<node>\S+) is (drained: it can be unplugged|silent, and the others have all)", Operator.unplug),
     (r"add a node$", Operator.add_node),
+    (r"^the disks are \d+ % full.*add a disk", Operator.add_disks),
     (r"collection is paused", Operator.resume_collection),
     (r"collection on \S+ stopped", Operator.run_collection),
     (r"clock.*set it right", Operator.set_clocks),
