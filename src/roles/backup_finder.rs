@@ -79,7 +79,10 @@ impl BackupFinder {
 
     /// The newest whole backup, or that of `stamp`, in the place of `file`, which is not there afterwards.
     pub(super) async fn newest(&self, stamp: Option<Stamp>, file: &Path) -> anyhow::Result<BackupReader> {
-        ensure!(!self.backups.is_empty(), "what was searched holds no piece of a backup");
+        ensure!(
+            !self.backups.is_empty(),
+            "what was searched holds no piece of a backup; name all disks and chunkservers that are left"
+        );
         for (of, claims) in self.backups.iter().rev().filter(|(of, _)| stamp.is_none_or(|stamp| of.stamp == stamp)) {
             match self.write(*of, claims, file).await {
                 Ok(reader) => return Ok(reader),

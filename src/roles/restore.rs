@@ -90,7 +90,8 @@ pub(super) fn run(args: RestoreArgs) -> anyhow::Result<()> {
     for (path, cluster) in known.iter().map(|known| (&args.data, known.cluster)).chain(of_disks) {
         ensure!(
             cluster == header.cluster,
-            "{} is of cluster {cluster}, the backup of {}",
+            "{} is of cluster {cluster}, the backup of {}. If this node has begun a new cluster while its data directory and its disks \
+             were not mounted, mount them and repeat this",
             path.display(),
             header.cluster
         );

@@ -37,20 +37,25 @@ impl fmt::Display for Plan<'_> {
             minutes / 60,
             minutes % 60
         )?;
+        // For a while after an earlier restore, stamps are ahead of the clocks: then they tell an order, and no time.
+        let is_ahead = header.stamp.ms() > header.made_ms + 60_000;
+        let when =
+            |word: &str, stamp: Stamp| if is_ahead { String::new() } else { format!(" {word} {}", moment(stamp.ms())) };
         if header.stamp != self.backup {
-            let (time, stamp) = (moment(self.backup.ms()), self.backup.0);
-            writeln!(f, "That is the backup of {time} and the log since. For that backup alone: --stamp {stamp}")?;
+            let (time, stamp) = (when("of", self.backup), self.backup.0);
+            writeln!(f, "That is the backup{time} and the log since. For that backup alone: --stamp {stamp}")?;
         }
         if let Some(end) = self.log_end.filter(|end| *end > header.stamp) {
             writeln!(
                 f,
-                "There is a newer log, up to {}, which is not applied. For that, name all disks and nodes and the newest cluster.key, \
+                "There is a newer log{}, which is not applied. For that, name all disks and nodes and the newest cluster.key, \
                  and no --stamp.",
-                moment(end.ms())
+                when("up to", end)
             )?;
         }
         for stamp in self.stamps.iter().filter(|stamp| **stamp != self.backup) {
-            writeln!(f, "There are also pieces of a backup of {}: --stamp {}", moment(stamp.ms()), stamp.0)?;
+            let order = if *stamp < self.backup { "an older" } else { "a newer" };
+            writeln!(f, "There are also pieces of {order} backup{}: --stamp {}", when("of", *stamp), stamp.0)?;
         }
         let holds_chunks =
             |node: &&Node| node.roles.chunkserver && matches!(node.state, NodeState::Live | NodeState::Draining);
@@ -128,5 +133,9 @@ mod tests {
             assert!(text.contains(part), "{part} is not in {text}");
         }
         assert_eq!(text.lines().count(), 5, "{text}");
+        let ahead = Stamp::from_ms(made_ms + 17 * 60_000);
+        let header = &BackupHeader::new(cluster, (generation, generation), ahead, made_ms, [0; 32]);
+        let text = Plan { header, ..plan }.to_string();
+        assert!(text.contains("the backup and the log since") && text.contains("an older backup: --stamp 5"), "{text}");
     }
 }
