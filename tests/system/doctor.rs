@@ -171,3 +171,18 @@ fn a_disk_that_is_full_is_told_and_so_is_a_cluster_with_one_copy() {
     std::fs::remove_dir_all(folder).unwrap();
     cluster.wipe().unwrap();
 }
+
+#[test]
+fn masters_of_two_clusters_are_named() {
+    let [one, other] = [(); 2].map(|()| crate::trees::one_node());
+    let url = |cluster: &Cluster| {
+        let ready = std::fs::read(cluster.folder().join("node-1/ready")).unwrap();
+        serde_json::from_slice::<Value>(&ready).unwrap()["node"].as_str().unwrap().to_owned()
+    };
+    let both = format!("{},{}", url(&one), url(&other));
+    let output = one.cli(&["doctor", "--masters", &both]).unwrap();
+    let told = String::from_utf8(output.stdout).unwrap();
+    assert!(!output.status.success() && told.contains("of different clusters"), "{told}");
+    one.wipe().unwrap();
+    other.wipe().unwrap();
+}

@@ -2,11 +2,17 @@
 
 use crate::failure::{Exit, Failure};
 use bytes::Bytes;
+use cairn_common::ids::ClusterId;
 use cairn_common::limits::CALL_TIMEOUT_MS;
-use cairn_common::seam::{BodyStream, CallError, Clock as _, HttpTransport, SystemClock, TlsTrust, Transport as _};
+use cairn_common::net::FrameClient;
+use cairn_common::net::handshake::PeerCredential;
+use cairn_common::seam::{
+    BodyStream, CallError, Clock as _, HttpTransport, OsRandom, SystemClock, TlsTrust, Transport as _,
+};
 use futures::StreamExt as _;
 use http::StatusCode;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 /// Where node ports take the connections of nodes and clients.
@@ -77,6 +83,14 @@ impl Probe {
         let not_ready = reason(answer).await;
         let service = Service::of(&self.ask(url, FRAMES).await?);
         Ok(Reached { took, skew_ms, not_ready, service })
+    }
+
+    /// The cluster that the node at `url` belongs to; `None`: it does not say.
+    pub(crate) async fn cluster(&self, url: &str) -> Option<ClusterId> {
+        let (transport, clock) = (Arc::new(self.transport.clone()), Arc::new(SystemClock::new()));
+        let url = url.trim_end_matches('/').to_owned();
+        let node = FrameClient::new(url, transport, clock, Arc::new(OsRandom), PeerCredential::anonymous(), None);
+        Some(node.hello().await.ok()?.cluster)
     }
 
     /// Why the process at `url` cannot serve, as it says itself; `None`: it can, or does not answer.

@@ -17,7 +17,7 @@ use cairn_common::quorum::write_quorum;
 use cairn_common::wire::master::{BucketInfo, Status};
 use futures::stream::{self, StreamExt as _};
 use serde::Serialize;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// Larger clock skew is reported; signatures are refused beyond [`CLOCK_SKEW_MS`]. HTTP dates have whole seconds.
@@ -73,9 +73,21 @@ pub(crate) async fn run(session: &CommandContext) -> Result<Tally, Failure> {
     let settings = session.clients.settings(None)?;
     doctor.settings(&settings)?;
     let probe = Probe::new(settings.ca_file.clone())?;
-    let mut there = false;
+    let (mut there, mut clusters) = (false, BTreeMap::<_, Vec<&str>>::new());
     for master in &settings.masters {
-        there |= doctor.reached("master", Service::Node, master, probe.reach(master).await)?;
+        let is_node = doctor.reached("master", Service::Node, master, probe.reach(master).await)?;
+        there |= is_node;
+        if is_node && let Some(cluster) = probe.cluster(master).await {
+            clusters.entry(cluster).or_default().push(master);
+        }
+    }
+    if clusters.len() > 1 {
+        let each: Vec<String> =
+            clusters.iter().map(|(cluster, urls)| format!("{cluster}: {}", urls.join(", "))).collect();
+        let advice = "name the masters of one. A node that starts with neither its data directory nor its disks mounted begins a new \
+                      cluster: stop it, mount them, and start it with --require-data";
+        let found = (CheckState::Fail, format!("the masters are of different clusters ({})", each.join("; ")));
+        doctor.tell("cluster", "", found, Some(advice.to_owned()))?;
     }
     let apis = [("http api", Service::HttpApi, &settings.endpoint), ("s3 api", Service::S3, &settings.s3_endpoint)];
     for (check, service, url) in apis {
