@@ -438,6 +438,34 @@ fn a_restored_master_that_loses_its_state_again_waits_for_no_master_that_never_w
 }
 
 #[test]
+fn a_label_means_the_disk_that_has_replaced_a_missing_one() {
+    let mut server = Server::new();
+    server.start(&[]);
+    server.stop();
+    let disk = server.disks[0].clone();
+    std::fs::remove_dir_all(&disk).unwrap();
+    std::fs::create_dir(&disk).unwrap();
+    File::create(disk.join("new-disk")).unwrap();
+    server.start(&[]);
+    block_on(async {
+        let client = server.client().await;
+        let label = disk.file_name().unwrap().to_str().unwrap();
+        let mut drain = Command::new(program()?);
+        drain.args(["admin", "disk", "drain", "one", label, "--key-file"]).arg(server.data.join("admin.key"));
+        let node = client.status().await?.membership.nodes.into_values().next().unwrap();
+        assert!(drain.args(["--masters", &node.address]).status()?.success());
+        let node = client.status().await?.membership.nodes.into_values().next().unwrap();
+        let newest = node.volumes.values().next_back().unwrap();
+        assert!(newest.label == label && newest.state != cairn_common::membership::VolumeState::Live, "{node:?}");
+        client.close().await;
+        Ok(())
+    })
+    .unwrap();
+    server.stop();
+    std::fs::remove_dir_all(&server.folder).unwrap();
+}
+
+#[test]
 fn a_restore_into_the_directory_of_a_cluster_that_began_without_the_disks_says_so() {
     let (mut old, mut new) = (Server::new(), Server::new());
     for server in [&mut old, &mut new] {

@@ -47,7 +47,8 @@ impl Operation for GetDisk {
     async fn run(self, client: &Client) -> Result<VolumeRecord, AdminError> {
         let GetDisk { node, disk } = self;
         let disks = ListDisks { node: node.clone() }.run(client).await?.disks.into_iter();
-        let found = disks.filter(|known| known.label == disk).min_by_key(|known| known.state == "retired");
+        let found =
+            disks.filter(|known| known.label == disk).max_by_key(|known| (known.state != "retired", known.volume));
         Ok(found.ok_or(Missing::Disk { node, disk })?)
     }
 }
@@ -72,7 +73,8 @@ impl Operation for PatchDisk {
         let PatchDisk { node, disk, state } = self;
         let status = client.status().await?;
         let owner = find_node(&status, &node)?;
-        let found = owner.volumes.iter().find(|(_, volume)| volume.state.is_in_service() && volume.label == disk);
+        // One that was replaced while it was missing keeps its label and its state, since it may come back.
+        let found = owner.volumes.iter().rev().find(|(_, volume)| volume.state.is_in_service() && volume.label == disk);
         let Some((volume, _)) = found else { return Err(Missing::Disk { node, disk }.into()) };
         client.drain_disk(owner.id, *volume, state == TargetState::Live).await.map_err(AdminError::blocked)?;
         backed_up::wait(client).await;
