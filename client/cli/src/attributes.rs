@@ -6,6 +6,7 @@ use std::fs::{File, FileTimes, Permissions};
 use std::io;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, fchown};
 use std::path::Path;
+use std::sync::Once;
 use std::time::SystemTime;
 
 /// What a file is to have besides its bytes.
@@ -34,7 +35,7 @@ impl LocalAttributes {
     /// stored mode applies, limited by the umask.
     pub(crate) fn give(self, file: &File, target: &Path) -> io::Result<()> {
         if let Some(modified) = self.modified {
-            file.set_times(FileTimes::new().set_modified(modified))?;
+            where_possible(file.set_times(FileTimes::new().set_modified(modified)))?;
         }
         if self.is_secret {
             return Ok(());
@@ -50,7 +51,20 @@ impl LocalAttributes {
             }
             _ => self.permissions.unwrap_or(0o666) & !umask(),
         };
-        file.set_permissions(Permissions::from_mode(permissions))
+        where_possible(file.set_permissions(Permissions::from_mode(permissions))).map(drop)
+    }
+}
+
+/// Whether a change of mode or time was made. Windows shares, and FAT that another user has mounted, refuse these and take the bytes all the
+/// same: that is said once, and is no error.
+pub(crate) fn where_possible(changed: io::Result<()>) -> io::Result<bool> {
+    static WARNED: Once = Once::new();
+    match changed {
+        Err(error) if matches!(error.kind(), io::ErrorKind::PermissionDenied | io::ErrorKind::Unsupported) => {
+            WARNED.call_once(|| tracing::warn!(%error, "the destination does not take the modes or times of files"));
+            Ok(false)
+        }
+        changed => changed.map(|()| true),
     }
 }
 
@@ -59,4 +73,18 @@ pub(crate) fn umask() -> u32 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let mask = status.lines().find_map(|line| line.strip_prefix("Umask:"));
     mask.and_then(|mask| u32::from_str_radix(mask.trim(), 8).ok()).unwrap_or(0o022)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use rustix::io::Errno;
+
+    #[test]
+    fn a_share_may_refuse_modes_and_a_broken_disk_may_not() {
+        for refusal in [Errno::PERM, Errno::ACCESS, Errno::OPNOTSUPP, Errno::NOSYS] {
+            assert!(!where_possible(Err(refusal.into())).unwrap(), "{refusal}");
+        }
+        assert!(where_possible(Err(Errno::IO.into())).is_err());
+    }
 }
