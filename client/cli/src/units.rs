@@ -154,12 +154,21 @@ pub(crate) const MODE: &str = "mode";
 
 /// The permissions in a [`MODE`], without those that lend the owner's rights; `None` if it is none.
 pub(crate) fn permissions_of(text: &str) -> Option<u32> {
-    u32::from_str_radix(text, 8).ok().map(|mode| mode & 0o777)
+    // s3fs writes it in decimal. With the type of a file it then has five digits, which in octal would be no type.
+    let decimal = text.parse::<u32>().ok().filter(|mode| mode & !0o7777 == 0o100_000);
+    decimal.or_else(|| u32::from_str_radix(text, 8).ok()).map(|mode| mode & 0o777)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn modes_are_read_as_rclone_and_s3fs_write_them() {
+        for (text, mode) in [("100755", 0o755), ("644", 0o644), ("33261", 0o755), ("33152", 0o600), ("33188", 0o644)] {
+            assert_eq!(permissions_of(text), Some(mode), "{text}");
+        }
+    }
 
     #[test]
     fn sizes_are_shown_in_iec_units() {
