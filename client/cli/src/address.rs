@@ -5,6 +5,7 @@
 
 use crate::failure::{Exit, Failure};
 use cairn_common::name::{BucketName, FilePath, Key};
+use cairn_common::text::shell_word;
 use std::ffi::OsStr;
 use std::fmt;
 use std::os::unix::ffi::OsStrExt as _;
@@ -37,12 +38,13 @@ pub(crate) struct Remote {
 }
 
 impl Address {
-    /// Reads an argument; never fails for a bare path.
+    /// Reads an argument. A bare path is local, unless it looks like an address that is spelt as for another program.
     pub(crate) fn parse(text: &OsStr) -> Result<Address, Failure> {
         if text == "-" {
             return Ok(Address::Standard);
         }
         if !text.as_bytes().starts_with(SCHEME.as_bytes()) {
+            refuse_other_scheme(&text.to_string_lossy())?;
             return Ok(Address::Local(PathBuf::from(text)));
         }
         let Some(text) = text.to_str() else {
@@ -63,6 +65,22 @@ impl Address {
             }
         }
     }
+}
+
+/// Refuses `s3://bucket`, `Cairn://bucket`, and `cairn:/bucket`, which is left when a program has joined paths. As local paths they would
+/// put the copy on the wrong side.
+fn refuse_other_scheme(text: &str) -> Result<(), Failure> {
+    let Some((scheme, rest)) = text.split_once(":/") else { return Ok(()) };
+    // One letter is a drive.
+    let is_scheme = scheme.len() > 1 && scheme.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'+');
+    let is_bucket = ["cairn", "s3"].iter().any(|known| scheme.eq_ignore_ascii_case(known));
+    if !(is_bucket || (is_scheme && rest.starts_with('/'))) {
+        return Ok(());
+    }
+    let meant = if is_bucket { rest.trim_start_matches('/') } else { "BUCKET/KEY" };
+    let (remote, local) = (shell_word(&format!("{SCHEME}{meant}")), shell_word(&format!("./{text}")));
+    let failure = Failure::new(Exit::Usage, "this is no address in Cairn").at(text);
+    Err(failure.advise(format!("write {remote}, or {local} for a local path of that name")))
 }
 
 impl Remote {
@@ -137,6 +155,18 @@ impl fmt::Display for Remote {
 mod tests {
     use super::*;
 
+    #[test]
+    fn addresses_of_other_programs_are_no_local_paths() {
+        for text in ["s3://b/k", "S3:/b/k", "cairn:/b/k", "Cairn://b/k"] {
+            let advice = Address::parse(text.as_ref()).unwrap_err().advice.unwrap();
+            assert!(advice.contains("cairn://b/k"), "{advice}");
+        }
+        assert!(Address::parse("https://host/k".as_ref()).is_err());
+        for text in ["./s3://b", "C://x", "12:00/a", "notes:/a", "a/b://c"] {
+            assert_eq!(Address::parse(text.as_ref()).unwrap(), Address::Local(text.into()));
+        }
+    }
+
     fn remote(text: &str) -> Remote {
         Remote::parse(text).unwrap()
     }
@@ -156,7 +186,7 @@ mod tests {
 
     #[test]
     fn bare_paths_are_local_whatever_they_look_like() {
-        for text in ["photos/x", "./-", "cairn:/x", "/etc", "--", ""] {
+        for text in ["photos/x", "./-", "./cairn:/x", "/etc", "--", ""] {
             assert_eq!(Address::parse(OsStr::new(text)).unwrap(), Address::Local(PathBuf::from(text)));
         }
         assert_eq!(Address::parse(OsStr::new("-")).unwrap(), Address::Standard);
