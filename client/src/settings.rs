@@ -19,7 +19,7 @@ use crate::options::ClientConfig;
 use cairn_common::error::ErrorKind;
 use cairn_common::seam::TlsTrust;
 use cairn_common::text::shell_path;
-use cairn_common::text::{curly_quotes, decode_text, read_text};
+use cairn_common::text::{curly_quotes, decode_text, expand_home, read_text};
 use serde::{Deserialize, Deserializer};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -284,7 +284,12 @@ impl ConfigFile {
             Err(error) => return Err(SettingsError::file(path, "read the configuration", error)),
             Ok(text) => text,
         };
-        let file = ConfigFile::parse(&text).map_err(|error| error.at(path))?;
+        let mut file = ConfigFile::parse(&text).map_err(|error| error.at(path))?;
+        for profile in file.profile.values_mut() {
+            for named in [&mut profile.key_file, &mut profile.ca_file] {
+                *named = named.take().map(|named| located(named, path));
+            }
+        }
         if file.profile.values().any(|profile| profile.secret_key.is_some()) {
             owned_by_one(path)?;
         }
@@ -376,6 +381,12 @@ impl ConfigFile {
         };
         SettingsError::invalid(format!("there is no profile {name:?} in the configuration")).advise(advice)
     }
+}
+
+/// A path in the configuration file `config`. A relative one is beside that file; if nothing is there, in the working directory.
+fn located(path: PathBuf, config: &Path) -> PathBuf {
+    let path = expand_home(path);
+    config.parent().map(|folder| folder.join(&path)).filter(|beside| beside.exists()).unwrap_or(path)
 }
 
 /// The key file that the environment names.

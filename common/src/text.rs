@@ -5,7 +5,7 @@
 
 use std::fs::File;
 use std::io::{self, Read as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// Most bytes of a text file: a bundle of certificates has a few hundred thousand.
 const TEXT_MAX_BYTES: u64 = 16 << 20;
@@ -15,6 +15,15 @@ pub fn read_text(path: &Path) -> io::Result<String> {
     let mut bytes = Vec::new();
     File::open(path)?.take(TEXT_MAX_BYTES + 1).read_to_end(&mut bytes)?;
     decode_text(bytes)
+}
+
+/// A path from a file of settings, where `~` in front is the home directory, as for ssh and git. If the path exists as it is written, it
+/// stays: releases before 0.3.0 made a directory `~`, and a cluster may be in it.
+pub fn expand_home(path: PathBuf) -> PathBuf {
+    match (path.strip_prefix("~"), std::env::home_dir()) {
+        (Ok(below), Some(home)) if !path.exists() => home.join(below),
+        _ => path,
+    }
 }
 
 /// The text of such a file: UTF-8 without a byte-order mark, its lines ended by `\n`.

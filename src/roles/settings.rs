@@ -10,6 +10,7 @@ use cairn_common::listen::{TlsFiles, TrustedProxy};
 use cairn_common::membership::{Roles, check_name};
 use cairn_common::policy::ObjectOwnership;
 use cairn_common::seam::{Disk as _, RealDisk};
+use cairn_common::text::expand_home;
 use cairn_common::text::{read_text, shell_path};
 use cairn_gateway::{NamedKeys, SignatureVersion2};
 use cairn_master::RoomPolicy;
@@ -85,14 +86,15 @@ impl RoleSettings {
     /// Checks what was given, and puts in what was not.
     pub(super) fn new(roles: Roles, args: RoleArgs) -> anyhow::Result<RoleSettings> {
         // systemd names the directory that it keeps for a service (`StateDirectory=`).
-        let data = args.data.or_else(|| variable("STATE_DIRECTORY").map(PathBuf::from));
+        let data = args.data.map(expand_home).or_else(|| variable("STATE_DIRECTORY").map(PathBuf::from));
         let data = data.context("--data DIR is needed: the directory that keeps this node's identity and data")?;
         let name = args.name.unwrap_or_else(|| rustix::system::uname().nodename().to_string_lossy().into_owned());
         let disks = match args.disk {
-            Some(disks) => disks,
+            Some(disks) => disks.into_iter().map(expand_home).collect(),
             None => (1..=args.disks.unwrap_or(1)).map(|k| data.join(format!("disk-{k}"))).collect(),
         };
         let (upkeep, room) = (UpkeepSettings::default(), RoomPolicy::default());
+        let tls = args.tls_cert.map(expand_home).zip(args.tls_key.map(expand_home));
         let settings = RoleSettings {
             roles,
             disks: if roles.chunkserver { disks } else { Vec::new() },
@@ -113,17 +115,17 @@ impl RoleSettings {
             new_bucket_ownership: args.new_bucket_ownership.map(Into::into).unwrap_or_default(),
             trusted_proxies: args.trusted_proxy.unwrap_or_default().into(),
             join: args.join.filter(|masters| !masters.is_empty()),
-            join_token: args.join_token,
-            tls: args.tls_cert.zip(args.tls_key).map(|(certificate, key)| TlsFiles { certificate, key }),
+            join_token: args.join_token.map(expand_home),
+            tls: tls.map(|(certificate, key)| TlsFiles { certificate, key }),
             tls_self_signed: args.tls_self_signed.unwrap_or(false),
             tls_names: args.tls_name.unwrap_or_default(),
-            ca_file: args.ca_file,
+            ca_file: args.ca_file.map(expand_home),
             log_format: args.log_format.unwrap_or(LogFormat::Text),
             access_log: args.access_log.unwrap_or(false),
             shutdown_delay: Duration::from_secs(args.shutdown_delay.unwrap_or(SHUTDOWN_DELAY_S)),
             dead_after: args.dead_after.map_or(Duration::from_millis(DEAD_AFTER_MS), Duration::from_secs),
             believe_clock: args.believe_clock.unwrap_or(false),
-            named_keys: args.kms_keys.as_deref().map(read_named_keys).transpose()?.unwrap_or_default(),
+            named_keys: args.kms_keys.map(expand_home).as_deref().map(read_named_keys).transpose()?.unwrap_or_default(),
             lifecycle_day: args.test_lifecycle_day.map_or_else(DayLength::default, DayLength::of_seconds),
             upkeep: UpkeepSettings {
                 pause: args.repair_pause.map_or(upkeep.pause, Duration::from_secs),
