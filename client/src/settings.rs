@@ -496,10 +496,25 @@ impl Credential {
 
 fn two_lines(text: &str) -> Result<(String, String), SettingsError> {
     let lines: Vec<&str> = text.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
-    match lines[..] {
-        [access, secret] => Ok((access.to_owned(), secret.to_owned())),
+    let named = (assigned(&lines, &ACCESS_NAMES), assigned(&lines, &SECRET_NAMES));
+    match (named, &lines[..]) {
+        ((Some(access), Some(secret)), _) => Ok((access.to_owned(), secret.to_owned())),
+        (_, [access, secret]) if !access.contains('=') => Ok(((*access).to_owned(), (*secret).to_owned())),
         _ => Err(SettingsError::NoKey { path: None, reason: "a key is two lines: access key, secret".to_owned() }),
     }
+}
+
+/// What the two parts of a key are called in `.env` files, in `~/.aws/credentials` and in profiles.
+const ACCESS_NAMES: [&str; 4] = ["CAIRN_ACCESS_KEY", "AWS_ACCESS_KEY_ID", "access_key", "access_key_id"];
+const SECRET_NAMES: [&str; 4] = ["CAIRN_SECRET_KEY", "AWS_SECRET_ACCESS_KEY", "secret_key", "secret_access_key"];
+
+/// The value of the only line `NAME=VALUE` with one of these names.
+fn assigned<'a>(lines: &[&'a str], names: &[&str]) -> Option<&'a str> {
+    let pairs = lines.iter().filter_map(|line| line.trim_start_matches("export ").split_once('='));
+    let mut found = pairs.filter(|(name, _)| names.iter().any(|known| known.eq_ignore_ascii_case(name.trim())));
+    let value = found.next().filter(|_| found.next().is_none())?.1.trim();
+    let unquoted = ['"', '\''].into_iter().find_map(|quote| value.strip_prefix(quote)?.strip_suffix(quote));
+    Some(unquoted.unwrap_or(value))
 }
 
 /// Whether a file with a secret is open to others who should not have it: to everybody, or to a group. Not if another user provided it for
@@ -556,6 +571,19 @@ fn written_by_one(path: &Path) -> Result<(), SettingsError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn keys_are_read_from_the_files_of_other_programs() {
+        for text in [
+            "id\nse=cret\n",
+            "# ours\nexport CAIRN_SECRET_KEY='se=cret'\nCAIRN_ACCESS_KEY=\"id\"\nOTHER=1\n",
+            "[default]\naws_access_key_id = id\naws_secret_access_key = se=cret\n",
+        ] {
+            assert_eq!(two_lines(text).unwrap(), ("id".to_owned(), "se=cret".to_owned()), "{text}");
+        }
+        assert!(two_lines("USER=id\nPASSWORD=secret\n").is_err());
+        assert!(two_lines("access_key=a\nsecret_key=b\naccess_key=c\nsecret_key=d\n").is_err());
+    }
     use std::os::unix::fs::PermissionsExt as _;
 
     const FILE: &str = r#"
