@@ -126,12 +126,17 @@ impl Progress for Sent {
     }
 }
 
-fn options(session: &CommandContext, sending: &StoreArgs, local: Option<&Metadata>) -> (PutOptions, Arc<Sent>) {
+fn options(
+    session: &CommandContext,
+    sending: &StoreArgs,
+    to: &Remote,
+    local: Option<&Metadata>,
+) -> (PutOptions, Arc<Sent>) {
     let condition = match sending.no_clobber {
         true => Condition { if_none_match: Some(ETagCondition::Any), ..Condition::default() },
         false => Condition::default(),
     };
-    let attributes = sending.attributes(local);
+    let attributes = sending.attributes(&to.key, local);
     let sent = Arc::new(Sent { all: session.out.progress().clone(), found: AtomicU64::new(0) });
     let progress: Arc<dyn Progress> = Arc::<Sent>::clone(&sent);
     (PutOptions { attributes, condition, progress: Some(progress), ..PutOptions::default() }, sent)
@@ -152,7 +157,7 @@ async fn from_stdin(
         let failure = Failure::new(Exit::Unsupported, "standard input cannot go through the HTTP API").at(&to);
         return Err(failure.advise(FILE_FIRST));
     }
-    let (options, sent) = options(session, sending, None);
+    let (options, sent) = options(session, sending, &to, None);
     let committed = client.put(&to.file()?, session.pace.source(tokio::io::stdin()), options).await;
     let committed = committed.map_err(|error| match must_encrypt(&error) {
         true => Failure::from(error).advise(FILE_FIRST).at(&to),
@@ -178,7 +183,7 @@ async fn mark_folder(
 ) -> Result<ItemOutcome, Failure> {
     let record = ActionRecord::from("put", path.display(), &to, Some(0));
     let metadata = std::fs::metadata(path).map_err(|error| Failure::local(path, "look at it", &error))?;
-    let (options, _) = options(session, sending, Some(&metadata));
+    let (options, _) = options(session, sending, &to, Some(&metadata));
     if session.dry_run {
         session.would_store(client, (to.profile.as_deref(), &to.file()?), options).await?;
         record.print(session)?;
@@ -187,7 +192,7 @@ async fn mark_folder(
     let record = match client.put(&to.file()?, tokio::io::empty(), options).await {
         Err(error) if must_encrypt(&error) => {
             let Some(relay) = session.through_gateway(to.profile.as_deref())? else { return Err(error.into()) };
-            let (attributes, only_new) = (sending.attributes(Some(&metadata)), sending.no_clobber);
+            let (attributes, only_new) = (sending.attributes(&to.key, Some(&metadata)), sending.no_clobber);
             let receipt = relay
                 .put(&NewFile { path: to.file()?, attributes, system: Default::default(), only_new }, Bytes::new())
                 .await?;
@@ -234,7 +239,7 @@ async fn send(
     let body = FileSource::new(source, session.pool.clone());
     let record = ActionRecord::from("put", path.display(), &to, Some(metadata.len()));
     if session.dry_run {
-        let (options, _) = options(session, sending, Some(&metadata));
+        let (options, _) = options(session, sending, &to, Some(&metadata));
         let options = PutOptions { length: Some(metadata.len()), ..options };
         session.would_store(client, (to.profile.as_deref(), &file), options).await?;
         record.print(session)?;
@@ -243,7 +248,7 @@ async fn send(
     if let Some(relay) = session.route(&to, client).await? {
         return via_gateway::put(session, (&relay, client), sending, (path, &to), record).await;
     }
-    let (mut options, sent) = options(session, sending, Some(&metadata));
+    let (mut options, sent) = options(session, sending, &to, Some(&metadata));
     // Some kernel files say 0 and have more.
     options.length = Some(metadata.len()).filter(|length| *length > 0);
     options.inspector = Some(Box::new(ChangeGuard { path: path.to_owned(), before: metadata }));

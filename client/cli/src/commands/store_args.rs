@@ -1,6 +1,7 @@
 //! What is stored with a file beside its bytes.
 
 use crate::units::{MODE, MTIME, mtime_text};
+use cairn_common::content_type::content_type_of;
 use cairn_common::file::Attributes;
 use clap::Args;
 use std::fs::Metadata;
@@ -12,7 +13,7 @@ pub(crate) struct StoreArgs {
     /// Do not overwrite: an existing file is a conflict (exit code 6)
     #[arg(long)]
     pub(super) no_clobber: bool,
-    /// Content type to store with each file
+    /// Content type to store with each file [default: by the extension of its key]
     #[arg(long, value_name = "TYPE")]
     pub(super) content_type: Option<String>,
     /// Metadata to store with each file (may be repeated)
@@ -21,14 +22,15 @@ pub(crate) struct StoreArgs {
 }
 
 impl StoreArgs {
-    /// What is stored with a file; `local`: the one that it comes from.
-    pub(super) fn attributes(&self, local: Option<&Metadata>) -> Attributes {
+    /// What is stored with the file of `key`; `local`: the one that it comes from.
+    pub(super) fn attributes(&self, key: &str, local: Option<&Metadata>) -> Attributes {
         let mtime = local.and_then(|local| local.modified().ok()).map(|mtime| (MTIME, mtime_text(mtime)));
         let mode = local.map(|local| (MODE, format!("{:o}", local.mode())));
         let own = mtime.into_iter().chain(mode).map(|(name, value)| (name.to_owned(), value));
         // An explicit value wins.
         let user = own.chain(self.meta.iter().cloned()).collect();
-        Attributes { content_type: self.content_type.clone(), user, ..Attributes::default() }
+        let content_type = self.content_type.as_deref().or_else(|| content_type_of(key)).map(str::to_owned);
+        Attributes { content_type, user, ..Attributes::default() }
     }
 }
 

@@ -35,7 +35,7 @@ pub(super) async fn put(
     let before = file.metadata().map_err(|error| local(&error))?;
     let new = NewFile {
         path: to.file()?,
-        attributes: sending.attributes(Some(&before)),
+        attributes: sending.attributes(&to.key, Some(&before)),
         system: Default::default(),
         only_new: sending.no_clobber,
     };
