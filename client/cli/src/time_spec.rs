@@ -56,10 +56,18 @@ impl TimeSpec {
     }
 }
 
+/// What ages count from, in milliseconds since 1970: this machine's clock may be wrong.
+pub(crate) async fn cluster_now_ms(client: &Client) -> Result<u64, Failure> {
+    Ok(now_ms(client.cluster_time().await?))
+}
+
 /// `time`: that of the masters, if they say it.
+fn now_ms(time: Option<ClusterTime>) -> u64 {
+    time.map_or_else(|| SystemClock::new().wall_ms(), |time| time.now_ms)
+}
+
 fn ago(age: Duration, time: Option<ClusterTime>) -> Stamp {
-    let now_ms = time.map_or_else(|| SystemClock::new().wall_ms(), |time| time.now_ms);
-    Stamp::before_ms(now_ms.saturating_sub(u64::try_from(age.as_millis()).unwrap_or(u64::MAX)))
+    Stamp::before_ms(now_ms(time).saturating_sub(u64::try_from(age.as_millis()).unwrap_or(u64::MAX)))
 }
 
 /// The time that changes get now, if that is further ahead than the clocks of masters may be apart.

@@ -31,6 +31,7 @@ mod records;
 pub(crate) mod restore;
 pub(crate) mod rm;
 pub(crate) mod s3_config;
+mod selection;
 pub(crate) mod snap;
 mod sources;
 pub(crate) mod stat;

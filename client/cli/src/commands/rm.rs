@@ -1,6 +1,8 @@
 //! `rm`: remove files.
 
+use super::reading::current;
 use super::records::{ActionRecord, address};
+use super::selection::{Selection, SelectionArgs};
 use super::sources::{Source, SourceFile};
 use crate::address::Remote;
 use crate::context::{CommandContext, DryRun};
@@ -15,7 +17,7 @@ use cairn_common::version::Versioning;
 use cairn_common::wire::command::DeleteOutcome;
 use cairn_common::wire::master::ListVersions;
 use clap::Args;
-use futures::StreamExt as _;
+use futures::{StreamExt as _, TryStreamExt as _};
 use std::collections::BTreeSet;
 
 /// Arguments of `rm`.
@@ -37,6 +39,8 @@ pub(crate) struct RmArgs {
     /// later, when no read can still be in progress. Requires the admin right on the bucket
     #[arg(long)]
     now: bool,
+    #[command(flatten)]
+    selection: SelectionArgs,
     #[command(flatten)]
     filter: FilterArgs,
     #[command(flatten)]
@@ -61,8 +65,9 @@ async fn address_of(session: &CommandContext, args: &RmArgs, filter: &Filter, te
     let client = session.clients.of(&given).await?;
     let source = Source::new(session, &client, given.clone(), args.recursive).await?;
     let remote = source.at.clone();
-    // Below a pattern only what it matches is meant.
-    let forgets = args.now && args.recursive && remote == given;
+    let selection = args.selection.resolve(&client).await?;
+    // Below a pattern only what it matches is meant, and with a selection only what that takes.
+    let forgets = args.now && args.recursive && remote == given && selection.is_none();
     if source.descends() && remote.is_bucket() && !args.yes && !session.dry_run {
         let usage = client.bucket(&remote.bucket).await.at(&remote)?.usage.visible();
         let all = usage.map_or_else(|| "all".to_owned(), |usage| format!("all {}", usage.files));
@@ -73,6 +78,7 @@ async fn address_of(session: &CommandContext, args: &RmArgs, filter: &Filter, te
         super::switched::note(session, &client, &remote).await?;
     }
     let files = source.files(client.clone(), filter.clone());
+    let files = files.try_filter_map(|file| selected(&client, selection, file)).boxed();
     let mut batches = files.chunks(LIST_MAX_KEYS as usize);
     let (mut tally, mut is_first) = (Tally::default(), true);
     while let Some(batch) = batches.next().await {
@@ -101,6 +107,24 @@ async fn address_of(session: &CommandContext, args: &RmArgs, filter: &Filter, te
         forgotten.map_err(|failure| partly_done(failure, "the files are removed, but not all of their history"))?;
     }
     Ok(tally)
+}
+
+/// The file, if the selection takes it.
+async fn selected(
+    client: &Client,
+    selection: Option<Selection>,
+    file: SourceFile,
+) -> Result<Option<SourceFile>, Failure> {
+    let Some(selection) = selection else { return Ok(Some(file)) };
+    let (length, stamp) = match file.length.zip(file.stamp) {
+        Some(listed) => listed,
+        None => match current(client, &file.path).await {
+            Ok(info) => (info.length, info.stamp),
+            Err(failure) if failure.exit == Exit::NotFound => return Err(failure.advise("for a directory: -r")),
+            Err(failure) => return Err(failure),
+        },
+    };
+    Ok(selection.takes(length, stamp).then_some(SourceFile { length: Some(length), stamp: Some(stamp), ..file }))
 }
 
 /// A failure after earlier requests have changed something. The usual advice is about the one that failed, and says that nothing has.
@@ -150,6 +174,33 @@ async fn forget_removed(client: &Client, folder: &Remote, filter: &Filter) -> Re
     }
 }
 
+/// A file that has replaced a selected one since the listing may not be selected.
+fn not_replaced(file: &SourceFile) -> Condition {
+    Condition { unmodified_since_ms: file.stamp.map(|stamp| stamp.ms()), ..Condition::default() }
+}
+
+/// A permanent removal has no condition, so it follows one that has.
+async fn remove_selected_now(
+    client: &Client,
+    remote: &Remote,
+    files: &[SourceFile],
+) -> Result<Vec<DeleteOutcome>, Error> {
+    let (bucket, key) = (&remote.bucket, |file: &SourceFile| file.path.key.clone());
+    // A key without the right is refused before anything is removed.
+    client.dry_run().purge(bucket, files.iter().map(key).collect()).await?;
+    let mut outcomes =
+        client.delete(bucket, files.iter().map(|file| (key(file), not_replaced(file))).collect()).await?;
+    let is_removed = |outcome: &DeleteOutcome| matches!(outcome, DeleteOutcome::Removed | DeleteOutcome::Marked(_));
+    let removed: Vec<usize> = (0..outcomes.len()).filter(|at| is_removed(&outcomes[*at])).collect();
+    if !removed.is_empty() {
+        let rest = client.delete_now(bucket, removed.iter().map(|at| key(&files[*at])).collect()).await?;
+        for (at, outcome) in removed.into_iter().zip(rest).filter(|(_, outcome)| *outcome == DeleteOutcome::Locked) {
+            outcomes[at] = outcome;
+        }
+    }
+    Ok(outcomes)
+}
+
 async fn remove(
     session: &CommandContext,
     args: &RmArgs,
@@ -158,11 +209,15 @@ async fn remove(
     files: Vec<SourceFile>,
     tally: &mut Tally,
 ) -> Result<(), Failure> {
-    let results = if args.now {
+    let is_selected = args.selection != SelectionArgs::default();
+    let results = if args.now && !is_selected {
         let keys = files.iter().map(|file| file.path.key.clone()).collect();
         client.delete_now(&remote.bucket, keys).await.at(remote)?
+    } else if args.now {
+        remove_selected_now(client, remote, &files).await.at(remote)?
     } else {
-        let keys = files.iter().map(|file| (file.path.key.clone(), Condition::default())).collect();
+        let condition = |file| if is_selected { not_replaced(file) } else { Condition::default() };
+        let keys = files.iter().map(|file| (file.path.key.clone(), condition(file))).collect();
         client.delete(&remote.bucket, keys).await.at(remote)?
     };
     for (file, result) in files.into_iter().zip(results) {

@@ -10,6 +10,7 @@ use crate::listing;
 use crate::targets::{Target, Targets};
 use crate::wildcards::Wildcards;
 use cairn_client::Client;
+use cairn_common::ids::Stamp;
 use cairn_common::name::FilePath;
 use clap::Args;
 use futures::stream::{self, BoxStream, StreamExt as _};
@@ -47,6 +48,8 @@ pub(super) struct SourceFile {
     pub(super) name: Option<String>,
     /// Its length in bytes, if a listing gave it.
     pub(super) length: Option<u64>,
+    /// When it was stored, if a listing gave it.
+    pub(super) stamp: Option<Stamp>,
 }
 
 /// What an argument names.
@@ -128,7 +131,7 @@ impl Source {
         let Source { given, at, wildcards, recursive } = self.clone();
         if !self.is_many() {
             let file = at.file().map_err(|failure| failure.advise("for everything in it: -r"));
-            let file = file.map(|path| SourceFile { path, name: None, length: None });
+            let file = file.map(|path| SourceFile { path, name: None, length: None, stamp: None });
             return (stream::iter([file]).boxed(), stream::empty().boxed());
         }
         let (prefix, bucket) = (at.prefix(), at.bucket.clone());
@@ -140,7 +143,12 @@ impl Source {
             let name = file.key.as_str()[strip..].to_owned();
             let is_meant = wildcards.as_ref().is_none_or(|wildcards| wildcards.take(&name, recursive));
             let path = FilePath { bucket: bucket.clone(), key: file.key };
-            future::ready(Ok(is_meant.then_some(SourceFile { path, name: Some(name), length: Some(file.length) })))
+            future::ready(Ok(is_meant.then_some(SourceFile {
+                path,
+                name: Some(name),
+                length: Some(file.length),
+                stamp: Some(file.stamp),
+            })))
         });
         let itself = stream::once(itself(client, at)).filter_map(|found| future::ready(found.transpose()));
         let shown = given.clone();
@@ -173,7 +181,7 @@ async fn itself(client: Client, source: Remote) -> Result<Option<SourceFile>, Fa
     }
     let path = source.file()?;
     match current(&client, &path).await {
-        Ok(info) => Ok(Some(SourceFile { path, name: None, length: Some(info.length) })),
+        Ok(info) => Ok(Some(SourceFile { path, name: None, length: Some(info.length), stamp: Some(info.stamp) })),
         Err(failure) if failure.exit == Exit::NotFound => Ok(None),
         Err(failure) => Err(failure),
     }

@@ -5,13 +5,13 @@ use crate::address::Remote;
 use crate::context::{CommandContext, DryRun};
 use crate::failure::{AtPath as _, Exit, Failure};
 use crate::output::OutputRecord;
+use crate::time_spec::cluster_now_ms;
 use crate::transfer::{ItemOutcome, Tally, each};
 use crate::units::{moment, parse_age, printable, size};
 use cairn_client::Client;
 use cairn_common::ids::UploadId;
 use cairn_common::limits::LIST_MAX_KEYS;
 use cairn_common::name::FilePath;
-use cairn_common::seam::{Clock as _, SystemClock};
 use cairn_common::wire::command::MultipartRef;
 use cairn_common::wire::master::UploadInfo;
 use clap::{Args, Subcommand};
@@ -121,7 +121,7 @@ async fn list(session: &CommandContext, args: LsArgs) -> Result<Tally, Failure> 
 async fn abort(session: &CommandContext, args: AbortArgs) -> Result<Tally, Failure> {
     let remote = Remote::parse(&args.address)?;
     let client = session.clients.of(&remote).await?;
-    let now_ms = SystemClock::new().wall_ms();
+    let now_ms = cluster_now_ms(&client).await?;
     let old_enough = |info: &UploadInfo| {
         let age = Duration::from_millis(now_ms.saturating_sub(info.begun.ms()));
         args.older.is_none_or(|older| age >= older)
