@@ -8,10 +8,12 @@ use crate::context::CommandContext;
 use crate::failure::Failure;
 use crate::output::OutputArgs;
 use crate::profile::ConnectionArgs;
+use crate::time_spec::TimeSpec;
 use crate::transfer::Tally;
 use crate::units::parse_size;
-use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use clap::{ArgMatches, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use std::ffi::OsString;
+use std::time::Duration;
 
 const ABOUT: &str = "Cairn: files in buckets, sharded, replicated, verified";
 
@@ -56,6 +58,9 @@ pub(crate) struct Cli {
     /// Take addresses literally: `*` and `?` are part of keys
     #[arg(long, global = true)]
     pub(crate) literal: bool,
+    /// How arguments were read that may have been meant otherwise.
+    #[arg(skip)]
+    pub(crate) remarks: Vec<String>,
     /// What to do.
     #[command(subcommand)]
     pub(crate) verb: Verb,
@@ -175,8 +180,20 @@ impl Cli {
         let dry_run = matches!(verb.try_get_one::<bool>("dry_run"), Ok(Some(true)));
         let cli = Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut command))?;
         // A process reads one command line.
-        Ok((cli, names.join(" ").leak(), dry_run))
+        Ok((Cli { remarks: ages_without_unit(verb), ..cli }, names.join(" ").leak(), dry_run))
     }
+}
+
+/// A remark on each age that is a bare number. It is seconds here, and days for find and mc.
+fn ages_without_unit(verb: &ArgMatches) -> Vec<String> {
+    let remark = |id: &str| {
+        let is_age = matches!(verb.try_get_one::<Duration>(id), Ok(Some(_)))
+            || matches!(verb.try_get_one::<TimeSpec>(id), Ok(Some(TimeSpec::Ago(_))));
+        let text = is_age.then(|| verb.get_raw(id))??.next()?.to_str()?;
+        let number = text.parse::<u64>().ok().filter(|number| *number > 0)?;
+        Some(format!("--{} {number} is read as {number} seconds; for days write {number}d", id.replace('_', "-")))
+    };
+    verb.ids().filter_map(|id| remark(id.as_str())).collect()
 }
 
 impl Verb {
@@ -236,6 +253,17 @@ impl Verb {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_age_without_a_unit_is_remarked() {
+        let remarks = |line: &str| Cli::read(line.split(' ')).unwrap().0.remarks;
+        assert_eq!(
+            remarks("cairn find b --older 30 --larger 5"),
+            ["--older 30 is read as 30 seconds; for days write 30d"]
+        );
+        assert_eq!(remarks("cairn bucket set b --history 7").len(), 1);
+        assert!(remarks("cairn rm -r b/a --older 30d --newer 0 -j 4").is_empty());
+    }
 
     #[test]
     fn the_command_line_is_consistent() {

@@ -50,8 +50,9 @@ pub fn main(arguments: Vec<OsString>) -> ExitCode {
 }
 
 async fn run(cli: Cli, name: &'static str, dry_run: bool) -> Exit {
-    let Cli { connection, output, jobs, limit_rate, literal, verb } = cli;
+    let Cli { connection, output, jobs, limit_rate, literal, remarks, verb } = cli;
     let out = Output::new(output, verb.body_on_stdout());
+    remarks.iter().for_each(|remark| out.note(remark));
     let session = CommandContext {
         pace: RateLimiter::new(limit_rate),
         literal,
