@@ -37,7 +37,7 @@ impl CommandContext {
     }
 
     /// The way through a gateway for a file that only gateways encrypt and decrypt, if that is allowed and it is known where one is.
-    pub(crate) fn through_gateway(&self, profile: Option<&str>) -> Result<Option<GatewayClient>, Failure> {
+    pub(crate) async fn through_gateway(&self, profile: Option<&str>) -> Result<Option<GatewayClient>, Failure> {
         let settings = self.clients.settings(profile)?;
         if self.clients.flags().direct == Direct::Always || settings.endpoint.is_none() {
             return Ok(None);
@@ -54,7 +54,7 @@ impl CommandContext {
     ) -> Result<(), Failure> {
         match client.put(path, tokio::io::empty(), options).await {
             // Nothing else speaks against it, and a gateway would encrypt it.
-            Err(error) if must_encrypt(&error) && self.through_gateway(profile)?.is_some() => Ok(()),
+            Err(error) if must_encrypt(&error) && self.through_gateway(profile).await?.is_some() => Ok(()),
             committed => Ok(committed.map(drop)?),
         }
     }

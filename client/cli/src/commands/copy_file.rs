@@ -87,7 +87,7 @@ pub(super) async fn copy(
             .await
     };
     match committed {
-        Err(error) if must_encrypt(&error) => match session.through_gateway(way.profiles.1.as_deref())? {
+        Err(error) if must_encrypt(&error) => match session.through_gateway(way.profiles.1.as_deref()).await? {
             Some(_) if session.dry_run => would_store(session, way, from, to).await,
             Some(relay) => encrypt(session, way, &relay, from, to).await,
             None => Err(error.into()),

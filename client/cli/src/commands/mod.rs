@@ -25,6 +25,7 @@ mod outgoing;
 pub(crate) mod presign;
 pub(crate) mod profile;
 pub(crate) mod put;
+mod put_stream;
 pub(crate) mod rb;
 mod reading;
 mod records;

@@ -1,4 +1,4 @@
-//! What `put` stores: files, directories with everything below them, or standard input, and the key of each.
+//! What `put` stores: files, directories with everything below them, or streams, and the key of each.
 
 use crate::address::{Address, Remote};
 use crate::context::CommandContext;
@@ -8,7 +8,6 @@ use crate::filter::Filter;
 use crate::local::is_partial;
 use crate::targets::{Target, Targets};
 use crate::walk::{Links, WalkEntry, walk};
-use cairn_common::text::{shell_path, shell_word};
 use futures::future;
 use futures::stream::{self, BoxStream, StreamExt as _};
 use std::ffi::OsString;
@@ -17,8 +16,15 @@ use std::path::{Path, PathBuf};
 
 /// One file on its way.
 pub(super) enum UploadItem {
-    File { path: PathBuf, key: String },
-    Standard { key: String },
+    File {
+        path: PathBuf,
+        key: String,
+    },
+    /// Without a path it is standard input.
+    Stream {
+        path: Option<PathBuf>,
+        key: String,
+    },
     Skip(PathBuf, &'static str),
 }
 
@@ -27,9 +33,20 @@ const NOTHING: &str = "there is nothing in it";
 
 /// What an argument names, and its destination.
 pub(super) enum Source {
-    File { path: PathBuf, key: String, length: u64 },
-    Folder { path: PathBuf, prefix: String },
-    Standard { key: String },
+    File {
+        path: PathBuf,
+        key: String,
+        length: u64,
+    },
+    Folder {
+        path: PathBuf,
+        prefix: String,
+    },
+    /// Without a path it is standard input.
+    Stream {
+        path: Option<PathBuf>,
+        key: String,
+    },
 }
 
 impl Source {
@@ -42,7 +59,7 @@ impl Source {
                 let failure = Failure::new(Exit::Usage, "standard input has no name").at(destination);
                 return Err(failure.advise("name the key: cairn://bucket/key"));
             }
-            Address::Standard => return Ok(Source::Standard { key: destination.key.clone() }),
+            Address::Standard => return Ok(Source::Stream { path: None, key: destination.key.clone() }),
             Address::Remote(remote) => {
                 let failure = Failure::new(Exit::Usage, "it is in Cairn already").at(remote);
                 return Err(failure.advise("cairn cp copies within Cairn; a local path of that name: ./cairn:/…"));
@@ -54,13 +71,11 @@ impl Source {
             return Ok(Source::File { path, key, length: metadata.len() });
         }
         if !metadata.is_dir() {
-            // A pipe or a device has a length only when it has been read.
-            let failure = Failure::new(Exit::Usage, "it is neither a file nor a directory").at(path.display());
-            return Err(failure.advise(format!(
-                "cat {} | cairn put - {}",
-                shell_path(&path),
-                shell_word(&destination.to_string())
-            )));
+            if path.starts_with("/dev") && (destination.slash || destination.is_bucket()) {
+                let failure = Failure::new(Exit::Usage, "it has no name of its own").at(path.display());
+                return Err(failure.advise("name the key: cairn://bucket/key"));
+            }
+            return Ok(Source::Stream { key: key_for_file(destination, &local_name(&path)?), path: Some(path) });
         }
         if !recursive {
             return Err(Failure::new(Exit::Usage, "it is a directory").at(path.display()).advise("to store it: -r"));
@@ -83,7 +98,9 @@ impl Source {
         let address_of = |key: &str| destination.with_key(key).to_string();
         let (path, prefix) = match self {
             Source::File { path, key, .. } => return Targets::file(address_of(key), path.display().to_string()),
-            Source::Standard { key } => return Targets::file(address_of(key), "-".to_owned()),
+            Source::Stream { path, key } => {
+                return Targets::file(address_of(key), path.as_deref().unwrap_or(Path::new("-")).display().to_string());
+            }
             Source::Folder { path, prefix } => (path.clone(), prefix),
         };
         let start = address_of(prefix);
@@ -114,7 +131,7 @@ impl Source {
                 bar.inc_length(length);
                 return stream::iter([Ok(UploadItem::File { path, key })]).boxed();
             }
-            Source::Standard { key } => return stream::iter([Ok(UploadItem::Standard { key })]).boxed(),
+            Source::Stream { path, key } => return stream::iter([Ok(UploadItem::Stream { path, key })]).boxed(),
             Source::Folder { path, prefix } => (path, prefix),
         };
         let found =

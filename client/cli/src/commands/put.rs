@@ -1,6 +1,7 @@
 //! `put`: local files into a bucket, streamed directly to the chunkservers.
 
 use super::outgoing::{Source, UploadItem};
+use super::put_stream;
 use super::records::ActionRecord;
 use super::store_args::StoreArgs;
 use super::via_gateway;
@@ -10,9 +11,7 @@ use crate::context::{CommandContext, DryRun};
 use crate::failure::{AtPath as _, Exit, Failure};
 use crate::filter::FilterArgs;
 use crate::gateway_client::NewFile;
-use crate::profile::Direct;
 use crate::route::must_encrypt;
-use crate::stdin;
 use crate::targets::refuse_shared_names;
 use crate::transfer::{ItemOutcome, Tally, each};
 use crate::walk::Links;
@@ -33,7 +32,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 #[derive(Args, Debug)]
 #[command(override_usage = "cairn put [OPTIONS] SOURCE… DESTINATION")]
 pub(crate) struct PutArgs {
-    /// Local files or directories, or - for standard input; then the destination
+    /// Local files, directories, pipes or devices, or - for standard input; then the destination
     #[arg(required = true, num_args = 2.., value_name = "PATH")]
     paths: Vec<OsString>,
     /// Include directories and everything below them
@@ -99,7 +98,9 @@ pub(crate) async fn run(session: &CommandContext, mut args: PutArgs) -> Result<T
                 session.out.note(&format!("skipped {}: {why}", path.display()));
                 Ok(ItemOutcome::Skipped)
             }
-            UploadItem::Standard { key } => from_stdin(session, sending, client, destination.with_key(key)).await,
+            UploadItem::Stream { path, key } => {
+                put_stream::store(session, sending, client, path.as_deref(), destination.with_key(key)).await
+            }
             UploadItem::File { path, key } => {
                 let to = destination.with_key(key);
                 from_file(session, sending, client, &path, to).await.at(path.display())
@@ -110,9 +111,16 @@ pub(crate) async fn run(session: &CommandContext, mut args: PutArgs) -> Result<T
 }
 
 /// Reports progress, and counts the bytes not sent because they existed.
-struct Sent {
+pub(super) struct Sent {
     all: crate::progress::TransferProgress,
     found: AtomicU64,
+}
+
+impl Sent {
+    /// Bytes that were not sent.
+    pub(super) fn found(&self) -> u64 {
+        self.found.load(Ordering::Relaxed)
+    }
 }
 
 impl Progress for Sent {
@@ -126,7 +134,8 @@ impl Progress for Sent {
     }
 }
 
-fn options(
+/// How a file is stored at `to`; `local`: the one that it comes from.
+pub(super) fn options(
     session: &CommandContext,
     sending: &StoreArgs,
     to: &Remote,
@@ -140,37 +149,6 @@ fn options(
     let sent = Arc::new(Sent { all: session.out.progress().clone(), found: AtomicU64::new(0) });
     let progress: Arc<dyn Progress> = Arc::<Sent>::clone(&sent);
     (PutOptions { attributes, condition, progress: Some(progress), ..PutOptions::default() }, sent)
-}
-
-/// Advice for a stream that cannot be sent directly.
-const FILE_FIRST: &str = "store it in a file first, or put that with curl -T -";
-
-async fn from_stdin(
-    session: &CommandContext,
-    sending: &StoreArgs,
-    client: &Client,
-    to: Remote,
-) -> Result<ItemOutcome, Failure> {
-    stdin::check()?;
-    let record = ActionRecord::from("put", "-", &to, None);
-    if session.clients.flags().direct == Direct::Never {
-        let failure = Failure::new(Exit::Unsupported, "standard input cannot go through the HTTP API").at(&to);
-        return Err(failure.advise(FILE_FIRST));
-    }
-    let (options, sent) = options(session, sending, &to, None);
-    let committed = client.put(&to.file()?, session.pace.source(tokio::io::stdin()), options).await;
-    let committed = committed.map_err(|error| match must_encrypt(&error) {
-        true => Failure::from(error).advise(FILE_FIRST).at(&to),
-        false => Failure::from(error).at(&to),
-    })?;
-    if session.dry_run {
-        // Nothing was read.
-        record.print(session)?;
-        return Ok(ItemOutcome::Done(0));
-    }
-    let record = ActionRecord { found: Some(sent.found.load(Ordering::Relaxed)), ..record };
-    record.committed(&committed).print(session)?;
-    Ok(ItemOutcome::Done(committed.length))
 }
 
 /// Stores a directory marker: an empty file whose key ends with a slash.
@@ -191,7 +169,7 @@ async fn mark_folder(
     }
     let record = match client.put(&to.file()?, tokio::io::empty(), options).await {
         Err(error) if must_encrypt(&error) => {
-            let Some(relay) = session.through_gateway(to.profile.as_deref())? else { return Err(error.into()) };
+            let Some(relay) = session.through_gateway(to.profile.as_deref()).await? else { return Err(error.into()) };
             let (attributes, only_new) = (sending.attributes(&to.key, Some(&metadata)), sending.no_clobber);
             let receipt = relay
                 .put(&NewFile { path: to.file()?, attributes, system: Default::default(), only_new }, Bytes::new())
@@ -259,12 +237,12 @@ async fn send(
             return via_gateway::put(session, (&relay, client), sending, (path, &to), record).await;
         }
         Err(error) if must_encrypt(&error) => {
-            let Some(relay) = session.through_gateway(to.profile.as_deref())? else { return Err(error.into()) };
+            let Some(relay) = session.through_gateway(to.profile.as_deref()).await? else { return Err(error.into()) };
             return via_gateway::put(session, (&relay, client), sending, (path, &to), record).await;
         }
         committed => committed?,
     };
-    let record = ActionRecord { found: Some(sent.found.load(Ordering::Relaxed)), ..record };
+    let record = ActionRecord { found: Some(sent.found()), ..record };
     record.committed(&committed).print(session)?;
     Ok(ItemOutcome::Done(committed.length))
 }

@@ -59,7 +59,7 @@ pub(super) async fn decrypted(
     profile: Option<&str>,
     path: &FilePath,
 ) -> Result<(ObjectInfo, FileBody), Failure> {
-    let Some(relay) = session.through_gateway(profile)? else {
+    let Some(relay) = session.through_gateway(profile).await? else {
         return Err(GetError::Encrypted { path: path.clone() }.into());
     };
     let info = client.object(path, VersionSelector::Current).await?;

@@ -7,6 +7,7 @@
 mod new_file;
 pub(crate) mod resume_file;
 mod stream;
+mod unbounded;
 mod verified;
 
 pub(crate) use new_file::NewFile;
@@ -19,7 +20,7 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use cairn_client::Client;
 use cairn_common::name::FilePath;
-use cairn_common::seam::{BodyStream, Clock as _, HttpTransport, SystemClock, TlsTrust, Transport as _};
+use cairn_common::seam::{BodyStream, CallError, Clock as _, HttpTransport, SystemClock, TlsTrust, Transport as _};
 use cairn_common::wire::command::Committed;
 use futures::StreamExt as _;
 use http::{HeaderMap, Method, StatusCode};
@@ -194,6 +195,22 @@ impl GatewayClient {
         headers: &Headers,
         body: Bytes,
     ) -> Result<http::Response<BodyStream>, Failure> {
+        let patience = PATIENCE + Duration::from_secs(body.len() as u64 / PACE_BYTES);
+        let request = self.request(method, target, headers, body)?;
+        tokio::select! {
+            biased;
+            answer = self.checked(self.transport.http(&self.endpoint, request)) => answer,
+            () = self.clock.sleep(patience) => Err(no_answer()),
+        }
+    }
+
+    fn request<B>(
+        &self,
+        method: Method,
+        target: &str,
+        headers: &Headers,
+        body: B,
+    ) -> Result<http::Request<B>, Failure> {
         let mut request = http::Request::builder().method(method).uri(target);
         for (name, value) in headers {
             request = request.header(name, value);
@@ -201,20 +218,24 @@ impl GatewayClient {
         if let Some(authorization) = &self.authorization {
             request = request.header(http::header::AUTHORIZATION, authorization);
         }
-        let patience = PATIENCE + Duration::from_secs(body.len() as u64 / PACE_BYTES);
-        let request = request.body(body).map_err(|error| Failure::new(Exit::Usage, error.to_string()))?;
-        let answer = tokio::select! {
-            biased;
-            answer = self.transport.http(&self.endpoint, request) => answer.map_err(|error| {
-                Failure::new(Exit::Network, error.to_string()).advise("check --endpoint; cairn doctor looks at everything")
-            })?,
-            () = self.clock.sleep(patience) => {
-                let failure = Failure::new(Exit::Network, "the HTTP API does not answer");
-                return Err(failure.advise("what was sent may be stored all the same: see cairn stat, then repeat it"));
-            }
-        };
+        request.body(body).map_err(|error| Failure::new(Exit::Usage, error.to_string()))
+    }
+
+    /// The answer, if it is a success.
+    async fn checked(
+        &self,
+        answer: impl Future<Output = Result<http::Response<BodyStream>, CallError>>,
+    ) -> Result<http::Response<BodyStream>, Failure> {
+        let answer = answer.await.map_err(|error| {
+            Failure::new(Exit::Network, error.to_string()).advise("check --endpoint; cairn doctor looks at everything")
+        })?;
         if answer.status().is_success() { Ok(answer) } else { Err(refused(answer).await) }
     }
+}
+
+fn no_answer() -> Failure {
+    let failure = Failure::new(Exit::Network, "the HTTP API does not answer");
+    failure.advise("what was sent may be stored all the same: see cairn stat, then repeat it")
 }
 
 fn named<const N: usize>(headers: [(&str, String); N]) -> Headers {
@@ -265,6 +286,11 @@ async fn refused(answer: http::Response<BodyStream>) -> Failure {
         text.extend_from_slice(&piece);
     }
     let problem: Option<ProblemBody> = serde_json::from_slice(&text).ok();
+    if problem.is_none() && status == StatusCode::PAYLOAD_TOO_LARGE {
+        let failure =
+            Failure::new(Exit::Unsupported, "a proxy in front of the HTTP API refuses a request of this size");
+        return failure.advise("its administrator can lift the limit; in nginx: client_max_body_size 0");
+    }
     let kind = problem.as_ref().and_then(|problem| problem.r#type.as_deref()).unwrap_or_default();
     let is_about_key = matches!(kind, "urn:cairn:problem:unauthorized" | "urn:cairn:problem:forbidden");
     let said = problem.and_then(|problem| problem.detail.or(problem.title)).unwrap_or_default();

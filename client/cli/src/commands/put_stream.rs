@@ -1,0 +1,76 @@
+//! Storing what has no length before it is read: standard input, a pipe, a device.
+
+use super::put::{Sent, options};
+use super::records::ActionRecord;
+use super::store_args::StoreArgs;
+use crate::address::Remote;
+use crate::context::CommandContext;
+use crate::failure::{AtPath as _, Failure};
+use crate::gateway_client::{GatewayClient, NewFile};
+use crate::profile::Direct;
+use crate::stdin;
+use crate::transfer::ItemOutcome;
+use cairn_client::Client;
+use std::path::Path;
+use std::sync::Arc;
+use tokio::io::AsyncRead;
+
+/// Stores the stream at `from`; `None`: standard input.
+pub(super) async fn store(
+    session: &CommandContext,
+    sending: &StoreArgs,
+    client: &Client,
+    from: Option<&Path>,
+    to: Remote,
+) -> Result<ItemOutcome, Failure> {
+    if from.is_none() {
+        stdin::check()?;
+    }
+    let (file, shown) = (to.file()?, from.map_or_else(|| "-".to_owned(), |path| path.display().to_string()));
+    let record = ActionRecord::from("put", shown, &to, None);
+    let (options, sent): (_, Arc<Sent>) = options(session, sending, &to, None);
+    if session.dry_run {
+        // Opening a pipe would let its writer begin.
+        session.would_store(client, (to.profile.as_deref(), &file), options).await.at(&to)?;
+        record.print(session)?;
+        return Ok(ItemOutcome::Done(0));
+    }
+    // What was read cannot be read again, so the way is chosen first.
+    let gateway = gateway_for(session, client, &to).await?;
+    let stream: Box<dyn AsyncRead + Send + Unpin> = match from {
+        None => Box::new(tokio::io::stdin()),
+        Some(path) => {
+            Box::new(tokio::fs::File::open(path).await.map_err(|error| Failure::local(path, "read it", &error))?)
+        }
+    };
+    let source = session.pace.source(stream);
+    let (length, record) = match gateway {
+        Some(gateway) => {
+            let (attributes, only_new) = (options.attributes, sending.no_clobber);
+            let new = NewFile { path: file, attributes, system: Default::default(), only_new };
+            let (length, receipt) = gateway.put_stream(&new, source).await.at(&to)?;
+            (length, record.stored(length, receipt))
+        }
+        None => {
+            let committed = client.put(&file, source, options).await.at(&to)?;
+            (committed.length, ActionRecord { found: Some(sent.found()), ..record }.committed(&committed))
+        }
+    };
+    record.print(session)?;
+    Ok(ItemOutcome::Done(length))
+}
+
+/// The gateway that a stream has to go through; `None`: it goes to the chunkservers.
+async fn gateway_for(
+    session: &CommandContext,
+    client: &Client,
+    to: &Remote,
+) -> Result<Option<Arc<GatewayClient>>, Failure> {
+    if client.bucket(&to.bucket).await.at(to)?.settings.encrypts.is_some() {
+        return Ok(session.through_gateway(to.profile.as_deref()).await?.map(Arc::new));
+    }
+    match session.clients.flags().direct {
+        Direct::Always => Ok(None),
+        Direct::Auto | Direct::Never => session.route(to, client).await,
+    }
+}
