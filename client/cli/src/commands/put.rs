@@ -6,7 +6,7 @@ use super::records::ActionRecord;
 use super::store_args::StoreArgs;
 use super::via_gateway;
 use crate::address::{Address, Remote};
-use crate::change_guard::ChangeGuard;
+use crate::change_guard::{ChangeGuard, PrefixGuard};
 use crate::context::{CommandContext, DryRun};
 use crate::failure::{AtPath as _, Exit, Failure};
 use crate::filter::FilterArgs;
@@ -14,6 +14,7 @@ use crate::gateway_client::NewFile;
 use crate::route::must_encrypt;
 use crate::targets::refuse_shared_names;
 use crate::transfer::{ItemOutcome, Tally, each};
+use crate::units::printable;
 use crate::walk::Links;
 use bytes::Bytes;
 use cairn_client::{Client, FileSource, Progress, PutError, PutOptions};
@@ -27,6 +28,7 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use tokio::io::AsyncReadExt as _;
 
 /// Arguments of `put`.
 #[derive(Args, Debug)]
@@ -196,6 +198,32 @@ pub(super) async fn from_file(
     sent.map_err(|failure| failure.of_bucket(&bucket))
 }
 
+fn has_grown(path: &Path, length: u64) -> bool {
+    std::fs::metadata(path).is_ok_and(|now| now.len() > length)
+}
+
+/// Stores the bytes that a file has now, while more are appended. It is read twice, so only files that were seen to grow come here.
+async fn growing(
+    session: &CommandContext,
+    sending: &StoreArgs,
+    client: &Client,
+    (path, to): (&Path, &Remote),
+    record: ActionRecord,
+) -> Result<ItemOutcome, Failure> {
+    let local = |error: io::Error| Failure::local(path, "read it", &error);
+    let file = File::open(path).map_err(local)?;
+    let (metadata, guard) = (file.metadata().map_err(local)?, PrefixGuard::new(file.try_clone().map_err(local)?));
+    let (options, sent) = options(session, sending, to, Some(&metadata));
+    let options = PutOptions { length: Some(metadata.len()), inspector: Some(Box::new(guard)), ..options };
+    let body = tokio::fs::File::from_std(file).take(metadata.len());
+    let committed = client.put(&to.file()?, session.pace.source(body), options).await?;
+    // Also with --quiet and --json: it may be a dump that is not finished.
+    let shown = printable(&path.display().to_string());
+    eprintln!("warning: {shown} grows; only its first {} bytes are stored", committed.length);
+    ActionRecord { found: Some(sent.found()), ..record }.committed(&committed).print(session)?;
+    Ok(ItemOutcome::Done(committed.length))
+}
+
 async fn send(
     session: &CommandContext,
     sending: &StoreArgs,
@@ -229,8 +257,12 @@ async fn send(
     let (mut options, sent) = options(session, sending, &to, Some(&metadata));
     // Some kernel files say 0 and have more.
     options.length = Some(metadata.len()).filter(|length| *length > 0);
+    let length = metadata.len();
     options.inspector = Some(Box::new(ChangeGuard { path: path.to_owned(), before: metadata }));
     let committed = match client.put(&file, session.pace.source(body), options).await {
+        Err(PutError::Length { .. } | PutError::Refused(_)) if has_grown(path, length) => {
+            return growing(session, sending, client, (path, &to), record).await;
+        }
         Err(PutError::Source(error)) => return Err(local(&error)),
         Err(error @ PutError::ShortOfQuorum { .. }) if error.kind() == ErrorKind::Unavailable => {
             let Some(relay) = session.fall_back(&to).await? else { return Err(error.into()) };
