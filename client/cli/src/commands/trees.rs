@@ -1,11 +1,12 @@
 //! The two sides of `sync`, `diff` and `snap diff`.
 
+use super::records::address;
 use super::sources::must_be_folder;
 use crate::address::{Address, Remote};
 use crate::context::CommandContext;
 use crate::failure::{Exit, Failure};
 use crate::filter::{Filter, FilterArgs};
-use crate::merge::{self, TreeStream};
+use crate::merge::{self, FileLocation, TreeFile, TreeStream};
 use crate::walk::Links;
 use cairn_client::Client;
 use clap::Args;
@@ -36,6 +37,15 @@ pub(super) enum Tree {
 }
 
 impl Tree {
+    /// The path or address of one of its files.
+    pub(super) fn shown(&self, file: &TreeFile) -> String {
+        match (self, &file.place) {
+            (_, FileLocation::Local(path)) => path.display().to_string(),
+            (Tree::Remote(root, _), FileLocation::Remote(path, _)) => address(root.profile.as_deref(), path),
+            (Tree::Local(_), FileLocation::Remote(path, _)) => address(None, path),
+        }
+    }
+
     /// The tree at an argument.
     pub(super) async fn open(session: &CommandContext, argument: &OsString) -> Result<Tree, Failure> {
         match Address::parse(argument)? {

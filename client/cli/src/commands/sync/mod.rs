@@ -6,6 +6,7 @@
 //! or a lack of space blocked a transfer, such as the new name of a file whose old one would be removed. A third pass transfers files for
 //! which directories had to make way, and the reverse.
 
+mod attributes;
 mod damaged;
 mod delete;
 
@@ -26,6 +27,7 @@ use crate::merge::{self, FileLocation, Pair, TreeEntry, TreeFile, pairs};
 use crate::plaintext_checksum::PlaintextCheck;
 use crate::transfer::{ItemOutcome, Tally, each};
 use crate::walk::Links;
+use attributes::Synced;
 use cairn_client::Client;
 use cairn_common::name::FilePath;
 use clap::Args;
@@ -186,9 +188,42 @@ impl SyncRun<'_> {
             Pair::Right(_) => Ok(ItemOutcome::Skipped),
             Pair::Left(side) => self.transfer(side).await,
             Pair::Both(one, other) => match self.same(&one, &other).await? {
-                true => Ok(ItemOutcome::Skipped),
-                false => self.transfer(one).await,
+                true => match self.sync_attributes(&one, &other).await? {
+                    Synced::Same => Ok(ItemOutcome::Skipped),
+                    Synced::Changed => {
+                        let record = ActionRecord::from(
+                            "attributes",
+                            self.source.shown(&one),
+                            self.destination.shown(&other),
+                            None,
+                        );
+                        record.print(self.session).map(|()| ItemOutcome::Done(0))
+                    }
+                    Synced::NeedsUpload => self.transfer(one).await,
+                },
+                false => {
+                    let outcome = self.transfer(one.clone()).await?;
+                    if let FileLocation::Local(_) = other.place {
+                        // A download keeps the mode of the file that it replaces.
+                        self.sync_attributes(&one, &other).await?;
+                    }
+                    Ok(outcome)
+                }
             },
+        }
+    }
+
+    /// Brings mode and time to a file of the destination that has the right bytes.
+    async fn sync_attributes(&self, from: &TreeFile, to: &TreeFile) -> Result<Synced, Failure> {
+        match ((&self.source, &from.place), (&self.destination, &to.place)) {
+            _ if self.size_only || from.is_mark() => Ok(Synced::Same),
+            ((_, FileLocation::Local(local)), (Tree::Remote(_, client), FileLocation::Remote(stored, _))) => {
+                attributes::upload(client, local, stored).await.at(local.display())
+            }
+            ((Tree::Remote(_, client), FileLocation::Remote(stored, _)), (_, FileLocation::Local(local))) => {
+                attributes::download(client, stored, local).await.at(local.display())
+            }
+            _ => Ok(Synced::Same),
         }
     }
 

@@ -1,0 +1,117 @@
+//! Syncs the mode and the modification time of a file whose bytes are the same on both sides.
+//!
+//! Only what is stored with a file is compared: one that another program has uploaded has neither, and is left as it is.
+
+use crate::attributes::{LocalAttributes, umask, where_possible};
+use crate::failure::{Exit, Failure};
+use crate::units::{MODE, MTIME, mtime_text};
+use cairn_client::{Client, Error};
+use cairn_common::file::{Attributes, Condition, ETagCondition};
+use cairn_common::name::FilePath;
+use cairn_common::system_attributes::ObjectInfo;
+use cairn_common::version::VersionSelector;
+use cairn_common::wire::command::Refusal;
+use cairn_common::wire::master::MasterError;
+use std::fs::{File, FileTimes, Metadata, Permissions};
+use std::io;
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
+use std::path::Path;
+use std::time::{Duration, SystemTime};
+
+/// Times that are closer are the same: FAT keeps even seconds.
+const TIME_RESOLUTION: Duration = Duration::from_secs(2);
+
+/// What became of the attributes of a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Synced {
+    /// Nothing was changed.
+    Same,
+    /// They were changed, or would be in a dry run.
+    Changed,
+    /// They differ, and only a new upload can change them.
+    NeedsUpload,
+}
+
+/// Gives the stored file the mode and time of the local one, as a new version that shares its bytes.
+pub(super) async fn upload(client: &Client, local: &Path, stored: &FilePath) -> Result<Synced, Failure> {
+    let Some((ObjectInfo { file, system }, metadata)) = both(client, local, stored).await? else {
+        return Ok(Synced::Same);
+    };
+    let LocalAttributes { modified, permissions, .. } = LocalAttributes::of(&file.attributes);
+    if permissions.is_none_or(|mode| mode == metadata.mode() & 0o777) && !is_other_time(modified, &metadata) {
+        return Ok(Synced::Same);
+    }
+    if file.attributes.encryption.is_some() {
+        return Ok(Synced::NeedsUpload);
+    }
+    let unchanged =
+        Condition { if_match: Some(ETagCondition::OneOf(vec![file.tags.native()])), ..Condition::default() };
+    // The lock of a version is its own, as with any upload.
+    let mut attributes = Attributes { lock: Default::default(), ..file.attributes };
+    attributes.user.insert(MODE.to_owned(), format!("{:o}", metadata.mode()));
+    attributes.user.extend(metadata.modified().ok().map(|time| (MTIME.to_owned(), mtime_text(time))));
+    let client = client.with_system_attributes(system);
+    match client.copy(stored, unchanged, stored, Condition::default(), Some(attributes)).await {
+        Ok(_) => Ok(Synced::Changed),
+        // The bucket has begun to encrypt, or the key may store files and not give them this one's ACL or tags.
+        Err(Error::Master(MasterError::Refused(Refusal::MustEncrypt(_)) | MasterError::Denied)) => {
+            Ok(Synced::NeedsUpload)
+        }
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Gives the local file the mode and time of the stored one.
+pub(super) async fn download(client: &Client, stored: &FilePath, local: &Path) -> Result<Synced, Failure> {
+    let Some((object, metadata)) = both(client, local, stored).await? else { return Ok(Synced::Same) };
+    let LocalAttributes { modified, permissions, .. } = LocalAttributes::of(&object.file.attributes);
+    let present = metadata.mode() & 0o777;
+    let mode = permissions.filter(|mode| *mode != present).map(|mode| without_new_readers(mode & !umask(), present));
+    let (mode, time) = (mode.filter(|mode| *mode != present), modified.filter(|_| is_other_time(modified, &metadata)));
+    let change = || {
+        let file = File::open(local)?;
+        let set_time = |time| where_possible(file.set_times(FileTimes::new().set_modified(time)));
+        let set_mode = |mode| where_possible(file.set_permissions(Permissions::from_mode(mode)));
+        io::Result::Ok(time.map_or(Ok(false), set_time)? | mode.map_or(Ok(false), set_mode)?)
+    };
+    let is_changed = match (mode, time) {
+        (None, None) => false,
+        _ if client.is_dry_run() => true,
+        _ => change().map_err(|error| Failure::local(local, "change its mode or time", &error))?,
+    };
+    Ok(if is_changed { Synced::Changed } else { Synced::Same })
+}
+
+/// `None`: either is no file any more, or the key may only list and write.
+async fn both(client: &Client, local: &Path, stored: &FilePath) -> Result<Option<(ObjectInfo, Metadata)>, Failure> {
+    let object = match client.object(stored, VersionSelector::Current).await.map_err(Failure::from) {
+        Err(failure) if matches!(failure.exit, Exit::Denied | Exit::NotFound) => return Ok(None),
+        object => object?,
+    };
+    Ok(std::fs::metadata(local).ok().filter(Metadata::is_file).map(|metadata| (object, metadata)))
+}
+
+fn is_other_time(stored: Option<SystemTime>, local: &Metadata) -> bool {
+    let distance =
+        |(one, other): (SystemTime, SystemTime)| one.duration_since(other).unwrap_or_else(|it| it.duration());
+    stored.zip(local.modified().ok()).is_some_and(|times| distance(times) >= TIME_RESOLUTION)
+}
+
+/// `wanted`, but group and others may read and write only what they could before, and execute only what they may read.
+fn without_new_readers(wanted: u32, present: u32) -> u32 {
+    wanted & (0o700 | present | ((present & 0o044) >> 2))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_download_opens_no_file_to_others() {
+        for (wanted, present, expected) in
+            [(0o600, 0o644, 0o600), (0o755, 0o644, 0o755), (0o644, 0o600, 0o600), (0o755, 0o640, 0o750)]
+        {
+            assert_eq!(without_new_readers(wanted, present), expected, "{wanted:o} over {present:o}");
+        }
+    }
+}
