@@ -13,7 +13,7 @@ mod delete;
 use super::copy_file::{CopyEndpoints, copy};
 use super::get;
 use super::put;
-use super::reading::read;
+use super::reading::{current, read};
 use super::records::{ActionRecord, address};
 use super::store_args::StoreArgs;
 use super::switched;
@@ -191,12 +191,8 @@ impl SyncRun<'_> {
                 true => match self.sync_attributes(&one, &other).await? {
                     Synced::Same => Ok(ItemOutcome::Skipped),
                     Synced::Changed => {
-                        let record = ActionRecord::from(
-                            "attributes",
-                            self.source.shown(&one),
-                            self.destination.shown(&other),
-                            None,
-                        );
+                        let record =
+                            ActionRecord::from("touch", self.source.shown(&one), self.destination.shown(&other), None);
                         record.print(self.session).map(|()| ItemOutcome::Done(0))
                     }
                     Synced::NeedsUpload => self.transfer(one).await,
@@ -263,7 +259,29 @@ impl SyncRun<'_> {
         Ok(sum.matches())
     }
 
+    /// A file that was removed at the source after the listing is no failure.
     async fn transfer(&self, side: TreeFile) -> Result<ItemOutcome, Failure> {
+        match self.transfer_listed(&side).await {
+            Err(failure) if failure.exit == Exit::NotFound && self.is_gone(&side).await => {
+                self.session.out.note(&format!("skipped {}: it was removed meanwhile", self.source.shown(&side)));
+                Ok(ItemOutcome::Skipped)
+            }
+            outcome => outcome,
+        }
+    }
+
+    async fn is_gone(&self, side: &TreeFile) -> bool {
+        match (&self.source, &side.place) {
+            (Tree::Remote(_, client), FileLocation::Remote(path, _)) => {
+                current(client, path).await.is_err_and(|failure| failure.exit == Exit::NotFound)
+            }
+            // If the whole source is gone, its disk may be.
+            (Tree::Local(root), FileLocation::Local(path)) => root.exists() && matches!(path.try_exists(), Ok(false)),
+            _ => false,
+        }
+    }
+
+    async fn transfer_listed(&self, side: &TreeFile) -> Result<ItemOutcome, Failure> {
         self.session.out.bar().inc_length(side.length);
         match (&self.destination, &side.place) {
             (Tree::Remote(root, client), FileLocation::Local(path)) => {
@@ -271,8 +289,8 @@ impl SyncRun<'_> {
                 let sent = put::from_file(self.session, &StoreArgs::default(), client, path, to).await;
                 sent.at(path.display())
             }
-            (Tree::Local(root), FileLocation::Remote(path, _)) => self.fetch(root, path.key.as_str(), &side).await,
-            (Tree::Remote(root, target), FileLocation::Remote(from, _)) => self.copy(root, target, from, &side).await,
+            (Tree::Local(root), FileLocation::Remote(path, _)) => self.fetch(root, path.key.as_str(), side).await,
+            (Tree::Remote(root, target), FileLocation::Remote(from, _)) => self.copy(root, target, from, side).await,
             (Tree::Local(_), FileLocation::Local(_)) => Err(both_local()),
         }
     }
