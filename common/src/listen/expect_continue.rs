@@ -23,8 +23,12 @@ impl ExpectContinue {
         use hyper::body::Body as _;
         let expect = request.headers().get(header::EXPECT).map(HeaderValue::as_bytes);
         let waits = expect.is_some_and(|expect| expect.eq_ignore_ascii_case(b"100-continue"));
-        if !waits || request.body().is_end_stream() {
+        if !waits {
             return (request.map(Body::new), ExpectContinue(None));
+        }
+        if request.body().is_end_stream() {
+            // hyper sends no `100 Continue` for an empty body. botocore before 1.44 then misreads the next answer on the connection.
+            return (request.map(Body::new), ExpectContinue(Some(Arc::default())));
         }
         let asked = Arc::new(AtomicBool::new(false));
         let unasked = ExpectContinue(Some(Arc::clone(&asked)));
