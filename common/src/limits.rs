@@ -280,6 +280,8 @@ pub const HEADER_TIMEOUT_MS: u64 = 10_000;
 pub const IDLE_TIMEOUT_MS: u64 = 200_000;
 /// A connection whose peer reads nothing of what is sent is closed after this.
 pub const STALLED_SEND_MS: u64 = 60_000;
+/// The same for a download by the holder of a key, who may read it into a pipe.
+pub const PAUSED_SEND_MS: u64 = 10 * 60_000;
 /// Memory of all chunk buffers of one client or gateway.
 pub const BUFFER_BUDGET_BYTES: usize = 96 << 20;
 

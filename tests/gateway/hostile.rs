@@ -203,6 +203,12 @@ async fn a_client_that_stops_sending_is_told_and_left() {
         stream.write_all(request.head(to).as_bytes()).await.unwrap();
         gateway.clock.sleeper(stall).await;
         gateway.advance(stall);
+        if native {
+            // With a key it may be a pipe.
+            let pause = Duration::from_millis(limits::KEYED_BODY_STALL_MS);
+            gateway.clock.sleeper(pause).await;
+            gateway.advance(pause - stall);
+        }
         let (mut reader, _writer) = stream.split();
         let answer = read_answer(&mut reader, "PUT").await;
         if native {

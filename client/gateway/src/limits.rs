@@ -78,10 +78,21 @@ pub const BODY_PACE_MS: u64 = 60_000;
 /// See [`BODY_PACE_MS`]: 1 KiB a second.
 pub const BODY_PACE_BYTES: u64 = 60 << 10;
 
+/// How long the holder of a key may pause an upload to the native API, each time: its source may be a pipe.
+pub const KEYED_BODY_STALL_MS: u64 = 10 * 60_000;
+/// Uploads that may be slower than strangers' at a time. Each holds a chunk's memory of the client's budget meanwhile.
+pub const PAUSED_BODIES_MAX: usize = 24;
+/// Chunks that arrive at the relay at a time; more wait. They count against the client's budget only when they are whole.
+pub const RELAYED_CHUNKS_MAX: usize = 32;
+
 /// What is read and thrown away of a body whose request was refused, so that its client sees the answer and not a reset.
 pub const DRAIN_MAX_BYTES: u64 = 8 << 20;
 /// How long that continues.
 pub const DRAIN_MS: u64 = 5_000;
+/// The same two for the native API, where wget and urllib send a whole file before they read the challenge.
+pub const CHALLENGE_DRAIN_MAX_BYTES: u64 = 5 << 30;
+/// See [`CHALLENGE_DRAIN_MAX_BYTES`]; as in nginx.
+pub const CHALLENGE_DRAIN_MS: u64 = 30_000;
 /// Bodies that are thrown away at a time; more are cut off.
 pub const DRAINS_MAX: usize = 64;
 

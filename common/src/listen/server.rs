@@ -4,7 +4,7 @@ use super::connection_limit::{ConnectionLimiter, ConnectionPermit};
 use super::expect_continue::ExpectContinue;
 use super::forwarded::{TrustedProxy, client_of, is_trusted, tls_of};
 use super::head_timeout::{TimedHeads, Turn};
-use super::timed_send::TimedSend;
+use super::timed_send::{PauseSwitch, ReaderMayPause, TimedSend};
 use super::tls::{CertificateSlot, TlsError, TlsSession};
 use crate::limits::{HEADER_TIMEOUT_MS, IDLE_TIMEOUT_MS, STALLED_SEND_MS};
 use crate::net::Peer;
@@ -16,6 +16,7 @@ use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
@@ -217,9 +218,10 @@ impl Listener {
             let options = options.clone();
             let mut place = ConnectionPlace { _place: Arc::new((permit, admitted)), session: None, shutdown };
             tokio::spawn(async move {
-                if let Some((io, session)) = secure(stream, tls).await {
+                let may_pause = PauseSwitch::default();
+                if let Some((io, session)) = secure(stream, tls, Arc::clone(&may_pause)).await {
                     place.session = session.filter(|_| !is_proxy);
-                    serve_connection(io, peer, router, place, options).await;
+                    serve_connection((io, may_pause), peer, router, place, options).await;
                 }
             });
         }
@@ -232,10 +234,14 @@ impl Listener {
     }
 }
 
-async fn secure(stream: TcpStream, tls: Option<TlsAcceptor>) -> Option<(BoxedIo, Option<TlsSession>)> {
+async fn secure(
+    stream: TcpStream,
+    tls: Option<TlsAcceptor>,
+    may_pause: PauseSwitch,
+) -> Option<(BoxedIo, Option<TlsSession>)> {
     // Without it a small answer on a kept connection waits for the peer's delayed acknowledgement: 40 ms.
     let _ = stream.set_nodelay(true);
-    let stream = TimedSend::of(stream, Duration::from_millis(STALLED_SEND_MS));
+    let stream = TimedSend::of(stream, Duration::from_millis(STALLED_SEND_MS), may_pause);
     let Some(tls) = tls else { return Some((Box::new(stream), None)) };
     match tokio::time::timeout(Duration::from_millis(HEADER_TIMEOUT_MS), tls.accept(stream)).await {
         Ok(Ok(stream)) => {
@@ -251,7 +257,7 @@ async fn secure(stream: TcpStream, tls: Option<TlsAcceptor>) -> Option<(BoxedIo,
 }
 
 async fn serve_connection(
-    io: BoxedIo,
+    (io, may_pause): (BoxedIo, PauseSwitch),
     peer: Peer,
     router: axum::Router,
     place: ConnectionPlace,
@@ -262,6 +268,7 @@ async fn serve_connection(
     let io = TimedHeads::new(io, turn.clone(), options.head_timeout);
     let service = hyper::service::service_fn(move |mut request: hyper::Request<Incoming>| {
         let (router, turn, shutdown) = (router.clone(), turn.clone(), place.shutdown.clone());
+        let may_pause = Arc::clone(&may_pause);
         turn.begin();
         let address = client_of(&options.trusted_proxies, peer.address, request.headers());
         let tls = tls_of(&options.trusted_proxies, peer.address, request.headers()).unwrap_or(peer.tls);
@@ -273,6 +280,7 @@ async fn serve_connection(
             }
             let (request, unasked) = ExpectContinue::watch(request);
             let Ok(mut response) = router.oneshot(request).await;
+            may_pause.store(response.extensions().get::<ReaderMayPause>().is_some(), Ordering::Relaxed);
             unasked.close(&mut response);
             shutdown.close(&mut response);
             Ok::<_, Infallible>(turn.end_with(response))

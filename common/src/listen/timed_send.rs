@@ -4,9 +4,12 @@
 //! writes have waited for too long fails. The kernel is set to buffer little unsent data: else a slow reader would look like one that has
 //! stopped, because megabytes have to leave before more can be written.
 
+use crate::limits::PAUSED_SEND_MS;
 use socket2::SockRef;
 use std::io;
 use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -16,27 +19,36 @@ use tokio::time::Sleep;
 /// Bytes that the kernel holds for a connection beyond what is on its way. Half of them have to leave in time.
 const UNSENT_MAX_BYTES: u32 = 128 << 10;
 
+/// In the extensions of a response: its reader may take nothing for [`PAUSED_SEND_MS`].
+#[derive(Clone, Copy, Debug)]
+pub struct ReaderMayPause;
+
+/// Whether the response that a connection sends now has [`ReaderMayPause`].
+pub(super) type PauseSwitch = Arc<AtomicBool>;
+
 /// A stream whose writes fail with `TimedOut` once the other side has taken nothing for too long.
 pub(super) struct TimedSend<S> {
     stream: S,
     limit: Duration,
+    may_pause: PauseSwitch,
     /// Runs while a write waits.
     timer: Option<Pin<Box<Sleep>>>,
 }
 
 impl TimedSend<TcpStream> {
     /// Of a connection that was accepted.
-    pub(super) fn of(stream: TcpStream, limit: Duration) -> TimedSend<TcpStream> {
+    pub(super) fn of(stream: TcpStream, limit: Duration, may_pause: PauseSwitch) -> TimedSend<TcpStream> {
         let socket = SockRef::from(&stream);
-        let _ = socket.set_tcp_user_timeout(Some(limit));
+        // The kernel's limit also counts while the peer's window is closed, so it is the longer one.
+        let _ = socket.set_tcp_user_timeout(Some(Duration::from_millis(PAUSED_SEND_MS)));
         let _ = socket.set_tcp_notsent_lowat(UNSENT_MAX_BYTES);
-        TimedSend::new(stream, limit)
+        TimedSend { may_pause, ..TimedSend::new(stream, limit) }
     }
 }
 
 impl<S> TimedSend<S> {
     fn new(stream: S, limit: Duration) -> TimedSend<S> {
-        TimedSend { stream, limit, timer: None }
+        TimedSend { stream, limit, may_pause: PauseSwitch::default(), timer: None }
     }
 
     /// Looks at what became of a write: one that waits has begun to wait with the first of its kind.
@@ -45,7 +57,8 @@ impl<S> TimedSend<S> {
             self.timer = None;
             return written;
         }
-        let limit = self.limit;
+        let limit =
+            if self.may_pause.load(Ordering::Relaxed) { Duration::from_millis(PAUSED_SEND_MS) } else { self.limit };
         let timer = self.timer.get_or_insert_with(|| Box::pin(tokio::time::sleep(limit)));
         timer.as_mut().poll(context).map(|()| Err(io::ErrorKind::TimedOut.into()))
     }

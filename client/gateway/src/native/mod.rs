@@ -46,6 +46,7 @@ use axum::Router;
 use axum::extract::{Request, State};
 use axum::response::Response;
 use cairn_client::Client;
+use cairn_common::listen::ReaderMayPause;
 use cairn_common::name::FilePath;
 use cairn_common::policy::Action;
 use http::{HeaderMap, Method, StatusCode};
@@ -104,7 +105,8 @@ async fn answer(features: Arc<Features>, request: Request, log: &Arc<RequestLog>
     {
         notes.set_subject(bucket, key);
     }
-    let body = features.uploads.body(&parts.headers, body, log.arrived());
+    let mut body = features.uploads.body(&parts.headers, body, log.arrived());
+    body.expect_challenge();
     if parts.uri.path_and_query().is_some_and(|uri| uri.as_str().len() > URI_MAX_BYTES) {
         let detail = format!("Path and query together have at most {URI_MAX_BYTES} bytes.");
         return Err(Problem::new(StatusCode::URI_TOO_LONG, "uri-too-long", "The path and query are too long", detail));
@@ -132,10 +134,14 @@ async fn answer(features: Arc<Features>, request: Request, log: &Arc<RequestLog>
     if matches!(target, Resource::Upload(..)) {
         method = uploads::meant(&method, &parts.headers)?;
     }
+    let has_key = link.is_none() && !identity.is_nobody();
     let body_max = link.map_or(Ok(None), |link| link.apply(&mut query, &parts.headers))?;
     let operation = routes::resolve(&method, &target, &query)?;
     log.set_operation(operation.name());
     auth::authorize(&features.context, &identity, operation, (&target, &query)).await?;
+    if has_key && operation.takes_file() {
+        body.allow_pauses();
+    }
     let client = features.context.client_of(&identity);
     let nobody = identity.is_nobody();
     // Who said nothing about themselves may still do so.
@@ -147,7 +153,11 @@ async fn answer(features: Arc<Features>, request: Request, log: &Arc<RequestLog>
     }
     let log = Some(Arc::clone(log));
     let call = Call { features, identity, client, headers: parts.headers, query, body_max, log };
-    dispatch(call, body, operation, target).await.map_err(shown)
+    let mut response = dispatch(call, body, operation, target).await.map_err(shown)?;
+    if has_key && operation == Operation::GetFile {
+        response.extensions_mut().insert(ReaderMayPause);
+    }
+    Ok(response)
 }
 
 async fn dispatch(call: Call, body: IncomingBody, operation: Operation, target: Resource) -> Outcome<Response> {

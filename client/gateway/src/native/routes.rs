@@ -55,6 +55,11 @@ pub(crate) enum Needs {
 }
 
 impl Operation {
+    /// Whether its body is bytes of a file.
+    pub(crate) fn takes_file(self) -> bool {
+        matches!(self, Operation::PutFile | Operation::CreateUpload | Operation::AppendUpload)
+    }
+
     /// Its action, if what it does follows from what is under its name now.
     pub(crate) fn looks_at_file(self, headers: &HeaderMap, query: &Query) -> Option<Action> {
         let is_conditional = || headers.keys().any(|name| name.as_str().starts_with("if-")) || query.has("strict");

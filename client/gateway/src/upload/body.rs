@@ -2,7 +2,8 @@
 
 use super::BodyError;
 use super::min_rate::MinimumRate;
-use crate::limits::{DRAIN_MAX_BYTES, DRAIN_MS, DRAINS_MAX};
+use crate::limits::{CHALLENGE_DRAIN_MAX_BYTES, CHALLENGE_DRAIN_MS, DRAIN_MAX_BYTES, DRAIN_MS, DRAINS_MAX};
+use crate::shares::{SharePermit, Sharer, Shares};
 use axum::body::Body;
 use bytes::Bytes;
 use cairn_common::seam::Clock;
@@ -39,6 +40,11 @@ pub(crate) struct IncomingBody {
     drain: Arc<Drain>,
     /// Nothing more is to be read, or may be.
     over: bool,
+    /// How many bytes of an unneeded rest are discarded, and for how many milliseconds.
+    drain_max: (u64, u64),
+    /// Where it may get a place for long pauses, until it has tried; and then that place.
+    pauses: Option<(Arc<Shares>, Sharer)>,
+    pause_place: Option<Box<SharePermit>>,
 }
 
 impl IncomingBody {
@@ -47,7 +53,30 @@ impl IncomingBody {
     pub(crate) fn new(inner: Body, expects_continue: bool, counted: Arc<Arrived>, drain: Arc<Drain>) -> IncomingBody {
         let clock = Arc::clone(&drain.clock);
         let over = expects_continue || inner.is_end_stream();
-        IncomingBody { inner, clock, pace: MinimumRate::default(), waiting: None, timer: None, counted, drain, over }
+        let (pace, drain_max) = (MinimumRate::default(), (DRAIN_MAX_BYTES, DRAIN_MS));
+        IncomingBody {
+            inner,
+            clock,
+            pace,
+            waiting: None,
+            timer: None,
+            counted,
+            drain,
+            over,
+            drain_max,
+            pauses: None,
+            pause_place: None,
+        }
+    }
+
+    /// Its client may be one that sends all of it before it reads a challenge, and sends its key only then.
+    pub(crate) fn expect_challenge(&mut self) {
+        self.drain_max = (CHALLENGE_DRAIN_MAX_BYTES, CHALLENGE_DRAIN_MS);
+    }
+
+    /// Its client has proved a key, and may pause for minutes if one of the `places` is free when it first needs that.
+    pub(crate) fn allow_pauses(&mut self, places: Arc<Shares>, key: Sharer) {
+        self.pauses = Some((places, key));
     }
 
     /// The next piece, not empty; `None` at the end. Cancel-safe.
@@ -83,7 +112,13 @@ impl IncomingBody {
                 None => {
                     let now = self.clock.monotonic();
                     if now >= deadline {
-                        return true;
+                        self.pause_place =
+                            self.pauses.take().and_then(|(places, key)| places.try_acquire(key).map(Box::new));
+                        if self.pause_place.is_none() {
+                            return true;
+                        }
+                        self.pace = MinimumRate::with_pauses();
+                        return self.is_too_slow(context);
                     }
                     self.timer.insert(self.clock.sleep(deadline - now))
                 }
@@ -145,7 +180,7 @@ impl http_body::Body for IncomingBody {
 impl Drop for IncomingBody {
     fn drop(&mut self) {
         if !self.over {
-            self.drain.take(std::mem::take(&mut self.inner));
+            self.drain.take(std::mem::take(&mut self.inner), self.drain_max);
         }
     }
 }
@@ -161,16 +196,16 @@ impl Drain {
         Drain { clock, permits: Arc::new(Semaphore::new(DRAINS_MAX)) }
     }
 
-    fn take(&self, mut body: Body) {
+    fn take(&self, mut body: Body, (max_bytes, max_ms): (u64, u64)) {
         let Ok(permit) = Arc::clone(&self.permits).try_acquire_owned() else { return };
         let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
-        let patience = self.clock.sleep(Duration::from_millis(DRAIN_MS));
+        let patience = self.clock.sleep(Duration::from_millis(max_ms));
         runtime.spawn(async move {
             let rest = async {
                 let mut bytes = 0;
                 while let Some(Ok(frame)) = body.frame().await {
                     bytes += frame.data_ref().map_or(0, Bytes::len) as u64;
-                    if bytes >= DRAIN_MAX_BYTES {
+                    if bytes >= max_bytes {
                         break;
                     }
                 }

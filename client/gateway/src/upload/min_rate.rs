@@ -4,7 +4,7 @@
 //! Pure. Only time spent waiting for the client counts; while the gateway itself is busy, or waits for memory, the client
 //! is not to blame.
 
-use crate::limits::{BODY_PACE_BYTES, BODY_PACE_MS, BODY_STALL_MS};
+use crate::limits::{BODY_PACE_BYTES, BODY_PACE_MS, BODY_STALL_MS, KEYED_BODY_STALL_MS};
 use std::time::Duration;
 
 const STALL: Duration = Duration::from_millis(BODY_STALL_MS);
@@ -15,11 +15,21 @@ const PATIENCE: Duration = Duration::from_millis(BODY_PACE_MS);
 pub(crate) struct MinimumRate {
     bytes: u64,
     waited: Duration,
+    /// Whether only the length of each pause is bounded.
+    may_pause: bool,
 }
 
 impl MinimumRate {
+    /// That of a client which has proved its key.
+    pub(crate) fn with_pauses() -> MinimumRate {
+        MinimumRate { may_pause: true, ..MinimumRate::default() }
+    }
+
     /// When a pause that began at `since` will have been too long. Both are readings of the monotonic clock.
     pub(crate) fn deadline(&self, since: Duration) -> Duration {
+        if self.may_pause {
+            return since + Duration::from_millis(KEYED_BODY_STALL_MS);
+        }
         since + STALL.min(PATIENCE.saturating_sub(self.waited))
     }
 
@@ -28,7 +38,7 @@ impl MinimumRate {
         self.bytes += bytes;
         self.waited += waited;
         if self.bytes >= BODY_PACE_BYTES {
-            *self = MinimumRate::default();
+            (self.bytes, self.waited) = (0, Duration::ZERO);
         }
     }
 }

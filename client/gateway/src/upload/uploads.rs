@@ -1,7 +1,7 @@
 //! What all incoming bodies of a gateway share.
 
 use super::body::{Arrived, Drain, IncomingBody};
-use crate::limits::{APPENDS_MAX, LONG_JSON_MAX};
+use crate::limits::{APPENDS_MAX, LONG_JSON_MAX, PAUSED_BODIES_MAX, RELAYED_CHUNKS_MAX};
 use crate::shares::Shares;
 use axum::body::Body;
 use cairn_common::seam::Clock;
@@ -14,13 +14,23 @@ pub(crate) struct Uploads {
     pub(crate) appends: Arc<Shares>,
     /// One permit per long document that is being read.
     pub(crate) long_documents: Arc<Shares>,
+    /// One permit per body that has paused for longer than those of strangers may.
+    pub(crate) pauses: Arc<Shares>,
+    /// One permit per chunk that a client sends through the relay.
+    pub(crate) relayed_chunks: Arc<Shares>,
     drain: Arc<Drain>,
 }
 
 impl Uploads {
     pub(crate) fn new(clock: Arc<dyn Clock>) -> Uploads {
         let drain = Arc::new(Drain::new(clock));
-        Uploads { appends: Shares::new(APPENDS_MAX), long_documents: Shares::new(LONG_JSON_MAX), drain }
+        Uploads {
+            appends: Shares::new(APPENDS_MAX),
+            long_documents: Shares::new(LONG_JSON_MAX),
+            pauses: Shares::new(PAUSED_BODIES_MAX),
+            relayed_chunks: Shares::new(RELAYED_CHUNKS_MAX),
+            drain,
+        }
     }
 
     /// Takes over the body of a request. `counted` is told how many bytes came.
