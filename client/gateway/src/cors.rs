@@ -46,9 +46,28 @@ impl CrossOrigin {
         Ok(self.judge(&rules))
     }
 
+    /// The same for a request that counts as any of the `methods`, which then allow all of `allowed`.
+    pub(crate) async fn headers_as(
+        &self,
+        context: &GatewayContext,
+        methods: &[&str],
+        allowed: &'static str,
+    ) -> Result<Option<HeaderMap>, cairn_client::Error> {
+        let Some(bucket) = &self.bucket else { return Ok(None) };
+        let rules = context.setting::<Vec<CorsRule>>(bucket).await?;
+        Ok(methods.iter().find_map(|method| self.judge_as(&rules, method)).map(|mut headers| {
+            headers.insert(header::ACCESS_CONTROL_ALLOW_METHODS, HeaderValue::from_static(allowed));
+            headers
+        }))
+    }
+
     fn judge(&self, rules: &[CorsRule]) -> Option<HeaderMap> {
+        self.judge_as(rules, &self.method)
+    }
+
+    fn judge_as(&self, rules: &[CorsRule], method: &str) -> Option<HeaderMap> {
         let (rule, pattern) = rules.iter().find_map(|rule| {
-            let pattern = rule.allows(&self.origin, &self.method)?;
+            let pattern = rule.allows(&self.origin, method)?;
             rule.allows_headers(self.headers.iter().map(String::as_str)).then_some((rule, pattern))
         })?;
         let any = pattern == "*";

@@ -11,6 +11,7 @@ mod buckets;
 mod chunk_locations;
 mod commit;
 mod copy_move;
+mod cors;
 mod digest;
 mod events;
 mod files;
@@ -43,13 +44,15 @@ use crate::features::Features;
 use crate::limits::URI_MAX_BYTES;
 use crate::upload::IncomingBody;
 use axum::Router;
+use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::response::Response;
 use cairn_client::Client;
 use cairn_common::listen::ReaderMayPause;
 use cairn_common::name::FilePath;
 use cairn_common::policy::Action;
-use http::{HeaderMap, Method, StatusCode};
+use http::request::Parts;
+use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use std::sync::Arc;
 
 /// A request that may be answered.
@@ -85,8 +88,22 @@ async fn serve(State(features): State<Arc<Features>>, request: Request) -> Respo
         let features = Arc::clone(&features);
         let resumable = request.uri().path().starts_with(resource::UPLOADS);
         async move {
-            let mut response =
-                answer(features, request, &log).await.unwrap_or_else(|problem| problem.into_response(&log));
+            let (parts, body) = request.into_parts();
+            let for_script = match parts.headers.contains_key(header::ORIGIN) {
+                true => Box::pin(cors::headers(&features.context, &parts)).await,
+                false => Ok(None),
+            };
+            let answer = if cors::is_preflight(&parts) {
+                log.set_operation("Preflight");
+                cors::preflight(&for_script)
+            } else {
+                answer(features, parts, body, &log).await
+            };
+            let mut response = answer.unwrap_or_else(|problem| problem.into_response(&log));
+            // Rules may come at any time, and caches keep what was answered before.
+            response.headers_mut().append(header::VARY, HeaderValue::from_static("Origin"));
+            // Without the rules a browser shows its script nothing, which is the safe answer.
+            response.headers_mut().extend(for_script.ok().flatten().unwrap_or_default());
             if resumable {
                 uploads::mark(response.headers_mut());
             }
@@ -96,8 +113,7 @@ async fn serve(State(features): State<Arc<Features>>, request: Request) -> Respo
     observe(&features.access_log, Api::Native, request, serve, busy).await
 }
 
-async fn answer(features: Arc<Features>, request: Request, log: &Arc<RequestLog>) -> Outcome<Response> {
-    let (parts, body) = request.into_parts();
+async fn answer(features: Arc<Features>, parts: Parts, body: Body, log: &Arc<RequestLog>) -> Outcome<Response> {
     // Also for requests that are refused before their resource is looked at.
     if let Some(notes) = log.notes()
         && let Ok((target, _)) = resource::read(&parts.uri)
