@@ -128,7 +128,7 @@ fn of_version(info: &FileInfo) -> HeaderMap {
     put(REPR_DIGEST, repr_digest(&attributes.checksums));
     // What users store must not act as a page of this origin, where they sign in.
     put(header::X_CONTENT_TYPE_OPTIONS, Some(HeaderValue::from_static("nosniff")));
-    put(header::CONTENT_SECURITY_POLICY, Some(HeaderValue::from_static("sandbox; default-src 'none'")));
+    put(header::CONTENT_SECURITY_POLICY, Some(HeaderValue::from_static(sandbox(attributes.content_type.as_deref()))));
     for (name, value) in &attributes.user {
         let name = HeaderName::from_bytes(format!("{META}{name}").as_bytes());
         if let (Ok(name), Ok(value)) = (name, HeaderValue::from_bytes(value.as_bytes())) {
@@ -136,6 +136,16 @@ fn of_version(info: &FileInfo) -> HeaderMap {
         }
     }
     headers
+}
+
+/// The policy for a file of this type. None lets a script run; a browser's own player must be able to load the file from its origin.
+fn sandbox(content_type: Option<&str>) -> &'static str {
+    let kind = content_type.and_then(|text| text.split_once('/')).map_or("", |(kind, _)| kind);
+    if ["audio", "video"].iter().any(|media| kind.eq_ignore_ascii_case(media)) {
+        "sandbox allow-same-origin; default-src 'none'; media-src 'self'"
+    } else {
+        "sandbox; default-src 'none'"
+    }
 }
 
 /// Headers that show what a write made: its receipt.
