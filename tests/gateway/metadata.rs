@@ -48,13 +48,13 @@ fn cases() -> impl Strategy<Value = (String, Metadata)> {
     (name, prop::collection::vec(entry, 1..5).prop_map(Metadata::from_iter))
 }
 
-/// Stores an object, and says whether that was allowed. The HTTP API also gets the metadata as headers of S3, which it does not know.
+/// Stores an object, and says whether that was allowed. The HTTP API also gets the metadata as headers of S3, but for those of locks, which it refuses.
 async fn store(gateway: &TestGateway, interface: &str, key: &str, user: &Metadata) -> bool {
     let with = |request: Request, prefix: &str| {
         user.iter().fold(request, |request, (name, value)| request.with(&format!("{prefix}{name}"), value))
     };
     let foreign = |request: Request| {
-        let of_s3 = user.iter().filter(|(name, _)| name.starts_with("x-amz-"));
+        let of_s3 = user.iter().filter(|(name, _)| name.starts_with("x-amz-") && !name.contains("object-lock"));
         of_s3.fold(request, |request, (name, value)| request.with(name, value))
     };
     let s3 = |method: &str, query: &str| with(Request::new(method, &format!("/bucket/{key}{query}")), "x-amz-meta-");

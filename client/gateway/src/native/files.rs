@@ -33,7 +33,7 @@ pub(crate) async fn put(call: Call, body: IncomingBody, path: FilePath) -> Outco
     if call.headers.contains_key(header::CONTENT_RANGE) {
         return Err(bad_request("A file is stored whole: PUT takes no Content-Range."));
     }
-    let mut attributes = representation::attributes(&call.headers)?;
+    let mut attributes = representation::attributes(&call.headers, path.key.as_str())?;
     let system = representation::system_attributes(&call.headers)?;
     let mut expected = representation::expected(&call.headers)?;
     if digest::wants_repr(&call.headers) {

@@ -8,7 +8,7 @@
 use super::Call;
 use super::json;
 use super::problem::{Outcome, bad_request, unauthorized};
-use super::representation::{REDIRECT, STORAGE_CLASS};
+use super::representation::{REDIRECT, STORAGE_CLASS, metadata_name};
 use super::resource::{self, Query, Resource, location};
 use crate::context::GatewayContext;
 use crate::credentials::{AccessKey, CredentialError};
@@ -94,7 +94,7 @@ impl Link {
         for name in [KEY, EXPIRES, MOST, SIGNATURE] {
             query.take(name);
         }
-        if headers.keys().any(|name| name.as_str().starts_with("x-meta-")) {
+        if headers.keys().any(|name| metadata_name(name).is_some()) {
             return Err(bad_request("By a link no metadata is stored: leave the X-Meta- headers away."));
         }
         if headers.contains_key(STORAGE_CLASS) || headers.contains_key(REDIRECT) {

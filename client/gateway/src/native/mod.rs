@@ -256,7 +256,7 @@ pub(crate) fn fuzz_header(data: &[u8]) {
     if let cairn_common::wire::master::GetRange::FromTo(start, end) = conditions::range(&headers) {
         assert!(start < end || end == u64::MAX, "an empty range was understood");
     }
-    if let Ok(attributes) = representation::attributes(&headers) {
+    if let Ok(attributes) = representation::attributes(&headers, "key") {
         assert!(attributes.check().is_ok());
     }
     uploads::fuzz_header(&value);

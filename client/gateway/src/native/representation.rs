@@ -7,6 +7,7 @@ use crate::reading;
 use crate::upload::{ExpectedChecksum, ExpectedDigests};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use cairn_common::content_type::content_type_of;
 use cairn_common::file::{Attributes, Checksum, FileInfo};
 use cairn_common::policy::Acl;
 use cairn_common::system_attributes::{ObjectInfo, SystemAttributes};
@@ -40,12 +41,37 @@ pub(crate) fn system_attributes(headers: &HeaderMap) -> Outcome<SystemAttributes
         .map_err(|problem| bad_request(format!("X-Storage-Class or X-Redirect-Location is wrong: {problem}.")))
 }
 
-/// What a PUT stores with its file.
-pub(crate) fn attributes(headers: &HeaderMap) -> Outcome<Attributes> {
+/// The type of the file at `key`: the one that its sender has chosen, or else by its name. curl and urllib say that of a form by themselves.
+pub(crate) fn content_type(stated: Option<String>, key: &str) -> Option<String> {
+    let by_name = content_type_of(key).map(str::to_owned);
+    if stated.as_deref() == Some("application/x-www-form-urlencoded") { by_name.or(stated) } else { stated.or(by_name) }
+}
+
+/// The name of the metadata that a header sets, by this API's prefix or by S3's.
+pub(crate) fn metadata_name(header: &HeaderName) -> Option<&str> {
+    header.as_str().strip_prefix(META).or_else(|| header.as_str().strip_prefix("x-amz-meta-"))
+}
+
+/// Refuses headers with which S3 protects a file. Here they would be dropped, and the file would lack what they promise.
+pub(crate) fn refuse_s3_protection(headers: &HeaderMap) -> Outcome<()> {
+    let protects = |name: &&HeaderName| {
+        ["x-amz-server-side-encryption", "x-amz-object-lock-"].iter().any(|start| name.as_str().starts_with(start))
+    };
+    match headers.keys().find(protects) {
+        Some(name) => Err(bad_request(format!(
+            "{name} is a header of S3, and has no effect here. Use the S3 port, or set encryption and locks for the whole bucket."
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// What a PUT stores with the file at `key`.
+pub(crate) fn attributes(headers: &HeaderMap, key: &str) -> Outcome<Attributes> {
+    refuse_s3_protection(headers)?;
     let text = |name| text_of(headers, name);
     let mut user = BTreeMap::new();
     for (name, value) in headers {
-        let Some(short) = name.as_str().strip_prefix(META) else { continue };
+        let Some(short) = metadata_name(name) else { continue };
         let value = std::str::from_utf8(value.as_bytes());
         let value = value.map_err(|_| bad_request(format!("The value of {name} is not UTF-8.")))?;
         if short.is_empty() || user.insert(short.to_owned(), value.to_owned()).is_some() {
@@ -54,7 +80,7 @@ pub(crate) fn attributes(headers: &HeaderMap) -> Outcome<Attributes> {
     }
     let attributes = Attributes {
         tags: Default::default(),
-        content_type: text(header::CONTENT_TYPE)?,
+        content_type: content_type(text(header::CONTENT_TYPE)?, key),
         content_encoding: text(header::CONTENT_ENCODING)?,
         content_language: text(header::CONTENT_LANGUAGE)?,
         content_disposition: text(header::CONTENT_DISPOSITION)?,
@@ -140,7 +166,11 @@ fn of_version(info: &FileInfo) -> HeaderMap {
 
 /// The policy for a file of this type. None lets a script run; a browser's own player must be able to load the file from its origin.
 fn sandbox(content_type: Option<&str>) -> &'static str {
-    let kind = content_type.and_then(|text| text.split_once('/')).map_or("", |(kind, _)| kind);
+    // Of several types browsers take the last.
+    let kind = content_type
+        .filter(|text| !text.contains(','))
+        .and_then(|text| text.split_once('/'))
+        .map_or("", |(kind, _)| kind);
     if ["audio", "video"].iter().any(|media| kind.eq_ignore_ascii_case(media)) {
         "sandbox allow-same-origin; default-src 'none'; media-src 'self'"
     } else {
@@ -191,7 +221,7 @@ mod tests {
             ("x-meta-name", "Zoë"),
             ("x-other", "not kept"),
         ]);
-        let attributes = attributes(&given).unwrap();
+        let attributes = attributes(&given, "k").unwrap();
         assert_eq!(attributes.user.len(), 2);
         let tags = ETags { root: Root([1; 32]), s3: S3ETag::Root };
         let stamp = Stamp::from_ms(784_111_777_000);
@@ -207,10 +237,10 @@ mod tests {
 
     #[test]
     fn metadata_beyond_its_limits_is_refused() {
-        assert!(attributes(&headers(&[("x-meta-", "v")])).is_err());
-        assert!(attributes(&headers(&[("x-meta-a", "1"), ("x-meta-a", "2")])).is_err());
-        assert!(attributes(&headers(&[("x-meta-a", &"v".repeat(2047))])).is_ok());
-        assert!(attributes(&headers(&[("x-meta-a", &"v".repeat(2048))])).is_err());
+        assert!(attributes(&headers(&[("x-meta-", "v")]), "k").is_err());
+        assert!(attributes(&headers(&[("x-meta-a", "1"), ("x-meta-a", "2")]), "k").is_err());
+        assert!(attributes(&headers(&[("x-meta-a", &"v".repeat(2047))]), "k").is_ok());
+        assert!(attributes(&headers(&[("x-meta-a", &"v".repeat(2048))]), "k").is_err());
     }
 
     #[test]

@@ -64,7 +64,9 @@ pub(crate) async fn create(call: Call, bucket: BucketName, key: Option<Key>) -> 
     };
     let path = FilePath { bucket, key };
     may(&call.features.context, &call.identity, &path, Action::PutObject).await?;
+    representation::refuse_s3_protection(&call.headers)?;
     let mut attributes = headers::attributes(&metadata)?;
+    attributes.content_type = representation::content_type(attributes.content_type, path.key.as_str());
     let sealing = NewObjectKey::of(&call.features.keyring, &path.bucket, &EncryptionRequest::BucketDefault).await?;
     attributes.encryption = sealing.map(|sealing| sealing.encryption);
     let condition = ConditionHeaders::HTTP.of_write(&call.headers)?;
