@@ -54,8 +54,12 @@ fn basic(access: &str, secret: &str) -> String {
     Signer::of(access, secret).basic()
 }
 
-/// Without the body that it would need: who may ask is judged before.
+/// Without the body that it would need: who may ask is judged before. Only a form has to name its file first.
 fn request(route: &Route) -> Request {
+    if route.method == "POST" && ["/v1/objects/bucket", "/v1/objects/bucket/key"].contains(&route.target.as_str()) {
+        let form = "--x\r\nContent-Disposition: form-data; name=\"file\"; filename=\"key\"\r\n\r\nx\r\n--x--\r\n";
+        return Request::new("POST", &route.target).with("content-type", "multipart/form-data; boundary=x").body(form);
+    }
     Request::new(&route.method, &route.target).with("tus-resumable", "1.0.0").with("upload-length", "1")
 }
 

@@ -74,7 +74,7 @@ pub fn form(data: &[u8]) {
     let drain = Arc::new(Drain::new(Arc::new(SystemClock::new())));
     let body = IncomingBody::new(Body::from_stream(stream::iter(pieces)), false, Arc::default(), drain);
     let read = async {
-        let Ok(Form { fields, file_name, file }) = Form::read("multipart/form-data; boundary=b", body).await else {
+        let Ok(Form { fields, file_name, file, .. }) = Form::read("multipart/form-data; boundary=b", body).await else {
             return;
         };
         assert!(fields.len() <= FORM_FIELDS_MAX);

@@ -123,6 +123,8 @@ pub(crate) async fn authorize(
         Needs::Monitor if identity.key.principal.monitors => return Ok(()),
         Needs::ClusterAdmin if identity.key.principal.cluster_admin => return Ok(()),
         Needs::Monitor | Needs::ClusterAdmin => return Err(not_an_administrator()),
+        // Its file may be named in the form, and is asked about then.
+        Needs::Write if operation == Operation::PostFile => return Ok(()),
         Needs::Read => Action::GetObject,
         Needs::Write => Action::PutObject,
         Needs::Delete => Action::DeleteObject,

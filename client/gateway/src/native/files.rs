@@ -2,6 +2,7 @@
 
 use super::Call;
 use super::digest;
+use super::forms::form_type;
 use super::problem::{Outcome, Problem, bad_request, locked, no_such_file, precondition_failed};
 use super::representation;
 use super::resource::location;
@@ -33,15 +34,13 @@ pub(crate) async fn put(call: Call, body: IncomingBody, path: FilePath) -> Outco
     if call.headers.contains_key(header::CONTENT_RANGE) {
         return Err(bad_request("A file is stored whole: PUT takes no Content-Range."));
     }
-    let mut attributes = representation::attributes(&call.headers, path.key.as_str())?;
-    let system = representation::system_attributes(&call.headers)?;
-    let mut expected = representation::expected(&call.headers)?;
-    if digest::wants_repr(&call.headers) {
-        expected.checksums.entry(Algorithm::Sha256).or_insert(ExpectedChecksum::Unstated);
+    if form_type(&call.headers).is_some() {
+        let detail = "The body is a form, whose wrapping would become part of the file. Send the form with POST, or the file alone \
+                      with PUT (curl -T).";
+        return Err(bad_request(detail));
     }
-    let condition = ConditionHeaders::HTTP.of_write(&call.headers)?;
     let length = content_length(&call.headers);
-    if let Some(most) = call.body_max {
+    if let Some(most) = call.max_bytes() {
         let detail = format!("The link is good for files of at most {most} bytes, of a length that is stated.");
         let too_large = |status| Problem::new(status, "too-large", "The file is too large", detail);
         match length {
@@ -53,6 +52,27 @@ pub(crate) async fn put(call: Call, body: IncomingBody, path: FilePath) -> Outco
     if length.is_some_and(|length| length > FILE_MAX_BYTES) {
         return Err(cairn_client::PutError::TooLarge.into());
     }
+    store(call, NewBody { bytes: UploadBody::plain(body), length, posted: false }, path).await
+}
+
+/// The bytes of a file on their way in.
+pub(super) struct NewBody {
+    pub(super) bytes: UploadBody,
+    /// In bytes, if it is stated.
+    pub(super) length: Option<u64>,
+    /// Whether they come in a form.
+    pub(super) posted: bool,
+}
+
+/// Stores a body with the attributes, digests and conditions of the request's headers.
+pub(super) async fn store(call: Call, NewBody { bytes, length, posted }: NewBody, path: FilePath) -> Outcome<Response> {
+    let mut attributes = representation::attributes(&call.headers, path.key.as_str())?;
+    let system = representation::system_attributes(&call.headers)?;
+    let mut expected = representation::expected(&call.headers)?;
+    if digest::wants_repr(&call.headers) {
+        expected.checksums.entry(Algorithm::Sha256).or_insert(ExpectedChecksum::Unstated);
+    }
+    let condition = ConditionHeaders::HTTP.of_write(&call.headers)?;
     if expects_continue(&call.headers) {
         refuse_early(&call, &path, &condition).await?;
     }
@@ -69,10 +89,11 @@ pub(crate) async fn put(call: Call, body: IncomingBody, path: FilePath) -> Outco
         md5,
         inspector: inspector.map(|inspector| Box::new(inspector) as _),
         sealer: sealing.map(|sealing| sealing.sealer()),
+        posted,
         ..PutOptions::default()
     };
     let with_system = (!system.is_empty()).then(|| Box::new(call.client.with_system_attributes(system)));
-    let committed = with_system.as_deref().unwrap_or(&call.client).put(&path, UploadBody::plain(body), options).await;
+    let committed = with_system.as_deref().unwrap_or(&call.client).put(&path, bytes, options).await;
     let committed = committed.inspect_err(|problem| {
         must_encrypt(&call.features.keyring, &path, problem);
     })?;

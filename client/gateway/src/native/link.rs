@@ -6,6 +6,7 @@
 //! URLs it covers no headers: type, encoding and caching of what is stored are as its sender says.
 
 use super::Call;
+use super::forms::form_type;
 use super::json;
 use super::problem::{Outcome, bad_request, unauthorized};
 use super::representation::{REDIRECT, STORAGE_CLASS, metadata_name};
@@ -47,7 +48,7 @@ pub(crate) struct Link {
     /// Seconds since 1970.
     expires: u64,
     /// Of what may be stored, in bytes.
-    most: Option<u64>,
+    pub(super) most: Option<u64>,
     mac: Vec<u8>,
 }
 
@@ -65,6 +66,7 @@ impl Link {
         let allows = match parts.method {
             Method::GET | Method::HEAD => LinkMethod::Get,
             Method::PUT => LinkMethod::Put,
+            Method::POST if form_type(&parts.headers).is_some() => LinkMethod::Put,
             _ => return Err(malformed()),
         };
         let digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit()).then(|| text.parse().ok()).flatten();
@@ -88,9 +90,9 @@ impl Link {
         if right && self.expires > context.clock.wall_ms() / 1000 { Ok(credential) } else { Err(wrong()) }
     }
 
-    /// Takes what belongs to the link out of the query. Answers how long a body may be. A link cannot store
+    /// Takes what belongs to the link out of the query. A link cannot store
     /// `X-Meta-` headers.
-    pub(crate) fn apply(&self, query: &mut Query, headers: &HeaderMap) -> Outcome<Option<u64>> {
+    pub(crate) fn apply(&self, query: &mut Query, headers: &HeaderMap) -> Outcome<()> {
         for name in [KEY, EXPIRES, MOST, SIGNATURE] {
             query.take(name);
         }
@@ -100,7 +102,7 @@ impl Link {
         if headers.contains_key(STORAGE_CLASS) || headers.contains_key(REDIRECT) {
             return Err(bad_request("By a link no storage class and no redirect is stored: leave their headers away."));
         }
-        Ok(self.most)
+        Ok(())
     }
 
     /// What the MAC covers: every field, so that no two links have the same text.

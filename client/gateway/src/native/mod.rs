@@ -15,6 +15,7 @@ mod cors;
 mod digest;
 mod events;
 mod files;
+mod forms;
 mod json;
 mod link;
 mod list;
@@ -33,6 +34,7 @@ mod website;
 pub use self::auth::parse as access_and_secret;
 pub(crate) use self::website::router as website_router;
 
+use self::link::Link;
 use self::problem::{Outcome, Problem};
 use self::resource::{Query, Resource};
 use self::routes::Operation;
@@ -63,13 +65,18 @@ struct Call {
     client: Client,
     headers: HeaderMap,
     query: Query,
-    /// Of a link to store something: how long it may be, in bytes.
-    body_max: Option<u64>,
+    /// The link that allows it, if it comes by one.
+    link: Option<Link>,
     /// `None`: it is served elsewhere, and noted there.
     log: Option<Arc<RequestLog>>,
 }
 
 impl Call {
+    /// How long a file that it stores may be, in bytes.
+    fn max_bytes(&self) -> Option<u64> {
+        self.link.as_ref()?.most
+    }
+
     /// What is noted for access logs of buckets, if there may be one.
     fn notes(&self) -> Option<&RequestNotes> {
         self.log.as_ref()?.notes()
@@ -151,7 +158,9 @@ async fn answer(features: Arc<Features>, parts: Parts, body: Body, log: &Arc<Req
         method = uploads::meant(&method, &parts.headers)?;
     }
     let has_key = link.is_none() && !identity.is_nobody();
-    let body_max = link.map_or(Ok(None), |link| link.apply(&mut query, &parts.headers))?;
+    if let Some(link) = &link {
+        link.apply(&mut query, &parts.headers)?;
+    }
     let operation = routes::resolve(&method, &target, &query)?;
     log.set_operation(operation.name());
     auth::authorize(&features.context, &identity, operation, (&target, &query)).await?;
@@ -168,7 +177,7 @@ async fn answer(features: Arc<Features>, parts: Parts, body: Body, log: &Arc<Req
         features.old_stores.settle(&client, action, path).await.map_err(|problem| shown(problem.into()))?;
     }
     let log = Some(Arc::clone(log));
-    let call = Call { features, identity, client, headers: parts.headers, query, body_max, log };
+    let call = Call { features, identity, client, headers: parts.headers, query, link, log };
     let mut response = dispatch(call, body, operation, target).await.map_err(shown)?;
     if has_key && operation == Operation::GetFile {
         response.extensions_mut().insert(ReaderMayPause);
@@ -179,6 +188,10 @@ async fn answer(features: Arc<Features>, parts: Parts, body: Body, log: &Arc<Req
 async fn dispatch(call: Call, body: IncomingBody, operation: Operation, target: Resource) -> Outcome<Response> {
     match (operation, target) {
         (Operation::PutFile, Resource::File(path)) => files::put(call, body, path).await,
+        (Operation::PostFile, Resource::File(path)) => {
+            Box::pin(forms::post(call, body, path.bucket, path.key.as_str())).await
+        }
+        (Operation::PostFile, Resource::Files(bucket)) => Box::pin(forms::post(call, body, bucket, "")).await,
         (Operation::GetFile, Resource::File(path)) => {
             files::get(snapshots::view(call, &path.bucket).await?, path).await
         }
@@ -230,7 +243,7 @@ async fn read(
 ) -> Outcome<Response> {
     let client = features.context.client_of(&identity);
     features.old_stores.settle(&client, Action::GetObject, &path).await?;
-    let call = Call { features, identity, client, headers, query: Query::default(), body_max: None, log: None };
+    let call = Call { features, identity, client, headers, query: Query::default(), link: None, log: None };
     if *method == Method::HEAD { files::head(call, path).await } else { files::get(call, path).await }
 }
 

@@ -11,7 +11,7 @@ use crate::credentials::CredentialError;
 use crate::limits::RETRY_AFTER_S;
 use crate::old_store::OldStoreError;
 use crate::sse::{KeyError, OpenError};
-use crate::upload::{BodyError, DigestError};
+use crate::upload::{BodyError, DigestError, FormError};
 use axum::body::Body;
 use axum::response::{IntoResponse as _, Response};
 use cairn_admin::AdminError;
@@ -459,6 +459,9 @@ impl From<BodyError> for Problem {
                     .with(header::CONNECTION, "close")
             }
             BodyError::BrokenOff => bad_request("The body was interrupted before its end. Nothing was stored."),
+            BodyError::Form(FormError::TooLarge { .. }) => {
+                Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "too-large", "The file is too large", format!("{problem}."))
+            }
             BodyError::Chunked(_) | BodyError::Form(_) => bad_request(format!("{problem}.")),
         }
     }

@@ -35,7 +35,7 @@ macro_rules! operations {
 }
 
 operations! {
-    PutFile GetFile HeadFile DeleteFile CopyFile MoveFile WhereFile ListFiles ListBuckets GetBucket PutBucket
+    PutFile PostFile GetFile HeadFile DeleteFile CopyFile MoveFile WhereFile ListFiles ListBuckets GetBucket PutBucket
     PatchBucket DeleteBucket ListEvents Commit ListSnapshots MakeSnapshot RemoveSnapshot Status
     UploadOptions CreateUpload HeadUpload AppendUpload DeleteUpload Presign OpenApi
 }
@@ -57,7 +57,7 @@ pub(crate) enum Needs {
 impl Operation {
     /// Whether its body is bytes of a file.
     pub(crate) fn takes_file(self) -> bool {
-        matches!(self, Operation::PutFile | Operation::CreateUpload | Operation::AppendUpload)
+        matches!(self, Operation::PutFile | Operation::PostFile | Operation::CreateUpload | Operation::AppendUpload)
     }
 
     /// Its action, if what it does follows from what is under its name now.
@@ -80,7 +80,7 @@ impl Operation {
     pub(crate) fn needs(self) -> Needs {
         match self {
             Operation::GetFile | Operation::HeadFile | Operation::WhereFile => Needs::Read,
-            Operation::PutFile | Operation::CopyFile | Operation::MoveFile => Needs::Write,
+            Operation::PutFile | Operation::PostFile | Operation::CopyFile | Operation::MoveFile => Needs::Write,
             Operation::DeleteFile => Needs::Delete,
             Operation::ListFiles | Operation::ListEvents => Needs::List,
             Operation::CreateUpload | Operation::HeadUpload | Operation::AppendUpload | Operation::DeleteUpload => {
@@ -136,7 +136,8 @@ pub(crate) fn resolve(method: &Method, target: &Resource, query: &Query) -> Outc
                 let detail = "Add ?list to see the files of the bucket, or a key to read one.";
                 return Err(bad_request(detail));
             }
-            _ => return Err(not_allowed("GET")),
+            Method::POST => Operation::PostFile,
+            _ => return Err(not_allowed("GET, POST")),
         },
         Resource::Buckets => match *method {
             Method::GET => Operation::ListBuckets,
@@ -190,7 +191,7 @@ fn file(method: &Method, query: &Query) -> Outcome<Operation> {
         Method::DELETE => Operation::DeleteFile,
         Method::POST if query.has("copy") => Operation::CopyFile,
         Method::POST if query.has("move") => Operation::MoveFile,
-        Method::POST => return Err(bad_request("POST to a file needs ?copy or ?move; to store a file, use PUT.")),
+        Method::POST => Operation::PostFile,
         _ => return Err(not_allowed("GET, HEAD, PUT, DELETE, POST")),
     })
 }

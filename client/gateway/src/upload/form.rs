@@ -11,7 +11,7 @@ use multer::{Constraints, Field, Multipart, SizeLimit};
 use std::collections::BTreeMap;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::task::{Context, Poll};
 
 /// What is wrong with a form.
@@ -53,6 +53,8 @@ pub(crate) struct Form {
     pub(crate) fields: BTreeMap<String, String>,
     /// The browser's file name, without directories.
     pub(crate) file_name: Option<String>,
+    /// The type that the file's part states.
+    pub(crate) file_type: Option<String>,
     pub(crate) file: FormFile,
 }
 
@@ -60,9 +62,8 @@ impl Form {
     /// Reads the fields. `content_type`: the header of the request.
     pub(crate) async fn read(content_type: &str, body: IncomingBody) -> Result<Form, BodyError> {
         let boundary = multer::parse_boundary(content_type).map_err(of_parser)?;
-        let (wanted, in_file) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicBool::new(false)));
-        let (left, shared) = (FORM_FIELDS_MAX_BYTES, Arc::clone(&in_file));
-        let pieces = Pieces { body, wanted: Arc::clone(&wanted), left, in_file: shared };
+        let (wanted, left) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicUsize::new(FORM_FIELDS_MAX_BYTES)));
+        let pieces = Pieces { body, wanted: Arc::clone(&wanted), left: Arc::clone(&left) };
         let size = SizeLimit::new().per_field(u64::MAX).whole_stream(u64::MAX);
         let mut parts = Multipart::with_constraints(pieces, boundary, Constraints::new().size_limit(size));
         let mut fields = BTreeMap::new();
@@ -73,10 +74,12 @@ impl Form {
             let unnamed = || FormError::Malformed("a field has no name".to_owned());
             let name = field.name().ok_or_else(unnamed)?.to_ascii_lowercase();
             if name == "file" {
-                in_file.store(true, Ordering::Relaxed);
+                left.store(usize::MAX, Ordering::Relaxed);
                 let file_name = field.file_name().map(without_folders).map(str::to_owned);
-                let file = FormFile { field, wanted, found: 0, min: 0, max: u64::MAX };
-                return Ok(Form { fields, file_name, file });
+                let file_type = field.content_type().map(ToString::to_string);
+                let (field, is_alone) = (Some(field), false);
+                let file = FormFile { field, parts, wanted, left, is_alone, found: 0, min: 0, max: u64::MAX };
+                return Ok(Form { fields, file_name, file_type, file });
             }
             let value = sparingly(&wanted, field.bytes()).await.map_err(of_parser)?;
             let text = || FormError::Malformed(format!("the field '{name}' is not UTF-8"));
@@ -126,8 +129,13 @@ fn of_parser(problem: multer::Error) -> BodyError {
 
 /// The file of a form.
 pub(crate) struct FormFile {
-    field: Field<'static>,
+    /// `None`: it has ended.
+    field: Option<Field<'static>>,
+    parts: Multipart<'static>,
     wanted: Arc<AtomicBool>,
+    left: Arc<AtomicUsize>,
+    /// Whether a further file is an error.
+    is_alone: bool,
     found: u64,
     min: u64,
     max: u64,
@@ -139,10 +147,19 @@ impl FormFile {
         FormFile { min, max, ..self }
     }
 
+    /// The same file, which is refused if another one follows it: that would be lost.
+    pub(crate) fn alone(self) -> FormFile {
+        FormFile { is_alone: true, ..self }
+    }
+
     /// The next piece, not empty; `None` at the end.
     pub(super) async fn next(&mut self) -> Result<Option<Bytes>, BodyError> {
-        loop {
-            let Some(piece) = sparingly(&self.wanted, self.field.chunk()).await.map_err(of_parser)? else { break };
+        while let Some(field) = &mut self.field {
+            let Some(piece) = sparingly(&self.wanted, field.chunk()).await.map_err(of_parser)? else {
+                self.field = None;
+                self.left.store(FORM_FIELDS_MAX_BYTES, Ordering::Relaxed);
+                break;
+            };
             self.found += piece.len() as u64;
             if self.found > self.max {
                 return Err(FormError::TooLarge { max: self.max }.into());
@@ -154,18 +171,26 @@ impl FormFile {
         if self.found < self.min {
             return Err(FormError::TooSmall { found: self.found, min: self.min }.into());
         }
+        while self.is_alone {
+            match sparingly(&self.wanted, self.parts.next_field()).await.map_err(of_parser)? {
+                Some(field) if field.file_name().is_some_and(|name| !name.is_empty()) => {
+                    return Err(FormError::NoFile.into());
+                }
+                Some(_) => {}
+                None => self.is_alone = false,
+            }
+        }
         Ok(None)
     }
 }
 
-/// A body, one piece each time one is wanted, and bounded before the file.
+/// A body, one piece each time one is wanted, and bounded outside the file.
 struct Pieces {
     body: IncomingBody,
     /// Another piece may be given.
     wanted: Arc<AtomicBool>,
-    /// Bytes that may still come before the file. A piece more than that may come.
-    left: usize,
-    in_file: Arc<AtomicBool>,
+    /// Bytes that may still come before the file, or after it. A piece more than that may come.
+    left: Arc<AtomicUsize>,
 }
 
 impl Stream for Pieces {
@@ -175,7 +200,8 @@ impl Stream for Pieces {
         if !self.wanted.load(Ordering::Relaxed) {
             return Poll::Pending;
         }
-        if self.left == 0 && !self.in_file.load(Ordering::Relaxed) {
+        let left = self.left.load(Ordering::Relaxed);
+        if left == 0 {
             return Poll::Ready(Some(Err(FormError::Fields.into())));
         }
         loop {
@@ -186,7 +212,7 @@ impl Stream for Pieces {
                 Poll::Ready(Some(Ok(frame))) => match frame.into_data() {
                     Ok(data) => {
                         self.wanted.store(false, Ordering::Relaxed);
-                        self.left = self.left.saturating_sub(data.len());
+                        self.left.store(left.saturating_sub(data.len()), Ordering::Relaxed);
                         Poll::Ready(Some(Ok(data)))
                     }
                     // HTTP trailers mean nothing here.

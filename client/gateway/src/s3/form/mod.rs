@@ -79,7 +79,7 @@ pub(super) async fn post(
     let bucket = bucket.ok_or_else(|| error(S3ErrorCode::MethodNotAllowed, "A form is posted to a bucket"))?;
     let content_type =
         parts.headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
-    let Form { mut fields, file_name, file } =
+    let Form { mut fields, file_name, file, .. } =
         Form::read(content_type, body).await.map_err(|problem| error::body(&problem))?;
     fill_in_name(&mut fields, file_name.as_deref().unwrap_or_default())?;
     let key = fields.get("key").filter(|key| !key.is_empty());
