@@ -1,4 +1,4 @@
-//! The media type that a file's name suggests, for uploads that state none.
+//! What a file's name means in HTTP: the media type that it suggests for uploads that state none, and the name of a download.
 //!
 //! Only the name counts, never the bytes: a file gets the same type by every way in, before any byte is read.
 
@@ -10,9 +10,25 @@ pub fn content_type_of(key: &str) -> Option<&'static str> {
     mime_guess::from_ext(extension).first_raw().filter(|known| *known != "application/octet-stream")
 }
 
+/// The `Content-Disposition` that makes a browser save a download as `name` (RFC 6266). All of it is ASCII, and no name can end it early.
+pub fn attachment(name: &str) -> String {
+    let is_plain =
+        |character: char| character == ' ' || (character.is_ascii_graphic() && !"\"\\%;".contains(character));
+    let plain: String = name.chars().map(|character| if is_plain(character) { character } else { '_' }).collect();
+    let exact = percent_encoding::utf8_percent_encode(name, percent_encoding::NON_ALPHANUMERIC);
+    let exact = if plain == name { String::new() } else { format!("; filename*=UTF-8''{exact}") };
+    format!("attachment; filename=\"{plain}\"{exact}")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_name_of_a_download_stays_a_name() {
+        assert_eq!(attachment("Q1 report.pdf"), "attachment; filename=\"Q1 report.pdf\"");
+        assert_eq!(attachment("é\"\r\n"), "attachment; filename=\"____\"; filename*=UTF-8''%C3%A9%22%0D%0A");
+    }
 
     #[test]
     fn the_last_extension_of_the_last_component_gives_the_type() {

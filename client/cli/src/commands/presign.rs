@@ -8,6 +8,7 @@ use crate::output::OutputRecord;
 use crate::sigv4::{EXPIRES_MAX_SECONDS, RegionArgs, Request, endpoint, signer};
 use crate::transfer::Tally;
 use crate::units::{moment, parse_age};
+use cairn_common::content_type::attachment;
 use cairn_common::seam::{Clock as _, SystemClock};
 use clap::{Args, ValueEnum};
 use serde::Serialize;
@@ -25,6 +26,9 @@ pub(crate) struct PresignArgs {
     /// How long the URL is valid, at most seven days
     #[arg(short, long, value_name = "TIME", value_parser = parse_age, default_value = "1h")]
     expires: Duration,
+    /// What browsers save the file as
+    #[arg(long, value_name = "NAME")]
+    filename: Option<String>,
     #[command(flatten)]
     region: RegionArgs,
 }
@@ -74,11 +78,16 @@ pub(crate) fn run(session: &CommandContext, args: &PresignArgs) -> Result<Tally,
     if !(1..=EXPIRES_MAX_SECONDS).contains(&expires) {
         return Err(Failure::new(Exit::Usage, "a signed URL is good for one second to seven days"));
     }
+    if args.filename.is_some() && !matches!(args.method, Method::Get) {
+        return Err(Failure::new(Exit::Usage, "--filename is for downloads"));
+    }
     let settings = session.clients.settings(remote.profile.as_deref())?;
     let (endpoint, signer) = (endpoint(&settings)?, signer(&settings, &args.region.region)?);
     let now_ms = SystemClock::new().wall_ms();
     let (method, path) = (args.method.name(), format!("/{path}"));
-    let request = Request { method, path: &path, query: &[], headers: &[], expires };
+    let disposition = args.filename.as_deref().map(attachment);
+    let query = Vec::from_iter(disposition.as_deref().map(|value| ("response-content-disposition", value)));
+    let request = Request { method, path: &path, query: &query, headers: &[], expires };
     let url = signer.presign(&endpoint, &request, now_ms);
     let expires = moment(now_ms + expires * 1000);
     session.out.line(&LinkRecord { url, method, path: remote.to_string(), expires })?;

@@ -8,7 +8,7 @@
 use super::Call;
 use super::forms::form_type;
 use super::json;
-use super::problem::{Outcome, bad_request, unauthorized};
+use super::problem::{Outcome, bad_link, bad_request};
 use super::representation::{REDIRECT, STORAGE_CLASS, metadata_name};
 use super::resource::{self, Query, Resource, location};
 use crate::context::GatewayContext;
@@ -27,7 +27,12 @@ use std::sync::Arc;
 const KEY: &str = "x-key";
 const EXPIRES: &str = "x-expires";
 const MOST: &str = "x-max-bytes";
+const FILENAME: &str = "x-filename";
 const SIGNATURE: &str = "x-signature";
+/// The parameters that a link adds to the address of its file.
+pub(super) const PARAMETERS: [&str; 5] = [KEY, EXPIRES, MOST, FILENAME, SIGNATURE];
+/// Longest name of a download, in bytes, as file systems have it.
+const FILENAME_MAX_BYTES: usize = 255;
 
 /// What a link allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
@@ -49,6 +54,8 @@ pub(crate) struct Link {
     expires: u64,
     /// Of what may be stored, in bytes.
     pub(super) most: Option<u64>,
+    /// What browsers save the file as.
+    pub(super) filename: Option<String>,
     mac: Vec<u8>,
 }
 
@@ -60,7 +67,7 @@ impl Link {
         if !names.any(|name| name == SIGNATURE) {
             return Ok(None);
         }
-        let malformed = || unauthorized("The link was altered.");
+        let malformed = || bad_link("The link was altered.");
         let (target, mut query) = resource::read(&parts.uri).map_err(|_| malformed())?;
         let (Resource::File(file), Some(mac)) = (target, query.take(SIGNATURE)) else { return Err(malformed()) };
         let allows = match parts.method {
@@ -73,14 +80,15 @@ impl Link {
         let most = query.take(MOST).map(|text| digits(&text).ok_or_else(malformed)).transpose()?;
         let expires = query.take(EXPIRES).and_then(|text| digits(&text)).ok_or_else(malformed)?;
         let access = query.take(KEY).ok_or_else(malformed)?;
+        let filename = query.take(FILENAME);
         query.only(&[]).map_err(|_| malformed())?;
         let mac = hex::decode(mac).map_err(|_| malformed())?;
-        Ok(Some(Link { access, allows, file, expires, most, mac }))
+        Ok(Some(Link { access, allows, file, expires, most, filename, mac }))
     }
 
     /// The credential of the link, if it made the link and that has not expired. The MAC is compared in constant time.
     pub(crate) async fn check(&self, context: &GatewayContext) -> Outcome<Arc<AccessKey>> {
-        let wrong = || unauthorized("The link was altered, its key no longer exists, or it has expired.");
+        let wrong = || bad_link("The link was altered, its key no longer exists, or it has expired.");
         let credential = match context.credentials.find(&self.access).await {
             Ok(credential) => credential,
             Err(CredentialError::Unknown | CredentialError::WrongSecret) => return Err(wrong()),
@@ -93,7 +101,7 @@ impl Link {
     /// Takes what belongs to the link out of the query. A link cannot store
     /// `X-Meta-` headers.
     pub(crate) fn apply(&self, query: &mut Query, headers: &HeaderMap) -> Outcome<()> {
-        for name in [KEY, EXPIRES, MOST, SIGNATURE] {
+        for name in PARAMETERS {
             query.take(name);
         }
         if headers.keys().any(|name| metadata_name(name).is_some()) {
@@ -113,8 +121,9 @@ impl Link {
         };
         let most = self.most.map_or_else(|| "-".to_owned(), |most| most.to_string());
         let Link { access, file, expires, .. } = self;
+        let named = self.filename.as_ref().map_or_else(String::new, |name| format!(" as {}", resource::encode(name)));
         // Only the key may have line ends in it, and it comes last.
-        format!("cairn link 1\n{allows}\n{access}\n{expires}\n{most}\n{}\n{}", file.bucket, file.key.as_str())
+        format!("cairn link 1{named}\n{allows}\n{access}\n{expires}\n{most}\n{}\n{}", file.bucket, file.key.as_str())
             .into_bytes()
     }
 
@@ -123,7 +132,9 @@ impl Link {
         let mark = if file.contains('?') { '&' } else { '?' };
         let most = self.most.map_or_else(String::new, |most| format!("&{MOST}={most}"));
         let (access, mac) = (resource::encode(&self.access), hex::encode(&self.mac));
-        format!("{file}{mark}{KEY}={access}&{EXPIRES}={}{most}&{SIGNATURE}={mac}", self.expires)
+        let named =
+            self.filename.as_ref().map_or_else(String::new, |name| format!("&{FILENAME}={}", resource::encode(name)));
+        format!("{file}{mark}{KEY}={access}&{EXPIRES}={}{most}{named}&{SIGNATURE}={mac}", self.expires)
     }
 }
 
@@ -145,6 +156,8 @@ pub(super) struct LinkDocument {
     expires_s: u64,
     /// Of what may be stored.
     max_bytes: Option<u64>,
+    /// What browsers save the file as.
+    filename: Option<String>,
 }
 
 fn an_hour() -> u64 {
@@ -171,11 +184,18 @@ pub(crate) async fn presign(call: Call, body: IncomingBody) -> Outcome<Response>
     if order.max_bytes.is_some() && order.method == LinkMethod::Get {
         return Err(bad_request("max_bytes is for what is stored; leave it away with GET."));
     }
+    if order
+        .filename
+        .as_ref()
+        .is_some_and(|name| order.method != LinkMethod::Get || !(1..=FILENAME_MAX_BYTES).contains(&name.len()))
+    {
+        return Err(bad_request(format!("filename is for GET, and has 1 to {FILENAME_MAX_BYTES} bytes.")));
+    }
     let expires = call.features.context.clock.wall_ms() / 1000 + order.expires_s;
     let AccessKey { principal, secret, .. } = &*call.identity.key;
     let access = principal.access().unwrap_or_default().to_owned();
     let (allows, most) = (order.method, order.max_bytes);
-    let link = Link { access, allows, file, expires, most, mac: Vec::new() };
+    let link = Link { access, allows, file, expires, most, filename: order.filename, mac: Vec::new() };
     let mac = hmac::sign(&key_of(secret), &link.text()).as_ref().to_vec();
     let path = Link { mac, ..link }.address();
     let made = Made { method: order.method, path, expires: json::time(Stamp::from_ms(expires * 1000)) };
@@ -194,6 +214,7 @@ mod tests {
             file: FilePath::new("one", key).unwrap(),
             expires: 1_795_000_000,
             most: Some(7),
+            filename: None,
             mac: vec![1; 32],
         }
     }
@@ -212,6 +233,7 @@ mod tests {
             Link { expires: 1_795_000_001, ..link("a") },
             Link { most: Some(8), ..link("a") },
             Link { most: None, ..link("a") },
+            Link { filename: Some("a".to_owned()), ..link("a") },
             link("b"),
         ] {
             assert_ne!(other.text(), text, "{other:?}");

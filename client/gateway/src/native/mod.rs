@@ -50,6 +50,7 @@ use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::response::Response;
 use cairn_client::Client;
+use cairn_common::content_type::attachment;
 use cairn_common::listen::ReaderMayPause;
 use cairn_common::name::FilePath;
 use cairn_common::policy::Action;
@@ -120,7 +121,10 @@ async fn serve(State(features): State<Arc<Features>>, request: Request) -> Respo
     observe(&features.access_log, Api::Native, request, serve, busy).await
 }
 
-async fn answer(features: Arc<Features>, parts: Parts, body: Body, log: &Arc<RequestLog>) -> Outcome<Response> {
+async fn answer(features: Arc<Features>, mut parts: Parts, body: Body, log: &Arc<RequestLog>) -> Outcome<Response> {
+    if matches!(parts.method, Method::GET | Method::HEAD) && !parts.headers.contains_key(header::AUTHORIZATION) {
+        routes::drop_foreign_parameters(&mut parts.uri);
+    }
     // Also for requests that are refused before their resource is looked at.
     if let Some(notes) = log.notes()
         && let Ok((target, _)) = resource::read(&parts.uri)
@@ -177,8 +181,10 @@ async fn answer(features: Arc<Features>, parts: Parts, body: Body, log: &Arc<Req
         features.old_stores.settle(&client, action, path).await.map_err(|problem| shown(problem.into()))?;
     }
     let log = Some(Arc::clone(log));
+    let saved_as = link.as_ref().and_then(|link| HeaderValue::from_str(&attachment(link.filename.as_ref()?)).ok());
     let call = Call { features, identity, client, headers: parts.headers, query, link, log };
     let mut response = dispatch(call, body, operation, target).await.map_err(shown)?;
+    response.headers_mut().extend(saved_as.map(|value| (header::CONTENT_DISPOSITION, value)));
     if has_key && operation == Operation::GetFile {
         response.extensions_mut().insert(ReaderMayPause);
     }

@@ -32,7 +32,7 @@ mod tests {
 
     const METHODS: [&str; 7] = ["get", "head", "put", "post", "patch", "delete", "options"];
     /// Parameters that are taken before an operation is found: of links, and the name of an upload.
-    const EARLY: [&str; 5] = ["x-key", "x-expires", "x-max-bytes", "x-signature", "upload"];
+    const EARLY: [&str; 6] = ["x-key", "x-expires", "x-max-bytes", "x-filename", "x-signature", "upload"];
 
     /// What the process answers before the router is asked.
     const OF_PROCESS: [&str; 4] = ["/livez", "/healthz", "/readyz", "/metrics"];

@@ -125,6 +125,13 @@ pub(crate) fn unauthorized(detail: impl Into<String>) -> Problem {
         .with(header::WWW_AUTHENTICATE, "Basic realm=\"cairn\", charset=\"UTF-8\", Bearer realm=\"cairn\"")
 }
 
+/// A link does not hold. There is no Basic challenge: browsers would ask for a password, which the link's holder does not have.
+pub(crate) fn bad_link(detail: &str) -> Problem {
+    let mut problem = unauthorized(detail);
+    problem.0.headers.insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer realm=\"cairn\""));
+    problem
+}
+
 /// The caller may not do this, whether or not the resource exists.
 pub(crate) fn forbidden() -> Problem {
     let detail = "Your access key does not allow this. Ask an administrator for a grant on this bucket or prefix.";

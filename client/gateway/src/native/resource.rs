@@ -15,7 +15,8 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_perc
 /// What stands literally in a path that we write.
 const PLAIN: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~').remove(b'/');
 
-const OBJECTS: &str = "/v1/objects/";
+/// What the addresses of files start with.
+pub(super) const OBJECTS: &str = "/v1/objects/";
 /// What the addresses of resumable uploads start with.
 pub(crate) const UPLOADS: &str = "/v1/uploads/";
 

@@ -1,10 +1,11 @@
 //! The routes: a method and a resource make an operation, with the parameters it takes and the rights it needs.
 
+use super::link;
 use super::problem::{Outcome, Problem, bad_request};
-use super::resource::{Query, Resource};
+use super::resource::{self, Query, Resource};
 use cairn_admin::operation::{self as admin, Endpoint};
 use cairn_common::policy::Action;
-use http::{HeaderMap, Method, StatusCode, header};
+use http::{HeaderMap, Method, StatusCode, Uri, header};
 use std::borrow::Cow;
 
 /// Makes the list of operations, each under its name in logs and metrics.
@@ -182,6 +183,22 @@ pub(crate) fn resolve(method: &Method, target: &Resource, query: &Query) -> Outc
     Ok(operation)
 }
 
+/// Takes out of the address of a file what was added on its way to a reader: `utm_source`, `fbclid`, `v=4.7`. For callers without a key;
+/// what those with one get wrong is mostly misspelt, and stays an error.
+pub(super) fn drop_foreign_parameters(uri: &mut Uri) {
+    let Some(query) = uri.query().filter(|_| uri.path().starts_with(resource::OBJECTS)) else { return };
+    let operations = [Operation::GetFile, Operation::WhereFile].map(Operation::parameters);
+    let is_ours = |pair: &&str| {
+        let name = resource::decode(pair.split('=').next().unwrap_or_default()).unwrap_or_default();
+        let name = name.as_str();
+        name == "key" || link::PARAMETERS.contains(&name) || operations.iter().any(|known| known.contains(&name))
+    };
+    let ours: Vec<&str> = query.split('&').filter(is_ours).collect();
+    if let Ok(shorter) = format!("{}?{}", uri.path(), ours.join("&")).parse() {
+        *uri = shorter;
+    }
+}
+
 fn file(method: &Method, query: &Query) -> Outcome<Operation> {
     Ok(match *method {
         Method::GET if query.has("where") => Operation::WhereFile,
@@ -218,6 +235,7 @@ mod tests {
     fn every_operation_has_a_request() {
         let requests = [
             ("PUT", "/v1/objects/one/a", Operation::PutFile),
+            ("POST", "/v1/objects/one/a", Operation::PostFile),
             ("GET", "/v1/objects/one/a", Operation::GetFile),
             ("HEAD", "/v1/objects/one?key=a", Operation::HeadFile),
             ("DELETE", "/v1/objects/one/a?strict", Operation::DeleteFile),
@@ -276,7 +294,6 @@ mod tests {
     fn what_is_not_in_the_table_is_refused() {
         for (method, uri) in [
             ("PATCH", "/v1/objects/one/a"),
-            ("POST", "/v1/objects/one/a"),
             ("PUT", "/v1/objects/one"),
             ("DELETE", "/v1/objects/one"),
             ("GET", "/v1/objects/one"),

@@ -122,6 +122,7 @@ impl MasterServer {
         if let Err(MasterError::Refused(refusal)) = &answer
             && let Some(path) = refusal.missing()
             && !self.may_list(request, path)?
+            && !self.would_be_public(request, path)?
         {
             // A caller that may not list a bucket does not learn what is not in it.
             return Err(MasterError::Denied);

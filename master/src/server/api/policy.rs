@@ -186,6 +186,13 @@ impl MasterServer {
         Ok(decision)
     }
 
+    /// Whether an anonymous caller would have got the file if there were one, by a public prefix. S3 keeps its own rule, by which only those
+    /// who may list are told what is missing.
+    pub(super) fn would_be_public(&self, request: &Request<'_>, path: &FilePath) -> Result<bool, MasterError> {
+        let is_meant = request.principal.user == Caller::Anonymous && request.context.action.is_none();
+        Ok(is_meant && self.read(|view| query::is_public(view, &path.bucket, path.key.as_str()))?)
+    }
+
     /// Whether the caller may know which files are beside `path`.
     pub(super) fn may_list(&self, request: &Request<'_>, path: &FilePath) -> Result<bool, MasterError> {
         self.may(request, path, &Demand::read(path, VersionSelector::Current).listed())
