@@ -7,6 +7,7 @@ use axum::body::Body;
 use axum::response::{IntoResponse as _, Response};
 use bytes::{Bytes, BytesMut};
 use cairn_common::ids::Stamp;
+use cairn_common::text::decode_text;
 use http::{StatusCode, header};
 use s3s::dto::{Timestamp, TimestampFormat};
 use serde::Serialize;
@@ -37,6 +38,12 @@ pub(crate) async fn read_bytes(most: usize, mut body: IncomingBody) -> Outcome<B
             return Err(Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "too-large", "The document is too large", detail));
         }
         document.extend_from_slice(&piece);
+    }
+    // As editors and shells of Windows save it. JSON itself begins with two bytes that are ASCII and not zero.
+    if matches!(document[..], [0xef | 0xfe | 0xff, ..] | [0, ..] | [_, 0, ..]) {
+        let text =
+            decode_text(document.into()).map_err(|problem| bad_request(format!("The JSON document: {problem}.")));
+        return Ok(text?.into());
     }
     Ok(document.freeze())
 }
