@@ -184,7 +184,7 @@ async fn the_protocol_is_spoken_as_it_is_written() {
     let gateway = TestGateway::with_bucket().await;
     let options = send(&gateway, request("OPTIONS", "/v1/uploads/bucket")).await;
     assert_eq!((options.status, options.header("tus-version")), (204, "1.0.0"));
-    assert_eq!(options.header("tus-extension"), "creation,expiration,checksum,termination");
+    assert_eq!(options.header("tus-extension"), "creation,expiration,checksum,termination,creation-with-upload");
     let old = request("POST", "/v1/uploads/bucket/key").with("tus-resumable", "0.2.2").with("upload-length", "1");
     let old = send(&gateway, old).await;
     assert_eq!((old.status, old.header("tus-version")), (412, "1.0.0"));

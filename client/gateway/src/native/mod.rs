@@ -225,9 +225,9 @@ async fn dispatch(call: Call, body: IncomingBody, operation: Operation, target: 
         (Operation::RemoveSnapshot, Resource::Snapshot(bucket, name)) => snapshots::remove(call, bucket, name).await,
         (Operation::Status, Resource::Status) => status::status(call).await,
         (Operation::UploadOptions, _) => Ok(uploads::options()),
-        (Operation::CreateUpload, Resource::Uploads(bucket)) => uploads::create(call, bucket, None).await,
+        (Operation::CreateUpload, Resource::Uploads(bucket)) => uploads::create(call, body, bucket, None).await,
         (Operation::CreateUpload, Resource::NewUpload(path)) => {
-            uploads::create(call, path.bucket, Some(path.key)).await
+            uploads::create(call, body, path.bucket, Some(path.key)).await
         }
         (Operation::HeadUpload, Resource::Upload(path, upload)) => uploads::head(call, path, upload).await,
         (Operation::AppendUpload, Resource::Upload(path, upload)) => uploads::append(call, body, path, upload).await,

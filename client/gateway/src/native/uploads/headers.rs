@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 
 /// The version that is spoken.
 const VERSION: &str = "1.0.0";
-const EXTENSIONS: &str = "creation,expiration,checksum,termination";
+const EXTENSIONS: &str = "creation,expiration,checksum,termination,creation-with-upload";
 const CHECKSUMS: &str = "md5,sha1,sha256,crc32,crc32c";
 /// The media type of what is appended.
 const OCTETS: &str = "application/offset+octet-stream";
@@ -160,6 +160,8 @@ pub(crate) fn attributes(metadata: &BTreeMap<String, String>) -> Outcome<Attribu
             attributes.content_type = Some(value.clone()).filter(|kind| !kind.is_empty());
             continue;
         }
+        // Line ends, as the fields of a form have them.
+        let value = &value.replace('\r', "%0D").replace('\n', "%0A");
         let header = HeaderName::from_bytes(format!("x-meta-{name}").as_bytes()).is_ok();
         if !header || HeaderValue::from_bytes(value.as_bytes()).is_err() {
             return Err(bad_request(format!("Upload-Metadata has {name:?}, which cannot be kept as a header.")));
@@ -225,7 +227,7 @@ mod tests {
         assert_eq!(metadata(&shown).unwrap(), metadata(&given).unwrap());
         assert_eq!((&shown["upload-offset"], &shown["upload-length"]), (&HeaderValue::from(3), &HeaderValue::from(9)));
         assert_eq!(shown["upload-expires"], "Wed, 25 Nov 2026 11:06:40 GMT");
-        for bad in ["a !", "a YQ==,a YQ==", "a /w==", "a YQ==,A YQ==", "ä YQ==", "a Cg=="] {
+        for bad in ["a !", "a YQ==,a YQ==", "a /w==", "a YQ==,A YQ==", "ä YQ==", "a AA=="] {
             let given = HeaderValue::from_bytes(bad.as_bytes()).unwrap();
             let given = HeaderMap::from_iter([(METADATA, given)]);
             assert!(metadata(&given).and_then(|found| super::attributes(&found)).is_err(), "{bad}");

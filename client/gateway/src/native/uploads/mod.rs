@@ -47,11 +47,16 @@ pub(crate) fn options() -> Response {
 }
 
 /// Begins an upload. Without a key in the address, its metadata names it: `key`, or `filename` as browsers send it.
-pub(crate) async fn create(call: Call, bucket: BucketName, key: Option<Key>) -> Outcome<Response> {
+pub(crate) async fn create(call: Call, body: IncomingBody, bucket: BucketName, key: Option<Key>) -> Outcome<Response> {
     headers::check_version(&call.headers)?;
     let length = headers::length(&call.headers)?;
-    if content_length(&call.headers).is_some_and(|length| length > 0) {
-        return Err(bad_request("An upload is begun without a body; append to it with PATCH."));
+    let has_bytes = headers::check_type(&call.headers).is_ok();
+    match content_length(&call.headers) {
+        Some(sent) if has_bytes && sent > length => return Err(too_long(length)),
+        Some(1..) if !has_bytes => {
+            return Err(bad_request("An upload is begun without a body; append to it with PATCH."));
+        }
+        _ => {}
     }
     let metadata = headers::metadata(&call.headers)?;
     let key = match key {
@@ -87,11 +92,25 @@ pub(crate) async fn create(call: Call, bucket: BucketName, key: Option<Key>) -> 
         let parts = vec![(1, hex::encode(part.md5))];
         let committed = call.client.complete_multipart(&named, parts, Condition::default(), BTreeMap::new()).await?;
         made.extend(representation::of_commit(&committed, None));
+    } else if has_bytes {
+        let named = MultipartRef { path: path.clone(), upload };
+        let state = UploadState::of(&call.client, &named).await?;
+        match store_apart(&call, body, named.clone(), state).await {
+            Ok(appended) => made.extend(appended.into_parts().0.headers),
+            Err(problem) => {
+                // Its client never learns its address. If this fails too, it expires.
+                let _ = call.client.abort_multipart(&named).await;
+                return Err(problem);
+            }
+        }
     }
     let sent = headers::carried(&call.headers);
     headers::show_metadata(&mut made, sent);
     let at = HeaderValue::from_str(&upload_location(&path, upload, sent));
-    made.extend(at.map(|at| (header::LOCATION, at)));
+    if let Ok(at) = at {
+        // In place of the file's, if the body has completed it.
+        made.insert(header::LOCATION, at);
+    }
     Ok((StatusCode::CREATED, made).into_response())
 }
 
@@ -129,12 +148,17 @@ pub(crate) async fn append(call: Call, body: IncomingBody, path: FilePath, uploa
     headers::check_type(&call.headers)?;
     let named = MultipartRef { path, upload };
     let offset = headers::offset(&call.headers)?;
-    let checksum = headers::checksum(&call.headers)?;
     no_conditions(&call.headers)?;
     let state = UploadState::of(&call.client, &named).await?;
     if offset != state.offset {
         return Err(elsewhere(state.offset));
     }
+    store_apart(&call, body, named, state).await
+}
+
+/// Appends the body of a request to an upload that is in `state`.
+async fn store_apart(call: &Call, body: IncomingBody, named: MultipartRef, state: UploadState) -> Outcome<Response> {
+    let checksum = headers::checksum(&call.headers)?;
     let room = state.room();
     if content_length(&call.headers).is_some_and(|length| length > room) {
         return Err(too_long(room));
