@@ -7,6 +7,7 @@ use cairn_common::auth::JoinToken;
 use cairn_common::ids::{NodeId, Stamp, TenantId};
 use cairn_common::limits::{ACCESS_KEY_MAX_BYTES, DOWN_AFTER_MS, JOIN_TOKEN_TTL_MS};
 use cairn_common::membership::{Membership, Node, NodeState, Roles, check_name};
+use cairn_common::name::is_access_key;
 use cairn_common::wire::command::{Command, CommandOutput, Grant, KeyRecord, Refusal, SecretChange};
 use cairn_common::wire::master::{
     Caller, Credential, Heartbeat, JoinResponse, KeyCursor, MasterError, MasterReply, NodeReport, Status, StatusDetails,
@@ -16,8 +17,6 @@ use std::collections::BTreeMap;
 use std::sync::PoisonError;
 use std::time::Duration;
 
-/// Length of a given access key id, in characters.
-const ACCESS_LENGTH: std::ops::RangeInclusive<usize> = 3..=128;
 /// Length of a given secret, in characters.
 const SECRET_LENGTH: std::ops::RangeInclusive<usize> = 8..=128;
 
@@ -262,8 +261,9 @@ pub(super) fn check_node_text(what: &str, text: &str) -> Result<(), Refusal> {
 /// Whether these can be the id and the secret of an access key.
 pub fn check_key_pair(access: &str, secret: &str) -> Result<(), MasterError> {
     let printable = |text: &str| text.bytes().all(|byte| byte.is_ascii_graphic());
-    if !ACCESS_LENGTH.contains(&access.len()) || !access.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
-        return Err(MasterError::BadRequest("an access key has 3 to 128 letters and digits".to_owned()));
+    if !is_access_key(access) {
+        let rule = "an access key has 3 to 128 letters and digits, with - and _ after the first";
+        return Err(MasterError::BadRequest(rule.to_owned()));
     }
     if !SECRET_LENGTH.contains(&secret.len()) || !printable(secret) {
         return Err(MasterError::BadRequest("a secret has 8 to 128 printable characters without spaces".to_owned()));

@@ -16,6 +16,7 @@ use crate::transfer::Tally;
 use crate::units::printable;
 use cairn_admin::keys::KeyRecord;
 use cairn_client::NewAccessKey;
+use cairn_common::name::is_access_key;
 use cairn_common::seam::{Clock as _, OsRandom, Random as _, SystemClock};
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -93,7 +94,7 @@ pub(super) async fn copy(session: &CommandContext, minio: &MinioAdmin, keys: Opt
             }
             None if keys.is_none() => "needs a new key",
             None => {
-                let (secret, keeps) = (random(SECRET_LENGTH), is_possible(&access));
+                let (secret, keeps) = (random(SECRET_LENGTH), is_access_key(&access));
                 let id = if keeps { access.clone() } else { random(ACCESS_LENGTH).to_uppercase() };
                 if !keeps && !session.dry_run {
                     reason.push(format!("its access key is {id} here"));
@@ -213,11 +214,6 @@ fn is_enabled(status: &str) -> bool {
 fn moment_ms(text: &str) -> Option<u64> {
     let moment = OffsetDateTime::parse(text, &Rfc3339).ok()?.unix_timestamp();
     u64::try_from(moment).ok().filter(|seconds| *seconds > 0).map(|seconds| seconds * 1000)
-}
-
-/// Whether Cairn takes it as an access key.
-fn is_possible(access: &str) -> bool {
-    (3..=128).contains(&access.len()) && access.bytes().all(|byte| byte.is_ascii_alphanumeric())
 }
 
 /// So many random digits, in hexadecimal.
