@@ -75,6 +75,15 @@ impl<'a, S: ByteSource> BodyReader<'a, S> {
         self.stated.map_or(usize::MAX, |stated| usize::try_from(stated - self.found).unwrap_or(usize::MAX))
     }
 
+    /// All bytes, of which `length` are stated.
+    pub(crate) async fn whole(&mut self, length: usize) -> Result<Bytes, PutError> {
+        let mut all = BytesMut::with_capacity(length);
+        while let Some(piece) = self.piece().await? {
+            all.extend_from_slice(&piece);
+        }
+        Ok(all.freeze())
+    }
+
     /// Bytes until there are `enough` or the body ends. May return more than `enough`, by one piece.
     pub(crate) async fn at_most(&mut self, enough: usize) -> Result<BytesMut, PutError> {
         let mut head = BytesMut::new();

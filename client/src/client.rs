@@ -7,6 +7,7 @@ use crate::error::ConnectError;
 use crate::health::NodeHealth;
 use crate::md5::Md5Engine;
 use crate::options::ClientConfig;
+use crate::relay::{DirectMode, Relay};
 use crate::session::Sessions;
 use arc_swap::ArcSwap;
 use cairn_common::error::ErrorKind;
@@ -166,6 +167,25 @@ impl Client {
         let remote = Some(Arc::clone(&master));
         let directory = ChunkserverConnections::new(transport, Arc::clone(&clock), random, None);
         Client::start(master, remote, Caller::Anonymous, clock, directory, &config).await
+    }
+
+    /// Connects through one address: the base URL of a gateway's HTTP API, which may be behind a proxy and below a path. `config.masters` is
+    /// not used, and `HTTPS_PROXY` is. The key's secret is sent, so the URL must be `https://` or on this machine. Fails if the cluster
+    /// does not answer there or refuses the key. Everything else is as after [`Client::connect`].
+    pub async fn connect_through(
+        endpoint: &str,
+        direct: DirectMode,
+        config: ClientConfig,
+    ) -> Result<Client, ConnectError> {
+        if !is_base_url(endpoint) {
+            return Err(ConnectError::Config(format!("{endpoint:?} is no URL: write https://HOST")));
+        }
+        let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(&config.tls).map_err(ConnectError::Config)?);
+        let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
+        let relay = Arc::new(Relay::new(endpoint, &config, direct, Arc::clone(&clock))?);
+        let directory = ChunkserverConnections::new(transport, Arc::clone(&clock), Arc::new(OsRandom), None);
+        let directory = directory.with_relay(Arc::clone(&relay));
+        Client::start(relay, None, Caller::Anonymous, clock, directory, &config).await
     }
 
     /// Connects within a process that runs roles itself: the master is `master`, called on behalf of `caller`; the
@@ -395,6 +415,11 @@ impl ClientInner {
     /// One call to a master, not repeated.
     pub(crate) async fn call_once<C: Call>(&self, asker: &Asker, call: C) -> Result<C::Reply, MasterError> {
         C::reply(self.send(asker, call.into()).await?)
+    }
+
+    /// One call whose context is given, and whose reply is not looked at.
+    pub(crate) async fn send_as_it_is(&self, call: MasterCall) -> Result<MasterReply, MasterError> {
+        self.master.call(&self.caller, call).await
     }
 
     async fn send(&self, asker: &Asker, request: MasterRequest) -> Result<MasterReply, MasterError> {

@@ -1,15 +1,23 @@
 //! The cluster as a client sees it: rings to place chunks with, and a connection to each chunkserver.
 
 use crate::client::LocalNode;
+use crate::reachability;
+use crate::relay::{Relay, RelayedChunkserver};
 use cairn_common::ids::{Epoch, NodeId};
-use cairn_common::membership::{Membership, NodeState};
-use cairn_common::net::RemoteChunkserver;
+use cairn_common::membership::{Membership, Node, NodeState};
 use cairn_common::net::handshake::PeerCredential;
+use cairn_common::net::{FrameClient, RemoteChunkserver};
 use cairn_common::ring::{Ring, RingError};
 use cairn_common::seam::{Clock, Random, Transport};
 use cairn_common::wire::chunk::ChunkService;
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+/// How long a client that has a relay waits for a chunkserver to answer directly. One that takes longer is no better way.
+const GREETING_PATIENCE: Duration = Duration::from_secs(1);
 
 /// One state of the cluster. Immutable; a newer one replaces it.
 pub struct ClusterView {
@@ -58,6 +66,8 @@ pub(crate) struct ChunkserverConnections {
     clock: Arc<dyn Clock>,
     random: Arc<dyn Random>,
     local: Option<LocalNode>,
+    /// Of a client that knows the cluster by one address.
+    relay: Option<Arc<Relay>>,
     remote: Mutex<BTreeMap<NodeId, (String, Arc<RemoteChunkserver>)>>,
 }
 
@@ -68,7 +78,46 @@ impl ChunkserverConnections {
         random: Arc<dyn Random>,
         local: Option<LocalNode>,
     ) -> ChunkserverConnections {
-        ChunkserverConnections { transport, clock, random, local, remote: Mutex::new(BTreeMap::new()) }
+        ChunkserverConnections { transport, clock, random, local, relay: None, remote: Mutex::new(BTreeMap::new()) }
+    }
+
+    /// The same for a client that has a relay.
+    pub(crate) fn with_relay(self, relay: Arc<Relay>) -> ChunkserverConnections {
+        ChunkserverConnections { relay: Some(relay), ..self }
+    }
+
+    /// The relay, while chunks go through it.
+    pub(crate) fn relay(&self) -> Option<&Arc<Relay>> {
+        self.relay.as_ref().filter(|relay| relay.carries_chunks())
+    }
+
+    /// Before chunks are moved: finds out once whether they can go past the relay. Cancel-safe.
+    pub(crate) async fn choose_route(&self, view: &ClusterView) {
+        let Some(relay) = &self.relay else { return };
+        // A handshake, for on another network the same address may be anything.
+        let greets = async |node: &Node| {
+            let (transport, clock, random) =
+                (Arc::clone(&self.transport), Arc::clone(&self.clock), Arc::clone(&self.random));
+            let (anybody, cluster) = (PeerCredential::anonymous(), Some(view.membership.cluster));
+            FrameClient::new(node.address.clone(), transport, clock, random, anybody, cluster).hello().await.is_ok()
+        };
+        let reaches = async {
+            let greetings = FuturesUnordered::new();
+            for node in reachability::asked(&view.membership) {
+                greetings.push(greets(node));
+            }
+            tokio::select! {
+                biased;
+                any = greetings.any(std::future::ready) => any,
+                () = self.clock.sleep(GREETING_PATIENCE) => false,
+            }
+        };
+        relay.choose_route(reaches).await;
+    }
+
+    /// After a direct transfer has failed: whether it can be repeated through the relay.
+    pub(crate) fn fall_back(&self) -> bool {
+        self.relay.as_ref().is_some_and(|relay| relay.fall_back())
     }
 
     /// Whether a chunkserver runs in this process.
@@ -90,6 +139,9 @@ impl ChunkserverConnections {
     pub(crate) fn chunkserver(&self, view: &ClusterView, node: NodeId) -> Option<Arc<dyn ChunkService>> {
         if let Some(local) = self.local.as_ref().filter(|local| local.node == node) {
             return Some(Arc::clone(&local.chunkserver));
+        }
+        if let Some(relay) = self.relay() {
+            return Some(Arc::new(RelayedChunkserver { relay: Arc::clone(relay), node }));
         }
         let address = &view.membership.nodes.get(&node)?.address;
         let mut remote = self.remote.lock().unwrap_or_else(PoisonError::into_inner);

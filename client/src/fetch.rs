@@ -51,8 +51,12 @@ pub(crate) async fn fetch(inner: &Arc<ClientInner>, wanted: &ChunkRead) -> Resul
     let mut replicas = wanted.replicas.as_ref().clone();
     let mut has_old_tokens = true;
     loop {
+        let was_direct = inner.directory.relay().is_none();
         if let Some(bytes) = ask_all(inner, wanted, replicas, &mut failures).await {
             return Ok(bytes);
+        }
+        if was_direct && inner.directory.fall_back() {
+            failures.retain(|_, error| is_final(error));
         }
         // The page named the likely nodes only, and its tokens may be old: every node may be asked, with new ones.
         let every = every_node(inner, wanted).await?;
@@ -108,7 +112,8 @@ async fn ask_all(
         let answer: Option<NodeAttempt> = tokio::select! {
             biased;
             answer = running.next() => answer,
-            () = inner.clock.sleep(hedge_after), if waiting.len() > 0 => None,
+            // Through a relay it is mostly the client's own line that is slow, and a second read would share it.
+            () = inner.clock.sleep(hedge_after), if waiting.len() > 0 && inner.directory.relay().is_none() => None,
         };
         match answer {
             Some((_, Ok(bytes))) => return Some(bytes),

@@ -129,6 +129,7 @@ impl Client {
             FileContent::Unsatisfiable => return Err(GetError::Unsatisfiable { length: info.length }),
             FileContent::Inline { bytes, hash } => (None, inline(&path, &info, bytes, hash, range)?),
             FileContent::Chunks { ticket, head, page } => {
+                self.inner.directory.choose_route(&self.view()).await;
                 let reading = ManifestReader::new(Arc::clone(&self.inner), path, ticket, range, page);
                 (Some(head), reading.stream())
             }

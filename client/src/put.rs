@@ -8,6 +8,7 @@ use crate::chunking::{BodyChunk, BodyChunker, BodyDigest, BodyReader, Digests, v
 use crate::client::{Client, ClientInner};
 use crate::error::PutError;
 use crate::options::{Encryptor, Inspector, Progress, PutOptions};
+use crate::relay::Relay;
 use crate::replicas::{self, DurableChunk, ReplicaTarget};
 use crate::source::ByteSource;
 use ::md5::{Digest as _, Md5};
@@ -119,6 +120,7 @@ impl Client {
         if info.settings.encrypts.is_some() && sealer.is_none() && !is_part {
             return Err(MasterError::Refused(Refusal::MustEncrypt(bucket.clone())).into());
         }
+        self.inner.directory.choose_route(&self.view()).await;
         let mut upload = Upload {
             client: self,
             target: self.target(&info),
@@ -141,7 +143,7 @@ impl Client {
             let mut cutting = std::pin::pin!(cutting);
             let cut = loop {
                 let may_cut = writing.len() < self.inner.parallel;
-                let written: Result<DurableChunk, PutError> = tokio::select! {
+                let written: Result<Vec<DurableChunk>, PutError> = tokio::select! {
                     biased;
                     Some(written) = writing.next() => written,
                     cut = &mut cutting, if may_cut => break cut?,
@@ -247,21 +249,31 @@ fn store_inline(
     StoredBody { content: StoredContent::Inline(bytes), chunking, root, length, md5, checksums }
 }
 
-/// Writes a chunk. A function and not a closure: that its future may be sent to another thread can be seen.
+/// Writes a chunk, or its pieces if it does not pass a proxy. A function and not a closure: that its future may be sent to another thread can be seen.
 async fn write_cut(
     inner: Arc<ClientInner>,
     target: ReplicaTarget,
     cut: BodyChunk,
     held: Arc<MemoryPermit>,
-) -> Result<DurableChunk, PutError> {
+) -> Result<Vec<DurableChunk>, PutError> {
     let chunk = match cut {
         BodyChunk::Reused(chunk, holders) => match replicas::still_there(&inner, &target, &chunk, holders).await {
-            Some(written) => return Ok(written),
+            Some(written) => return Ok(vec![written]),
             None => chunk,
         },
         cut => cut.hashed(&inner.pool).await,
     };
-    replicas::write(&inner, &target, chunk, held).await
+    match replicas::write(&inner, &target, chunk.clone(), Arc::clone(&held)).await {
+        Err(PutError::ShortOfQuorum { .. }) if inner.directory.relay().is_some_and(|it| it.refuses(chunk.length())) => {
+        }
+        written => return Ok(vec![written?]),
+    }
+    let mut written = Vec::new();
+    for piece in Relay::pieces(chunk.data()) {
+        let piece = BodyChunk::Unhashed(chunk.address().domain, piece).hashed(&inner.pool).await;
+        written.push(replicas::write(&inner, &target, piece, Arc::clone(&held)).await?);
+    }
+    Ok(written)
 }
 
 /// How a body is to be read.
@@ -310,13 +322,15 @@ struct Upload<'a> {
 }
 
 impl Upload<'_> {
-    async fn took(&mut self, written: DurableChunk, progress: Option<&dyn Progress>) -> Result<(), PutError> {
-        let (length, found) = (u64::from(written.length), written.found);
-        self.push(written).await?;
-        if let Some(progress) = progress {
-            progress.advanced(length);
-            if found {
-                progress.found(length);
+    async fn took(&mut self, chunks: Vec<DurableChunk>, progress: Option<&dyn Progress>) -> Result<(), PutError> {
+        for written in chunks {
+            let (length, found) = (u64::from(written.length), written.found);
+            self.push(written).await?;
+            if let Some(progress) = progress {
+                progress.advanced(length);
+                if found {
+                    progress.found(length);
+                }
             }
         }
         Ok(())

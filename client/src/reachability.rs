@@ -68,7 +68,7 @@ async fn any_answers(addresses: &[&str], transport: &dyn Transport, clock: &dyn 
 }
 
 /// Those to ask: at most [`ASKED_MAX`], spread over all that serve.
-fn asked(membership: &Membership) -> Vec<&Node> {
+pub(crate) fn asked(membership: &Membership) -> Vec<&Node> {
     let serves = |node: &&Node| node.roles.chunkserver && !node.address.is_empty() && node.state == NodeState::Live;
     let serving: Vec<&Node> = membership.nodes.values().filter(serves).collect();
     let count = serving.len().min(ASKED_MAX);

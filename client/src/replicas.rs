@@ -7,6 +7,7 @@
 use crate::budget::MemoryPermit;
 use crate::client::{Asker, ClientInner};
 use crate::error::PutError;
+use crate::relay::Relay;
 use crate::session::Window;
 use cairn_common::auth::{ReadToken, Receipt, WriteToken};
 use cairn_common::chunk::{ChunkAddress, VerifiedChunk};
@@ -18,6 +19,7 @@ use cairn_common::seam::seeded_bug;
 use cairn_common::wire::chunk::{ChunkError, PutChunk, StatChunk};
 use cairn_common::wire::command::ChunkReceipts;
 use cairn_common::wire::master::MasterError;
+use cairn_common::wire::relay;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -26,6 +28,9 @@ use tokio::sync::mpsc;
 
 /// Without a quorum after this long, further nodes are tried as well.
 const HAND_OFF_AFTER: Duration = Duration::from_secs(1);
+
+/// Nodes beyond the owners for which a relay gets tokens, to hand a chunk off to. All tokens are in one header, of which proxies take 8 KiB.
+const RELAYED_STAND_INS: usize = 8;
 
 /// With more memory than this in use, uploads give the replicas beyond the quorum some time before they read on.
 const RUN_AHEAD_BYTES: usize = 16 << 20;
@@ -173,12 +178,22 @@ async fn reach_quorum(
             epoch: ring.epoch(),
             tokens: &tokens,
         };
-        match attempt.run(preference, job).await {
+        let relay = inner.directory.relay();
+        let outcome = match relay {
+            Some(relay) => attempt.through(relay, preference, job).await,
+            None => attempt.run(preference, job).await,
+        };
+        match outcome {
             Ok(receipts) => return Ok(DurableChunk { address, length, found: false, receipts, window: Some(window) }),
             // The window's time or its byte limit is over: once more under a new one.
             Err(failures) if !fresh_window && failures.iter().any(|(_, error)| is_over(error)) => {
                 fresh_window = true;
                 inner.sessions.give_up_window(&window).await;
+            }
+            Err(_) if relay.is_none() && inner.directory.fall_back() => {}
+            // The caller cuts it into pieces.
+            Err(failures) if relay.is_some_and(|relay| relay.refuses(length)) => {
+                return Err(PutError::ShortOfQuorum { address, durable: 0, wanted: attempt.wanted, failures });
             }
             // Nodes may have come since the view was taken, as they do while a cluster begins.
             Err(_) if !fresh_view && inner.refresh().await.is_ok() && inner.view().epoch() != ring.epoch() => {
@@ -190,6 +205,31 @@ async fn reach_quorum(
             }
         }
     }
+}
+
+/// What a relay does for its client: the same write, with that client's tokens. Without a chunk the nodes are asked for it.
+pub(crate) async fn write_for_client(
+    inner: &Arc<ClientInner>,
+    write: relay::QuorumWrite,
+    chunk: Option<(VerifiedChunk, Arc<MemoryPermit>)>,
+) -> relay::QuorumOutcome {
+    let relay::QuorumWrite { address, length, replicas, tokens } = write;
+    let tokens = BTreeMap::from_iter(tokens);
+    let knows_nodes = |ring: &Arc<Ring>| tokens.keys().all(|node| ring.spec().zone_of(*node).is_some());
+    if !inner.view().ring().is_some_and(knows_nodes) {
+        // The client has seen a newer ring. If the masters do not answer, the older one may do.
+        let _ = inner.refresh().await;
+    }
+    let view = inner.view();
+    let Some(ring) = view.ring() else { return Err(Vec::new()) };
+    let mut preference = ring.preference(address.slot());
+    preference.retain(|node| tokens.contains_key(node));
+    let (wanted, copies, epoch) = (write_quorum(replicas), usize::from(replicas), ring.epoch());
+    let attempt = QuorumWrite { inner, ring, wanted, copies, address, length, epoch, tokens: &tokens };
+    let job = chunk.map_or(ReplicaOp::Touch, |(chunk, held)| ReplicaOp::Put(chunk, held));
+    let receipts = attempt.run(preference, &job).await?;
+    let receipts = receipts.lock().unwrap_or_else(PoisonError::into_inner);
+    Ok(receipts.clone())
 }
 
 /// Remembers how a node did that was asked at `begun`.
@@ -305,6 +345,33 @@ impl QuorumWrite<'_> {
                 }
             }
         }
+    }
+
+    /// Has a relay do the same. The masters check the receipts that it returns, as they check all.
+    async fn through(
+        &self,
+        relay: &Relay,
+        preference: Vec<NodeId>,
+        job: &ReplicaOp,
+    ) -> Result<Arc<Mutex<Vec<Receipt>>>, Vec<(NodeId, ChunkError)>> {
+        let tokens = preference.into_iter().filter_map(|node| Some((node, self.tokens.get(&node)?.clone())));
+        let tokens: Vec<_> = tokens.take(self.copies + RELAYED_STAND_INS).collect();
+        let may_ask = tokens.iter().any(|(_, token)| token.allows_dedup);
+        let write =
+            relay::QuorumWrite { address: self.address, length: self.length, replicas: self.copies as u8, tokens };
+        let receipts = match job {
+            ReplicaOp::Touch => relay.write(&write, None).await,
+            ReplicaOp::Put(chunk, _) => relay.write(&write, Some(chunk.data().clone())).await,
+            ReplicaOp::PutIfMissing(chunk, _, sent) => {
+                let found = if may_ask { relay.write(&write, None).await.ok() } else { None };
+                sent.fetch_or(found.is_none(), Ordering::Relaxed);
+                match found {
+                    Some(receipts) => Ok(receipts),
+                    None => relay.write(&write, Some(chunk.data().clone())).await,
+                }
+            }
+        };
+        receipts.map(|receipts| Arc::new(Mutex::new(receipts)))
     }
 
     /// Waits for the answers that are still `running`, as long again as the quorum `took`. Otherwise a node that is only a little slower than the others

@@ -6,8 +6,8 @@
 //!
 //! [profile.home]
 //! masters = ["https://node-1:7070", "https://node-2:7070"]
-//! endpoint = "https://node-1:7080"            # the HTTP API; the library does not use it
-//! s3_endpoint = "https://node-1:9000"         # nor this
+//! endpoint = "https://node-1:7080"            # the HTTP API; without masters, the one address of the cluster
+//! s3_endpoint = "https://node-1:9000"         # the library does not use it
 //! ca_file = "/etc/cairn/ca.pem"
 //! credential_command = "pass show cairn"      # prints two lines: access key, secret; or key_file = "/etc/cairn/key"
 //! ```
@@ -252,9 +252,22 @@ impl ConnectionSettings {
     /// What a client connects with. Reads the key file or runs the command.
     pub fn client_config(&self) -> Result<ClientConfig, SettingsError> {
         if self.masters.is_empty() {
-            let advice = "set CAIRN_MASTERS (http://HOST:PORT of any master), or write a profile: cairn profile add";
+            let advice = match self.endpoint {
+                Some(_) => "only an endpoint is: connect by Store::from_env, or by Client::connect_through",
+                None => "set CAIRN_MASTERS (http://HOST:PORT of any master), or write a profile: cairn profile add",
+            };
             return Err(SettingsError::invalid("it is not said where the cluster is").advise(advice));
         }
+        self.client_config_anywhere()
+    }
+
+    /// The address for [`Client::connect_through`](crate::Client::connect_through): the endpoint, if no master is named.
+    pub fn one_address(&self) -> Option<&str> {
+        self.endpoint.as_deref().filter(|_| self.masters.is_empty())
+    }
+
+    /// As [`ConnectionSettings::client_config`], also without masters.
+    pub fn client_config_anywhere(&self) -> Result<ClientConfig, SettingsError> {
         let mut config = ClientConfig::new(self.masters.iter().map(|url| url.trim_end_matches('/')));
         config.access_key = self.credential.load()?;
         if let Some(path) = &self.ca_file {
@@ -340,6 +353,12 @@ impl ConfigFile {
                 .find(|list| !list.is_empty())
                 .unwrap_or_else(|| profile.masters.clone());
         let (credential, key_source) = profile.current_credential(name, flags, &env)?;
+        // A profile of `cairn login` is a whole cluster. With masters and key from elsewhere, its addresses may be of another one.
+        let is_passed_over = profile.masters.is_empty()
+            && !masters.is_empty()
+            && profile.secret_key.is_some()
+            && !matches!(key_source, KeySource::Profile(_));
+        let profile = if is_passed_over { Profile { endpoint: None, s3_endpoint: None, ..profile } } else { profile };
         let endpoint = flags.endpoint.clone().or_else(|| env("CAIRN_ENDPOINT")).or(profile.endpoint);
         let s3_endpoint = flags.s3_endpoint.clone().or_else(|| env("CAIRN_S3_ENDPOINT")).or(profile.s3_endpoint);
         let s3_endpoint = s3_endpoint.or_else(|| env("AWS_ENDPOINT_URL_S3")).or_else(|| env("AWS_ENDPOINT_URL"));
@@ -571,6 +590,16 @@ fn written_by_one(path: &Path) -> Result<(), SettingsError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_address_of_a_login_is_not_mixed_with_another_cluster() {
+        let file = ConfigFile::parse("[profile.default]\nendpoint = 'https://b'\naccess_key = 'id'\nsecret_key = 's'")
+            .unwrap();
+        assert_eq!(file.current(&Overrides::default(), |_| None).unwrap().one_address(), Some("https://b"));
+        let other =
+            Overrides { masters: vec!["https://a".into()], key_file: Some("a.key".into()), ..Overrides::default() };
+        assert_eq!(file.current(&other, |_| None).unwrap().endpoint, None);
+    }
 
     #[test]
     fn keys_are_read_from_the_files_of_other_programs() {

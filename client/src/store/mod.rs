@@ -22,6 +22,8 @@ pub use put::Put;
 use crate::address::Address;
 use crate::client::Client;
 use crate::options::ClientConfig;
+use crate::relay::DirectMode;
+use crate::settings::{ConfigFile, ConnectionSettings, Overrides, SettingsError, variable};
 use cairn_common::file::Condition;
 use cairn_common::limits::LIST_MAX_KEYS;
 use cairn_common::name::{BucketName, FilePath, Key};
@@ -71,19 +73,34 @@ impl From<Client> for Store {
 }
 
 impl Store {
-    /// The cluster that the command line would talk to from here, with the same credentials: by the variables `CAIRN_MASTERS`,
+    /// The cluster that the command line would talk to from here, with the same credentials: by the variables `CAIRN_MASTERS` or `CAIRN_ENDPOINT`,
     /// `CAIRN_ACCESS_KEY` and `CAIRN_SECRET_KEY` or `CAIRN_KEY_FILE`, `CAIRN_CA_FILE` and `CAIRN_PROFILE`, and the profiles in
     /// `~/.config/cairn/config.toml` ([`settings`](crate::settings)).
     ///
     /// Fails within about a second with [`StoreError::Unavailable`], which names the addresses, if no server listens there.
     pub async fn from_env() -> Result<Store, StoreError> {
-        Store::connect(Pool::new(1).run(ClientConfig::from_env).await?).await
+        Store::from_settings(|file| file.current(&Overrides::default(), variable)).await
     }
 
     /// The cluster of a profile of `~/.config/cairn/config.toml`, whatever the environment says. Otherwise as [`Store::from_env`].
     pub async fn from_profile(name: &str) -> Result<Store, StoreError> {
         let name = name.to_owned();
-        Store::connect(Pool::new(1).run(move || ClientConfig::from_profile(&name)).await?).await
+        Store::from_settings(move |file| file.named(&name)).await
+    }
+
+    async fn from_settings(
+        choose: impl FnOnce(ConfigFile) -> Result<ConnectionSettings, SettingsError> + Send + 'static,
+    ) -> Result<Store, StoreError> {
+        let read = move || {
+            let settings = choose(ConfigFile::of_user()?)?;
+            let endpoint = settings.one_address().map(str::to_owned);
+            let config = if endpoint.is_some() { settings.client_config_anywhere() } else { settings.client_config() };
+            config.map(|config| (endpoint, config))
+        };
+        match Pool::new(1).run(read).await? {
+            (Some(endpoint), config) => Ok(Client::connect_through(&endpoint, DirectMode::Auto, config).await?.into()),
+            (None, config) => Store::connect(config).await,
+        }
     }
 
     /// The cluster that `config` names. Otherwise as [`Store::from_env`].

@@ -97,7 +97,7 @@ pub struct ConfirmChunk {
 }
 
 /// Whole groups of a chunk, and what proves them.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChunkSlice {
     /// Length of the whole chunk, in bytes.
     pub chunk_length: u32,

@@ -14,6 +14,7 @@ mod extensible;
 pub mod frame;
 pub mod level;
 pub mod master;
+pub mod relay;
 pub mod repair;
 pub mod switch;
 pub mod unattested;

@@ -30,7 +30,19 @@ pub(crate) async fn read_up_to<T: DeserializeOwned>(most: usize, body: IncomingB
 }
 
 /// The bytes of a document, of which there may be `most`.
-pub(crate) async fn read_bytes(most: usize, mut body: IncomingBody) -> Outcome<Bytes> {
+pub(crate) async fn read_bytes(most: usize, body: IncomingBody) -> Outcome<Bytes> {
+    let document = read_bytes_as_they_are(most, body).await?;
+    // As editors and shells of Windows save it. JSON itself begins with two bytes that are ASCII and not zero.
+    if matches!(document[..], [0xef | 0xfe | 0xff, ..] | [0, ..] | [_, 0, ..]) {
+        let text =
+            decode_text(document.into()).map_err(|problem| bad_request(format!("The JSON document: {problem}.")));
+        return Ok(text?.into());
+    }
+    Ok(document)
+}
+
+/// The same of a body that is no text.
+pub(crate) async fn read_bytes_as_they_are(most: usize, mut body: IncomingBody) -> Outcome<Bytes> {
     let mut document = BytesMut::new();
     while let Some(piece) = body.next().await? {
         if document.len() + piece.len() > most {
@@ -38,12 +50,6 @@ pub(crate) async fn read_bytes(most: usize, mut body: IncomingBody) -> Outcome<B
             return Err(Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "too-large", "The document is too large", detail));
         }
         document.extend_from_slice(&piece);
-    }
-    // As editors and shells of Windows save it. JSON itself begins with two bytes that are ASCII and not zero.
-    if matches!(document[..], [0xef | 0xfe | 0xff, ..] | [0, ..] | [_, 0, ..]) {
-        let text =
-            decode_text(document.into()).map_err(|problem| bad_request(format!("The JSON document: {problem}.")));
-        return Ok(text?.into());
     }
     Ok(document.freeze())
 }

@@ -22,6 +22,7 @@ mod list;
 mod metrics;
 mod openapi;
 mod problem;
+mod relay;
 mod remedy;
 mod representation;
 mod resource;
@@ -44,6 +45,7 @@ use crate::bucket_log::RequestNotes;
 use crate::context::RequestIdentity;
 use crate::features::Features;
 use crate::limits::URI_MAX_BYTES;
+use crate::shares::Sharer;
 use crate::upload::IncomingBody;
 use axum::Router;
 use axum::body::Body;
@@ -156,6 +158,9 @@ async fn answer(features: Arc<Features>, mut parts: Parts, body: Body, log: &Arc
     if identity.access().is_some_and(|access| !features.access_log.admit(log, access)) {
         return Err(problem::busy());
     }
+    if parts.uri.path().starts_with(cairn_common::wire::relay::PREFIX) {
+        return Box::pin(relay::answer(&features, &identity, (&parts, body), log)).await;
+    }
     let (target, mut query) = resource::read(&parts.uri)?;
     let mut method = parts.method;
     if matches!(target, Resource::Upload(..)) {
@@ -169,7 +174,8 @@ async fn answer(features: Arc<Features>, mut parts: Parts, body: Body, log: &Arc
     log.set_operation(operation.name());
     auth::authorize(&features.context, &identity, operation, (&target, &query)).await?;
     if has_key && operation.takes_file() {
-        body.allow_pauses();
+        let key = Sharer::Key(identity.access().unwrap_or_default().to_owned());
+        body.allow_pauses(Arc::clone(&features.uploads.pauses), key);
     }
     let client = features.context.client_of(&identity);
     let nobody = identity.is_nobody();
@@ -184,7 +190,9 @@ async fn answer(features: Arc<Features>, mut parts: Parts, body: Body, log: &Arc
     let saved_as = link.as_ref().and_then(|link| HeaderValue::from_str(&attachment(link.filename.as_ref()?)).ok());
     let call = Call { features, identity, client, headers: parts.headers, query, link, log };
     let mut response = dispatch(call, body, operation, target).await.map_err(shown)?;
-    response.headers_mut().extend(saved_as.map(|value| (header::CONTENT_DISPOSITION, value)));
+    if let Some(saved_as) = saved_as {
+        response.headers_mut().insert(header::CONTENT_DISPOSITION, saved_as);
+    }
     if has_key && operation == Operation::GetFile {
         response.extensions_mut().insert(ReaderMayPause);
     }
@@ -249,8 +257,14 @@ async fn read(
 ) -> Outcome<Response> {
     let client = features.context.client_of(&identity);
     features.old_stores.settle(&client, Action::GetObject, &path).await?;
+    let (context, visitor, asked) = (Arc::clone(&features.context), identity.clone(), path.clone());
     let call = Call { features, identity, client, headers, query: Query::default(), link: None, log: None };
-    if *method == Method::HEAD { files::head(call, path).await } else { files::get(call, path).await }
+    let answer = if *method == Method::HEAD { files::head(call, path).await } else { files::get(call, path).await };
+    if answer.as_ref().is_err_and(|problem| problem.status() == StatusCode::NOT_FOUND) {
+        // As in S3, also below a public prefix: routing rules are written for its 403.
+        context.authorize(&visitor, Action::ListBucket, (&asked.bucket, Some(asked.key.as_str()))).await?;
+    }
+    answer
 }
 
 /// Every header that this API parses, with this value.

@@ -36,6 +36,9 @@ pub enum Subject {
     Client(#[serde(serialize_with = "shared", deserialize_with = "share")] Arc<ServedRequest>),
     /// The service that stores access logs, which every gateway is a part of.
     LogDelivery(#[serde(serialize_with = "shared", deserialize_with = "share")] Arc<ServedRequest>),
+    /// A client library whose key the gateway checked, and whose call it passes on. The masters take the call for one that came over a
+    /// connection of that key: it has sessions of its own, and none of what only gateways may do.
+    Relayed(#[serde(serialize_with = "shared", deserialize_with = "share")] Arc<ServedRequest>),
 }
 
 /// The request that a gateway serves. All calls that are made for it share it.
@@ -87,14 +90,14 @@ impl Subject {
         match self {
             Subject::Caller | Subject::Anonymous | Subject::LogDelivery(_) => None,
             Subject::Key(access) => Some(access),
-            Subject::Client(served) => served.context.access.as_deref(),
+            Subject::Client(served) | Subject::Relayed(served) => served.context.access.as_deref(),
         }
     }
 
     /// The request that a gateway serves by the call.
     pub fn served(&self) -> Option<&ServedRequest> {
         match self {
-            Subject::Caller | Subject::Anonymous | Subject::Key(_) => None,
+            Subject::Caller | Subject::Anonymous | Subject::Key(_) | Subject::Relayed(_) => None,
             Subject::Client(served) | Subject::LogDelivery(served) => Some(served),
         }
     }

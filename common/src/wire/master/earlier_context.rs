@@ -54,7 +54,8 @@ impl CallContext {
         };
         match &self.subject {
             Subject::Caller => None,
-            Subject::Anonymous => Some(Actor::Anonymous),
+            // `request_to_earlier` has refused a relayed call.
+            Subject::Anonymous | Subject::Relayed(_) => Some(Actor::Anonymous),
             Subject::Key(access) => Some(Actor::Key(access.clone())),
             Subject::Client(served) => Some(Actor::Asking(context(served))),
             Subject::LogDelivery(served) => Some(Actor::LogDelivery(context(served))),
@@ -63,6 +64,9 @@ impl CallContext {
 
     /// The request of this call for masters of 0.2.0. Fails as [`CallContext::put_released`] does.
     pub fn request_to_earlier(&self, mut request: MasterRequest) -> Result<MasterRequest, MasterError> {
+        if matches!(self.subject, Subject::Relayed(_)) {
+            return Err(MasterError::Unavailable("one address is enough only when all masters run 0.3.0".to_owned()));
+        }
         if let MasterRequest::Write { command, .. } = &mut request
             && let Some(attributes) = command.attributes_mut()
         {

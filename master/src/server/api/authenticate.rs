@@ -9,7 +9,10 @@ use cairn_common::membership::{NodeState, Roles};
 use cairn_common::net::handshake::{SecretLookup, Verifier, VerifierUnavailable, key_secret};
 use cairn_common::policy::Principal;
 use cairn_common::wire::command::{Command, KeyRecord};
-use cairn_common::wire::master::{Caller, MasterError, MasterReply, MasterRequest, Subject};
+use cairn_common::wire::master::{
+    CallContext, Caller, MasterError, MasterReply, MasterRequest, ServedRequest, Subject,
+};
+use std::sync::Arc;
 
 impl MasterServer {
     /// Identifies the caller. A deleted or expired key counts as anonymous, also on a connection opened while it was valid.
@@ -32,6 +35,21 @@ impl MasterServer {
             // Only gateways act on behalf of others.
             _ => Err(MasterError::Denied),
         }
+    }
+
+    /// If a gateway relays the call: makes it a call of its own caller, and returns who that is and what is known of its connection.
+    pub(super) async fn take_relayed(
+        &self,
+        caller: &Caller,
+        call: &mut CallContext,
+    ) -> Result<Option<(Caller, Arc<ServedRequest>)>, MasterError> {
+        let Subject::Relayed(served) = &call.subject else { return Ok(None) };
+        let served = Arc::clone(served);
+        // The gateway may just have joined, or been removed.
+        self.barrier().await?;
+        let access = served.context.access.clone().filter(|_| self.is_gateway(caller) == Ok(true));
+        call.subject = Subject::Caller;
+        Ok(Some((Caller::Key(access.ok_or(MasterError::Denied)?), served)))
     }
 
     /// A node that the state does not know counts as a node without roles for one request: to be taken in.

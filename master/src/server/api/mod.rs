@@ -97,9 +97,14 @@ impl MasterServer {
             MasterRequest::DryRun(encoded) => (MasterRequest::of_dry_run(&encoded)?, true),
             body => (body, false),
         };
-        let call = &CallContext::from(actor);
-        // A gateway's own connection says nothing about those of its clients.
-        let facts = peer.filter(|_| matches!(call.subject, Subject::Caller)).map(Peer::facts).unwrap_or_default();
+        let mut call = CallContext::from(actor);
+        let relayed = self.take_relayed(caller, &mut call).await?;
+        let (call, caller) = (&call, relayed.as_ref().map_or(caller, |(key, _)| key));
+        let facts = match &relayed {
+            Some((_, served)) => served.context.facts.clone(),
+            // A gateway's own connection says nothing about those of its clients.
+            None => peer.filter(|_| matches!(call.subject, Subject::Caller)).map(Peer::facts).unwrap_or_default(),
+        };
         let direct = RequestContext { access: None, action: None, owner: None, facts };
         let context = call.subject.served().map_or(&direct, |served| &served.context);
         let Judgement { who, judged, shown, by_acl } =

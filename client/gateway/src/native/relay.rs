@@ -1,0 +1,67 @@
+//! `/v1/relay`: the calls of a client library that reaches nothing but this API ([`cairn_common::wire::relay`]).
+//!
+//! It is Cairn's own protocol, like that of the node port, and so no part of the OpenAPI document.
+
+use super::json::read_bytes_as_they_are;
+use super::problem::{Outcome, bad_request, not_found};
+use super::routes::not_allowed;
+use crate::access_log::RequestLog;
+use crate::context::{RequestIdentity, content_length};
+use crate::features::Features;
+use crate::limits::JSON_MAX_BYTES;
+use crate::request_facts::of_connection;
+use crate::shares::Sharer;
+use crate::upload::{IncomingBody, UploadBody};
+use axum::response::{IntoResponse as _, Response};
+use cairn_common::limits::FRAME_MAX_BYTES;
+use cairn_common::listen::Peer;
+use cairn_common::net::token_from_header;
+use cairn_common::wire::master::{MasterError, RequestContext};
+use cairn_common::wire::{decode, encode, relay};
+use http::request::Parts;
+use http::{Method, header};
+use std::sync::Arc;
+
+/// Answers a call of the holder of an access key.
+pub(super) async fn answer(
+    features: &Features,
+    identity: &RequestIdentity,
+    (parts, body): (&Parts, IncomingBody),
+    log: &RequestLog,
+) -> Outcome<Response> {
+    if parts.method != Method::POST {
+        return Err(not_allowed("POST"));
+    }
+    let (client, length) = (features.context.own_client(), content_length(&parts.headers));
+    let access = identity.access().ok_or_else(super::auth::nobody)?.to_owned();
+    let answer = match parts.uri.path() {
+        relay::MASTER => {
+            log.set_operation("RelayMaster");
+            let is_short = length.is_some_and(|length| length <= JSON_MAX_BYTES as u64);
+            let long = &features.uploads.long_documents;
+            let _place = if is_short { None } else { Some(long.acquire(Sharer::Key(access.clone())).await) };
+            // What a master knows of a client that connects to it.
+            let facts = of_connection(parts.extensions.get::<Peer>().copied());
+            let served = RequestContext { access: Some(access), action: None, owner: None, facts };
+            encode(&match decode(&read_bytes_as_they_are(FRAME_MAX_BYTES, body).await?) {
+                Ok(call) => client.relay_to_master(call, Arc::new(served.into())).await,
+                // As a master says it of a call from a later release.
+                Err(error) => Err(MasterError::BadRequest(error.to_string())),
+            })
+        }
+        relay::NODE => {
+            log.set_operation("RelayNode");
+            let call = decode(&read_bytes_as_they_are(JSON_MAX_BYTES, body).await?);
+            encode(&client.relay_to_node(call.map_err(|error| bad_request(format!("{error}.")))?).await)
+        }
+        relay::WRITE => {
+            log.set_operation("RelayWrite");
+            let write = token_from_header(&parts.headers).map_err(|error| bad_request(format!("{error}.")))?;
+            let _place = features.uploads.relayed_chunks.acquire(Sharer::Key(access)).await;
+            let body = (length != Some(0)).then(|| UploadBody::plain(body));
+            encode(&client.relay_write(write, body).await?)
+        }
+        _ => return Err(not_found("The relay has no such call.")),
+    };
+    Ok(([(header::CONTENT_TYPE, relay::MEDIA_TYPE)], answer).into_response())
+}

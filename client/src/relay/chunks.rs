@@ -1,0 +1,156 @@
+//! The chunkservers, through a relay.
+
+use super::{Relay, RelayError};
+use async_trait::async_trait;
+use bytes::Bytes;
+use cairn_common::auth::Receipt;
+use cairn_common::chunk::{ChunkAddress, VerifiedChunk};
+use cairn_common::ids::{BootCount, NodeId, Slot};
+use cairn_common::limits::CHUNK_FIXED_BYTES;
+use cairn_common::net::token_to_header;
+use cairn_common::wire::chunk::{
+    ChunkError, ChunkService, ChunkSlice, ChunkStat, ConfirmChunk, GetChunk, HeldChunk, PutChunk, SlotDigest,
+    StatChunk, header,
+};
+use cairn_common::wire::encode;
+use cairn_common::wire::relay::{self, NodeCall, NodeReply, QuorumOutcome, QuorumWrite};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+/// How long a gateway may work on a chunk: it waits for silent nodes, and tries others.
+const PATIENCE: Duration = Duration::from_secs(60);
+/// Longest chunk that is sent once a proxy has refused one, in bytes: nginx takes that much by default.
+const LIMITED_BYTES: u32 = CHUNK_FIXED_BYTES;
+/// Pauses before a write is sent again, after a gateway has gone or was busy.
+const RETRY_PAUSES: [Duration; 4] =
+    [Duration::from_millis(100), Duration::from_secs(1), Duration::from_secs(3), Duration::from_secs(6)];
+
+impl Relay {
+    /// Has the relay bring a chunk to a quorum; without `bytes`, ask a quorum for it. Repeating it is harmless.
+    pub(crate) async fn write(&self, write: &QuorumWrite, bytes: Option<Bytes>) -> QuorumOutcome {
+        let failed = |error| Err(Vec::from_iter(write.tokens.first().map(|(node, _)| (*node, error))));
+        let _turn = self.transfers.acquire().await.expect("never closed");
+        if bytes.is_some() && self.refuses(write.length) {
+            return failed(ChunkError::BadRequest("the chunk is too large for the proxy".to_owned()));
+        }
+        let (mut pauses, mut breaks) = (RETRY_PAUSES.into_iter(), 0);
+        loop {
+            let head = http::Request::post(relay::WRITE).header(header::TOKEN, token_to_header(write));
+            let error = match self.post(head, bytes.clone().unwrap_or_default(), PATIENCE).await {
+                Ok(outcome) => return outcome,
+                Err(error) => error,
+            };
+            let is_passing = !matches!(error, RelayError::Denied | RelayError::TooLarge(_));
+            // A proxy may close the connection on a body that is too large before its answer has been read, and then does so each time.
+            breaks += u32::from(matches!(error, RelayError::Broken(_)));
+            let is_limit = matches!(error, RelayError::TooLarge(_)) || breaks > 1;
+            if is_limit && bytes.is_some() && write.length > LIMITED_BYTES {
+                self.is_limited.store(true, Ordering::Relaxed);
+                return failed(ChunkError::BadRequest(ChunkError::from(error).to_string()));
+            }
+            match pauses.next().filter(|_| is_passing) {
+                Some(pause) => self.clock.sleep(pause).await,
+                None => return failed(error.into()),
+            }
+        }
+    }
+
+    /// Whether a chunk of `length` bytes is known not to pass the proxy.
+    pub(crate) fn refuses(&self, length: u32) -> bool {
+        length > LIMITED_BYTES && self.is_limited.load(Ordering::Relaxed)
+    }
+
+    /// The chunks to store in place of one that does not pass. They follow from its bytes alone, so a later upload finds them again.
+    pub(crate) fn pieces(bytes: &Bytes) -> Vec<Bytes> {
+        let length = bytes.len().div_ceil(bytes.len().div_ceil(LIMITED_BYTES as usize));
+        bytes.chunks(length).map(|piece| bytes.slice_ref(piece)).collect()
+    }
+}
+
+impl From<RelayError> for ChunkError {
+    fn from(error: RelayError) -> ChunkError {
+        match error {
+            RelayError::Denied => ChunkError::Denied,
+            RelayError::TooLarge(reason) => ChunkError::BadRequest(reason),
+            // No call of a chunkserver is the worse for being repeated.
+            RelayError::Unavailable(reason) | RelayError::Lost(reason) | RelayError::Broken(reason) => {
+                ChunkError::Unavailable(reason)
+            }
+        }
+    }
+}
+
+/// One chunkserver, for reading. Writes go to a whole quorum at once: [`Relay::write`].
+pub(crate) struct RelayedChunkserver {
+    pub(crate) relay: Arc<Relay>,
+    pub(crate) node: NodeId,
+}
+
+impl RelayedChunkserver {
+    async fn call(&self, call: NodeCall) -> Result<NodeReply, ChunkError> {
+        self.relay.post(http::Request::post(relay::NODE), encode(&call).into(), PATIENCE).await?
+    }
+}
+
+fn wrong_reply<T>() -> Result<T, ChunkError> {
+    Err(ChunkError::Unknown("the answer is to another question".to_owned()))
+}
+
+#[async_trait]
+impl ChunkService for RelayedChunkserver {
+    async fn get(&self, request: GetChunk) -> Result<ChunkSlice, ChunkError> {
+        let _turn = self.relay.transfers.acquire().await.expect("never closed");
+        let NodeReply::Slice(slice) = self.call(NodeCall::Get(self.node, request)).await? else { return wrong_reply() };
+        Ok(slice)
+    }
+
+    async fn stat(&self, request: StatChunk) -> Result<ChunkStat, ChunkError> {
+        let NodeReply::Stat(stat) = self.call(NodeCall::Stat(self.node, request)).await? else { return wrong_reply() };
+        Ok(stat)
+    }
+
+    async fn report_bad(&self, request: StatChunk) -> Result<(), ChunkError> {
+        self.call(NodeCall::ReportBad(self.node, request)).await.map(drop)
+    }
+
+    async fn put(&self, _request: PutChunk, _chunk: VerifiedChunk) -> Result<Receipt, ChunkError> {
+        Err(ChunkError::Denied)
+    }
+
+    async fn touch(&self, _request: PutChunk) -> Result<Receipt, ChunkError> {
+        Err(ChunkError::Denied)
+    }
+
+    async fn confirm(&self, _request: ConfirmChunk) -> Result<u32, ChunkError> {
+        Err(ChunkError::Denied)
+    }
+
+    async fn digests(&self, _first: Slot, _count: u32) -> Result<Vec<SlotDigest>, ChunkError> {
+        Err(ChunkError::Denied)
+    }
+
+    async fn inventory(&self, _slot: Slot, _after: Option<ChunkAddress>) -> Result<Vec<HeldChunk>, ChunkError> {
+        Err(ChunkError::Denied)
+    }
+
+    async fn whoami(&self) -> Result<(NodeId, BootCount), ChunkError> {
+        Err(ChunkError::Denied)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use cairn_common::limits::{CHUNK_MAX_BYTES, CHUNK_MIN_BYTES};
+
+    #[test]
+    fn the_pieces_of_a_chunk_pass_and_are_not_small() {
+        for length in [LIMITED_BYTES + 1, 2 * LIMITED_BYTES, 3 * LIMITED_BYTES - 1, CHUNK_MAX_BYTES] {
+            let bytes = Bytes::from_iter((0..length).map(|at| (at % 251) as u8));
+            let pieces = Relay::pieces(&bytes);
+            assert!(pieces.iter().all(|piece| (CHUNK_MIN_BYTES..=LIMITED_BYTES).contains(&(piece.len() as u32))));
+            assert!(pieces.concat() == bytes, "{length}");
+        }
+    }
+}

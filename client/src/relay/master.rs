@@ -1,0 +1,34 @@
+//! The masters, through a relay.
+
+use super::{Relay, RelayError};
+use async_trait::async_trait;
+use cairn_common::wire::master::{Caller, Master, MasterCall, MasterError, MasterReply, MasterRequest};
+use cairn_common::wire::{encode, relay};
+use std::time::Duration;
+
+/// Beyond what a master may take: the gateway may have to find the leader, and chunks may fill the line.
+const MARGIN: Duration = Duration::from_secs(30);
+
+#[async_trait]
+impl Master for Relay {
+    /// `caller` is ignored: the access key says who calls.
+    async fn call(&self, _caller: &Caller, call: MasterCall) -> Result<MasterReply, MasterError> {
+        let patience = Duration::from_millis(call.request.answer_ms()) + MARGIN;
+        match self.post(http::Request::post(relay::MASTER), encode(&call).into(), patience).await {
+            Ok(result) => result,
+            Err(RelayError::Denied) => Err(MasterError::Denied),
+            Err(RelayError::TooLarge(reason)) => Err(MasterError::BadRequest(reason)),
+            Err(RelayError::Unavailable(reason)) => Err(MasterError::Unavailable(reason)),
+            Err(RelayError::Lost(reason) | RelayError::Broken(reason))
+                if matches!(call.request, MasterRequest::Membership { .. }) =>
+            {
+                // The first call of every client, whose user needs the reason.
+                Err(MasterError::Unavailable(reason))
+            }
+            Err(RelayError::Lost(reason) | RelayError::Broken(reason)) => {
+                tracing::debug!(reason, "a call through the relay was lost");
+                Err(MasterError::Unknown)
+            }
+        }
+    }
+}

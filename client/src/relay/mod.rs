@@ -1,0 +1,203 @@
+//! Reaching a cluster through one address: the HTTP API of any gateway, behind whatever proxy.
+//!
+//! [`master`] and [`chunks`] are the client's side of [`cairn_common::wire::relay`], and [`serve`] is the gateway's. Everything above them is
+//! the same as with direct connections: sessions, chunking, receipts, and the check of every byte that is read.
+
+mod chunks;
+mod master;
+mod serve;
+
+pub(crate) use chunks::RelayedChunkserver;
+
+use crate::error::ConnectError;
+use crate::options::ClientConfig;
+use crate::settings::variable;
+use bytes::{Bytes, BytesMut};
+use cairn_common::limits::FRAME_MAX_BYTES;
+use cairn_common::seam::{CallError, Clock, HttpTransport, TlsTrust, Transport as _};
+use cairn_common::wire::decode;
+use cairn_common::wire::relay::MEDIA_TYPE;
+use futures::StreamExt as _;
+use http::{HeaderValue, StatusCode, header, request};
+use serde::de::DeserializeOwned;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+use tokio::sync::{OnceCell, Semaphore};
+
+/// Chunks that are on their way through the relay at a time. With more, each would crawl on a slow line.
+const TRANSFERS_MAX: usize = 12;
+/// Slowest that one of them may be sent, in bytes a second.
+const PACE_BYTES: u64 = 2 << 10;
+/// How long an answer that has begun may pause.
+const STALL: Duration = Duration::from_secs(60);
+
+/// Whether the bytes of files go directly to and from the chunkservers.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum DirectMode {
+    /// If a chunkserver of the cluster answers within a second, and for as long as that works.
+    #[default]
+    Auto,
+    /// Always; they fail if that does not work.
+    Always,
+    /// Never.
+    Never,
+}
+
+/// Whether an access key's secret may be sent to a URL: over TLS, or within this machine.
+pub fn keeps_secrets(url: &str) -> bool {
+    let Ok(uri) = url.parse::<http::Uri>() else { return false };
+    let host = uri.host().unwrap_or_default().trim_start_matches('[').trim_end_matches(']');
+    let is_here = host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
+    uri.scheme() == Some(&http::uri::Scheme::HTTPS) || is_here
+}
+
+/// A transport for the one address of a cluster, which heeds `HTTPS_PROXY` and `NO_PROXY`. Fails if the certificates or the proxy's URL
+/// cannot be read.
+pub fn endpoint_transport(trust: &TlsTrust) -> Result<HttpTransport, String> {
+    HttpTransport::for_store(trust, variable("HTTPS_PROXY").or_else(|| variable("https_proxy")).as_deref())
+}
+
+/// The relay at one address.
+pub(crate) struct Relay {
+    url: String,
+    authorization: HeaderValue,
+    transport: HttpTransport,
+    clock: Arc<dyn Clock>,
+    transfers: Semaphore,
+    /// Whether a proxy has refused a chunk for its size.
+    is_limited: AtomicBool,
+    mode: DirectMode,
+    /// Whether chunks go past the relay now.
+    is_bypassed: AtomicBool,
+    /// Set when the chunkservers were tried.
+    probed: OnceCell<()>,
+}
+
+/// A call that brought no answer of the relay.
+enum RelayError {
+    /// The access key is refused.
+    Denied,
+    /// A proxy does not take a body of this size.
+    TooLarge(String),
+    /// Nothing was done.
+    Unavailable(String),
+    /// It may have been done.
+    Lost(String),
+    /// The same, and the connection broke before an answer began.
+    Broken(String),
+}
+
+impl Relay {
+    /// Nothing is connected yet.
+    pub(crate) fn new(
+        url: &str,
+        config: &ClientConfig,
+        mode: DirectMode,
+        clock: Arc<dyn Clock>,
+    ) -> Result<Relay, ConnectError> {
+        let Some((access, secret)) = &config.access_key else {
+            return Err(ConnectError::Config(format!("no access key is given for {url}")));
+        };
+        if !keeps_secrets(url) {
+            let reason =
+                format!("the access key's secret is not sent over {url}, where it could be read: use https://");
+            return Err(ConnectError::Config(reason));
+        }
+        let unprintable = |_| ConnectError::Config("the access key or its secret has control characters".to_owned());
+        let mut authorization = HeaderValue::from_str(&format!("Bearer {access}.{secret}")).map_err(unprintable)?;
+        authorization.set_sensitive(true);
+        Ok(Relay {
+            url: url.trim_end_matches('/').to_owned(),
+            authorization,
+            transport: endpoint_transport(&config.tls).map_err(ConnectError::Config)?,
+            clock,
+            transfers: Semaphore::new(TRANSFERS_MAX),
+            is_limited: AtomicBool::new(false),
+            mode,
+            is_bypassed: AtomicBool::new(mode == DirectMode::Always),
+            probed: OnceCell::new(),
+        })
+    }
+
+    /// Whether chunks go through the relay now.
+    pub(crate) fn carries_chunks(&self) -> bool {
+        !self.is_bypassed.load(Ordering::Relaxed)
+    }
+
+    /// Decides once whether chunks go past the relay, by whether `reaches` finds a chunkserver. Cancel-safe.
+    pub(crate) async fn choose_route(&self, reaches: impl Future<Output = bool>) {
+        if self.mode == DirectMode::Auto {
+            self.probed.get_or_init(|| async { self.is_bypassed.store(reaches.await, Ordering::Relaxed) }).await;
+        }
+    }
+
+    /// After a direct transfer has failed: sends all further chunks through the relay, if that is allowed.
+    pub(crate) fn fall_back(&self) -> bool {
+        if self.mode == DirectMode::Auto {
+            self.is_bypassed.store(false, Ordering::Relaxed);
+        }
+        self.carries_chunks()
+    }
+
+    /// Posts `body`, and decodes the answer. `patience`: how long the gateway may work on it. Dropping the future leaves it open whether it does.
+    async fn post<T: DeserializeOwned>(
+        &self,
+        head: request::Builder,
+        body: Bytes,
+        patience: Duration,
+    ) -> Result<T, RelayError> {
+        let (url, length) = (&self.url, body.len());
+        let request = head.method(http::Method::POST).header(header::AUTHORIZATION, &self.authorization).body(body);
+        let request = request.map_err(|error| RelayError::Unavailable(error.to_string()))?;
+        let patience = patience + Duration::from_secs(length as u64 / PACE_BYTES);
+        let answer = self.within(patience, self.transport.http(url, request)).await??;
+        let (status, headers) = (answer.status(), answer.headers());
+        let is_of_gateway = headers.contains_key("x-request-id");
+        match status {
+            StatusCode::OK if headers.get(header::CONTENT_TYPE).is_some_and(|kind| kind == MEDIA_TYPE) => {}
+            StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN if is_of_gateway => return Err(RelayError::Denied),
+            StatusCode::PAYLOAD_TOO_LARGE => {
+                let reason = format!(
+                    "a proxy at {url} refuses a request of {length} bytes; in nginx, raise client_max_body_size"
+                );
+                return Err(RelayError::TooLarge(reason));
+            }
+            // A proxy says so whether or not the gateway has got the request.
+            _ if status.is_server_error() => return Err(RelayError::Lost(format!("{url} answers {status}"))),
+            _ => {
+                let moved = headers.get(header::LOCATION).and_then(|to| to.to_str().ok());
+                let moved = moved.map_or_else(String::new, |to| format!(" to {to}"));
+                let reason = format!("{url} answers {status}{moved}: it is not the HTTP API of Cairn 0.3.0 or later");
+                return Err(RelayError::Unavailable(reason));
+            }
+        }
+        let (mut body, mut bytes) = (answer.into_body(), BytesMut::new());
+        while let Some(piece) = self.within(STALL, body.next()).await? {
+            bytes.extend_from_slice(&piece.map_err(|error| RelayError::Lost(error.to_string()))?);
+            if bytes.len() > FRAME_MAX_BYTES {
+                return Err(RelayError::Lost(format!("the answer of {url} is too long")));
+            }
+        }
+        decode(&bytes).map_err(|error| RelayError::Lost(format!("the answer of {url} cannot be read: {error}")))
+    }
+
+    async fn within<T>(&self, patience: Duration, step: impl Future<Output = T>) -> Result<T, RelayError> {
+        tokio::select! {
+            biased;
+            done = step => Ok(done),
+            () = self.clock.sleep(patience) => Err(RelayError::Lost(format!("{} does not answer in time", self.url))),
+        }
+    }
+}
+
+impl From<CallError> for RelayError {
+    fn from(error: CallError) -> RelayError {
+        if error.nothing_was_sent() {
+            RelayError::Unavailable(error.to_string())
+        } else {
+            RelayError::Broken(error.to_string())
+        }
+    }
+}
