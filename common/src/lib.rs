@@ -5,6 +5,7 @@
 //! [`backup`], [`net`], [`seam`]; servers also `listen` (feature `server`), tests also `sim` (feature `sim`). Pure code does no I/O and
 //! knows no clock; what does gets both through [`seam`].
 
+pub mod addresses;
 pub mod auth;
 pub mod backup;
 pub mod bucket;

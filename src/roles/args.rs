@@ -173,6 +173,10 @@ pub(super) struct RoleArgs {
     #[arg(long, env = "CAIRN_S3_DOMAIN", value_name = "DOMAIN")]
     #[arg(help_heading = GATEWAYS)]
     pub(super) s3_domain: Option<String>,
+    /// URL at which clients reach S3, which the command line learns [default: the host that it asked, unless a proxy is between]
+    #[arg(long, env = "CAIRN_S3_URL", value_name = "URL")]
+    #[arg(help_heading = GATEWAYS)]
+    pub(super) s3_url: Option<String>,
     /// Region that S3 clients must sign for; a request for another gets an error that names it
     /// [default: any, and buckets are in us-east-1]
     #[arg(long, env = "CAIRN_S3_REGION", value_name = "REGION", value_parser = parse_region)]

@@ -4,6 +4,7 @@
 //! the same start: settings, identity (from the directory, from a join, or of a new cluster), listeners, then master,
 //! chunkserver and gateway in this order, each using the one before through memory.
 
+mod addresses;
 mod admission;
 mod announce;
 mod args;

@@ -4,6 +4,7 @@
 //! the others can ask it; the node port, without which masters do not hear each other; the chunkserver, which needs a master to
 //! start; the gateway, which is a client of both. Shutdown runs in reverse: no call reaches a part that has ended.
 
+use super::addresses;
 use super::backup_sources;
 use super::backups::{BackupMarks, BackupTask};
 use super::bring_up::{Started, start_with_masters};
@@ -154,6 +155,8 @@ async fn run(
     let url = |port: &Option<Listener>| port.as_ref().map(Listener::base_url).transpose();
     let (node, website) = (shared.node_url.clone(), url(&ports.website)?);
     let addresses = ready::Addresses { node, s3: url(&ports.s3)?, api: url(&ports.api)?, website };
+    let [of_node, of_api] =
+        [&ports.node, &ports.api].map(|asked| addresses::route(&shared.settings, &ports, asked.as_ref()));
     // From now on these ports can be asked how this node is.
     let (s3, api) = (LateRoutes::default(), LateRoutes::default());
     for (port, routes) in [(ports.s3, &s3), (ports.api, &api)] {
@@ -181,7 +184,7 @@ async fn run(
     let figures = NodeMetrics::new(metrics, Arc::clone(&shared.clock), master_url);
     if let Some(listener) = ports.node {
         let router = node_router(shared, &node_port, &chunk_routes, Arc::clone(&serving_master));
-        let router = router.merge(figures.router());
+        let router = router.merge(figures.router()).merge(of_node);
         serving.spawn(listener.serve(router, shared.shutdown.clone(), GRACE));
     }
     if is_lost {
@@ -258,7 +261,7 @@ async fn run(
         };
         let made = Gateway::new(client.clone(), options);
         s3.set(made.s3_router());
-        api.set(made.native_router());
+        api.set(made.native_router().merge(of_api));
         if let Some(website) = ports.website {
             serving.spawn(website.serve(made.website_router(), shared.shutdown.clone(), GRACE));
         }

@@ -47,6 +47,7 @@ pub(super) struct RoleSettings {
     pub(super) website_domain: Option<String>,
     pub(super) advertise: Option<String>,
     pub(super) s3_domain: Option<String>,
+    pub(super) s3_url: Option<String>,
     pub(super) s3_region: Option<String>,
     pub(super) signature_version_2: SignatureVersion2,
     pub(super) new_bucket_ownership: ObjectOwnership,
@@ -94,6 +95,9 @@ impl RoleSettings {
             None => (1..=args.disks.unwrap_or(1)).map(|k| data.join(format!("disk-{k}"))).collect(),
         };
         let (upkeep, room) = (UpkeepSettings::default(), RoomPolicy::default());
+        if let Some(url) = &args.s3_url {
+            cairn_gateway::s3_client::Endpoint::parse(url).context("--s3-url")?;
+        }
         let tls = args.tls_cert.map(expand_home).zip(args.tls_key.map(expand_home));
         let settings = RoleSettings {
             roles,
@@ -110,6 +114,7 @@ impl RoleSettings {
             website_domain: args.website_domain.map(|domain| domain.trim_matches('.').to_ascii_lowercase()),
             advertise: args.advertise,
             s3_domain: args.s3_domain,
+            s3_url: args.s3_url,
             s3_region: args.s3_region,
             signature_version_2: args.signature_version_2.map(Into::into).unwrap_or_default(),
             new_bucket_ownership: args.new_bucket_ownership.map(Into::into).unwrap_or_default(),

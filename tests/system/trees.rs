@@ -232,16 +232,17 @@ fn what_only_gateways_encrypt_goes_through_them_once_and_never_plain_to_a_disk()
     }
     cluster.cli_json(&["mb", "plain", "sealed"]).unwrap();
     cluster.cli_json(&["bucket", "set", "sealed", "--encrypt", "true"]).unwrap();
-    // Nobody says where the gateway is.
+    // No gateway may be used.
     let before = moved(&cluster);
     let told = |output: std::process::Output| (output.status.code(), String::from_utf8(output.stderr).unwrap());
     for (name, _) in files {
-        let (code, error) = told(cluster.cli(&["put", text(&tree.join(name)), "cairn://sealed/"]).unwrap());
+        let (code, error) =
+            told(cluster.cli(&["put", "--direct=always", text(&tree.join(name)), "cairn://sealed/"]).unwrap());
         assert!(code == Some(7) && error.contains("--endpoint"), "{name}: {error}");
     }
-    let mut pipe = cluster.cli_command(&["pipe", "cairn://sealed/piped"]);
+    let mut pipe = cluster.cli_command(&["pipe", "--direct=always", "cairn://sealed/piped"]);
     let (code, error) = told(pipe.stdin(std::fs::File::open(tree.join("large")).unwrap()).output().unwrap());
-    assert!(code == Some(7) && error.contains("curl -T"), "{error}");
+    assert!(code == Some(7) && error.contains("--direct=always"), "{error}");
     assert_eq!(moved(&cluster), before, "plain bytes of a bucket that encrypts lie on a disk");
 
     let through = |arguments: &[&'static str]| [&["--endpoint", cluster.api.as_str()], arguments].concat();
@@ -263,7 +264,8 @@ fn what_only_gateways_encrypt_goes_through_them_once_and_never_plain_to_a_disk()
 
     // Plain files that are copied, moved or synced there are encrypted on the way.
     cluster.cli_json(&["put", "-r", &format!("{local}/"), "cairn://plain"]).unwrap();
-    let (code, error) = told(cluster.cli(&["cp", "cairn://plain/middle", "cairn://sealed/"]).unwrap());
+    let (code, error) =
+        told(cluster.cli(&["cp", "--direct=always", "cairn://plain/middle", "cairn://sealed/"]).unwrap());
     assert!(code == Some(7) && error.contains("--endpoint"), "{error}");
     assert_eq!(done(&cluster, &through(&["cp", "-r", "cairn://plain/", "cairn://sealed/copied"])).len(), 3);
     assert_eq!(done(&cluster, &through(&["sync", "cairn://plain", "cairn://sealed/copied"])), [""; 0]);

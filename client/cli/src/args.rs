@@ -1,8 +1,9 @@
 //! The command line of the client: verbs and the flags that all of them share.
 
 use crate::commands::{
-    admin, bench, bucket, cat, checksum, completion, cp, diff, doctor, du, find, fork, get, import, locate, log, ls,
-    mb, mv, presign, profile, put, rb, restore, rm, s3_config, snap, stat, sync, tree, uploads, verify, version, watch,
+    admin, bench, bucket, cat, checksum, completion, cp, diff, doctor, du, find, fork, get, import, locate, log, login,
+    ls, mb, mv, presign, profile, put, rb, restore, rm, s3_config, snap, stat, sync, tree, uploads, verify, version,
+    watch,
 };
 use crate::context::CommandContext;
 use crate::failure::Failure;
@@ -138,6 +139,11 @@ pub(crate) enum Verb {
     Uploads(uploads::UploadsVerb),
     /// Print settings for S3 clients
     S3Config(s3_config::S3ConfigArgs),
+    /// Check an access key at a cluster's address, and save both as the current profile
+    ///
+    /// It asks for the key, or reads --key-file or standard input. The profile is named by --profile, or else like the host. All verbs
+    /// then work through this address alone.
+    Login(login::LoginArgs),
     /// Manage profiles: named clusters in the configuration file
     #[command(subcommand)]
     Profile(profile::ProfileVerb),
@@ -228,9 +234,10 @@ impl Verb {
             Verb::Diff(args) => diff::run(session, args).await,
             Verb::Verify(args) => verify::run(session, args).await,
             Verb::Checksum(args) => checksum::run(session, args).await,
-            Verb::Presign(args) => presign::run(session, &args),
+            Verb::Presign(args) => presign::run(session, &args).await,
             Verb::Uploads(verb) => uploads::run(session, verb).await,
-            Verb::S3Config(args) => s3_config::run(session, &args),
+            Verb::S3Config(args) => s3_config::run(session, &args).await,
+            Verb::Login(args) => login::run(session, args).await,
             Verb::Profile(verb) => profile::run(session, verb),
             Verb::Doctor => doctor::run(session).await,
             Verb::Bench(args) => bench::run(session, args).await,

@@ -1,13 +1,17 @@
 //! Connections to the clusters that one command talks to, made when first needed.
 
 use crate::address::Remote;
+use crate::discovery;
 use crate::failure::{Exit, Failure};
-use crate::probe::Probe;
-use crate::profile::{ConfigFile, ConnectionArgs, ConnectionSettings, variable};
+use crate::probe::{Probe, certificate_advice};
+use crate::profile::{ConfigFile, ConnectionArgs, ConnectionSettings, Direct, variable};
 use crate::units::printable;
-use cairn_client::Client;
+use cairn_client::{Client, ClientConfig, ConnectError, DirectMode};
+use cairn_common::text::shell_word;
+use cairn_common::wire::master::MasterError;
 use futures::future::join_all;
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 
 /// Chunks that one upload has on their way. The memory for them is bounded for all of a command together.
 const PARALLEL: usize = 16;
@@ -17,12 +21,13 @@ pub(crate) struct Clients {
     flags: ConnectionArgs,
     dry_run: bool,
     connected: tokio::sync::Mutex<BTreeMap<Option<String>, Client>>,
+    learnt: tokio::sync::Mutex<BTreeMap<Option<String>, ConnectionSettings>>,
 }
 
 impl Clients {
     /// Nothing is connected yet. `dry_run`: no client changes anything.
     pub(crate) fn new(flags: ConnectionArgs, dry_run: bool) -> Clients {
-        Clients { flags, dry_run, connected: tokio::sync::Mutex::default() }
+        Clients { flags, dry_run, connected: tokio::sync::Mutex::default(), learnt: tokio::sync::Mutex::default() }
     }
 
     /// The flags that say where and as whom.
@@ -47,7 +52,7 @@ impl Clients {
         if let Some(client) = connected.get(&profile) {
             return Ok(client.clone());
         }
-        let client = connect(&self.settings(profile.as_deref())?).await?;
+        let client = connect(&self.settings(profile.as_deref())?, self.flags.direct).await?;
         let client = if self.dry_run { client.dry_run() } else { client };
         let is = if self.dry_run { "would be" } else { "is" };
         // Also with --quiet and --json: those who read it so far now get 403.
@@ -79,6 +84,27 @@ impl Clients {
         }
     }
 
+    /// The settings of a profile, with what the cluster tells of addresses that they lack, if they are not `enough`. It is asked once.
+    pub(crate) async fn learnt(
+        &self,
+        profile: Option<&str>,
+        enough: fn(&ConnectionSettings) -> bool,
+    ) -> Result<ConnectionSettings, Failure> {
+        let settings = self.settings(profile)?;
+        if enough(&settings) {
+            return Ok(settings);
+        }
+        Ok(match self.learnt.lock().await.entry(profile.map(str::to_owned)) {
+            Entry::Occupied(known) => known.get().clone(),
+            Entry::Vacant(unknown) => unknown.insert(discovery::completed(settings).await).clone(),
+        })
+    }
+
+    /// The same for a command that needs S3.
+    pub(crate) async fn with_s3(&self, profile: Option<&str>) -> Result<ConnectionSettings, Failure> {
+        self.learnt(profile, |settings| settings.s3_endpoint.is_some()).await
+    }
+
     /// The settings of a profile; `None`: the current one.
     pub(crate) fn settings(&self, profile: Option<&str>) -> Result<ConnectionSettings, Failure> {
         let file = ConfigFile::of_user()?;
@@ -89,22 +115,19 @@ impl Clients {
     }
 }
 
-async fn connect(settings: &ConnectionSettings) -> Result<Client, Failure> {
-    if settings.masters.is_empty() {
-        let (exit, message, instead) = match settings.endpoint {
-            Some(_) => {
-                let message = "only an endpoint is given, and names and manifests come from the masters";
-                (Exit::Unsupported, message, ". Where none can be reached, use an S3 program: cairn s3-config")
-            }
-            None => (Exit::Usage, "it is not said where the cluster is", ""),
-        };
-        let advice = "set CAIRN_MASTERS (http://HOST:PORT of any master), use --masters, or write a profile";
-        return Err(Failure::new(exit, message).advise(format!("{advice}{instead}")));
+/// Connects to the masters; through the one address, if the settings name none.
+pub(crate) async fn connect(settings: &ConnectionSettings, direct: Direct) -> Result<Client, Failure> {
+    if settings.masters.is_empty() && settings.endpoint.is_none() {
+        let advice = "type cairn login URL, or set CAIRN_MASTERS (http://HOST:PORT of any master)";
+        return Err(Failure::new(Exit::Usage, "it is not said where the cluster is").advise(advice));
     }
-    let mut config = settings.client_config()?;
+    let mut config = settings.client_config_anywhere()?;
     // An upload that is repeated after it was killed, or of a file that was changed a little, sends what is missing.
     config.find = true;
     config.parallel = PARALLEL;
+    if let Some(endpoint) = settings.one_address() {
+        return connect_through(endpoint, direct, config).await;
+    }
     match Client::connect(config).await {
         Ok(client) => Ok(client),
         Err(error) => {
@@ -113,6 +136,28 @@ async fn connect(settings: &ConnectionSettings) -> Result<Client, Failure> {
             Err(reason.map_or(failure, |reason| Failure::new(Exit::Network, reason)))
         }
     }
+}
+
+async fn connect_through(endpoint: &str, direct: Direct, config: ClientConfig) -> Result<Client, Failure> {
+    if config.access_key.is_none() {
+        let failure = Failure::new(Exit::Denied, "no access key was given");
+        return Err(failure.advise(format!("type cairn login {}", shell_word(endpoint))));
+    }
+    let direct = match direct {
+        Direct::Auto => DirectMode::Auto,
+        Direct::Always => DirectMode::Always,
+        Direct::Never => DirectMode::Never,
+    };
+    Client::connect_through(endpoint, direct, config).await.map_err(|error| match error {
+        ConnectError::Master(MasterError::Unavailable(reason)) => {
+            let general = "check the address (the HTTP API's port is 7080), the network, and HTTPS_PROXY";
+            let plain =
+                reason.contains("InvalidContentType").then_some("it does not speak TLS: write http:// in front");
+            let advice = certificate_advice(&reason).or(plain).unwrap_or(general);
+            Failure::new(Exit::Network, reason).advise(advice)
+        }
+        error => error.into(),
+    })
 }
 
 /// What a master says of itself that runs and cannot serve: it knows how many others are missing.

@@ -11,6 +11,7 @@ mod commands;
 mod compare;
 mod config_editor;
 mod context;
+mod discovery;
 mod download_paths;
 mod early_sync;
 mod failure;

@@ -34,11 +34,11 @@ pub(crate) struct ConnectionArgs {
     /// Node URLs of masters, separated by commas; one reachable master is enough [env: CAIRN_MASTERS]
     #[arg(long, global = true, value_name = "URL,…", value_delimiter = ',', help_heading = "Connection")]
     pub(crate) masters: Vec<String>,
-    /// URL of the HTTP API, for file data. A master must be reachable too; if none is, use S3 (cairn s3-config)
+    /// URL of the HTTP API. Without masters it is the one address of the cluster, as cairn login saves it
     /// [env: CAIRN_ENDPOINT]
     #[arg(long, global = true, value_name = "URL", help_heading = "Connection")]
     pub(crate) endpoint: Option<String>,
-    /// URL of the S3 API, for presigned URLs and settings of other programs [env: CAIRN_S3_ENDPOINT, or
+    /// URL of the S3 API, if the cluster does not tell it [env: CAIRN_S3_ENDPOINT, or
     /// AWS_ENDPOINT_URL_S3]
     #[arg(long, global = true, value_name = "URL", help_heading = "Connection")]
     pub(crate) s3_endpoint: Option<String>,

@@ -24,6 +24,8 @@ impl CommandContext {
         }
         let settings = self.clients.settings(remote.profile.as_deref())?;
         let straight = match self.clients.flags().direct {
+            // The library chooses the way itself.
+            _ if settings.one_address().is_some() => true,
             Direct::Always => true,
             Direct::Never => false,
             Direct::Auto => settings.endpoint.is_none() || client.reaches_chunkservers().await,
@@ -38,11 +40,11 @@ impl CommandContext {
 
     /// The way through a gateway for a file that only gateways encrypt and decrypt, if that is allowed and it is known where one is.
     pub(crate) async fn through_gateway(&self, profile: Option<&str>) -> Result<Option<GatewayClient>, Failure> {
-        let settings = self.clients.settings(profile)?;
-        if self.clients.flags().direct == Direct::Always || settings.endpoint.is_none() {
+        if self.clients.flags().direct == Direct::Always {
             return Ok(None);
         }
-        GatewayClient::new(&settings).map(Some)
+        let settings = self.clients.learnt(profile, |settings| settings.endpoint.is_some()).await?;
+        settings.endpoint.is_some().then(|| GatewayClient::new(&settings)).transpose()
     }
 
     /// The dry run of storing a file: fails as that would. No byte is read or moved.
@@ -63,7 +65,10 @@ impl CommandContext {
     /// one is. Later files go that way from the start.
     pub(crate) async fn fall_back(&self, remote: &Remote) -> Result<Option<Arc<GatewayClient>>, Failure> {
         let settings = self.clients.settings(remote.profile.as_deref())?;
-        if self.clients.flags().direct != Direct::Auto || settings.endpoint.is_none() {
+        if self.clients.flags().direct != Direct::Auto
+            || settings.endpoint.is_none()
+            || settings.one_address().is_some()
+        {
             return Ok(None);
         }
         let mut known = self.routes.lock().await;

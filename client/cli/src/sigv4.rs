@@ -17,7 +17,7 @@ pub(crate) struct RegionArgs {
 pub(crate) fn endpoint(settings: &ConnectionSettings) -> Result<Endpoint, Failure> {
     let missing = || {
         let failure = Failure::new(Exit::Usage, "it is not said where the S3 API is");
-        failure.advise("use --s3-endpoint http://HOST:9000, set CAIRN_S3_ENDPOINT, or write s3_endpoint in the profile")
+        failure.advise("use --s3-endpoint http://HOST:9000, set CAIRN_S3_ENDPOINT, or write s3_endpoint in the profile. Gateways tell it if they have --s3-url")
     };
     Ok(Endpoint::parse(settings.s3_endpoint.as_deref().ok_or_else(missing)?)?)
 }

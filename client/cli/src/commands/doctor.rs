@@ -73,6 +73,17 @@ pub(crate) async fn run(session: &CommandContext) -> Result<Tally, Failure> {
     let settings = session.clients.settings(None)?;
     doctor.settings(&settings)?;
     let probe = Probe::new(settings.ca_file.clone())?;
+    if let Some(endpoint) = settings.one_address() {
+        // Nothing else need be reachable, and a proxy may hide how ready the gateway is.
+        match session.clients.current().await {
+            Err(failure) => doctor.failed("http api", endpoint, failure)?,
+            Ok(client) => {
+                doctor.tell("http api", endpoint, (CheckState::Ok, "relays to the masters".to_owned()), None)?;
+                doctor.key_and_disks(&probe, &client).await?;
+            }
+        }
+        return Ok(doctor.tally);
+    }
     let (mut there, mut clusters) = (false, BTreeMap::<_, Vec<&str>>::new());
     for master in &settings.masters {
         let is_node = doctor.reached("master", Service::Node, master, probe.reach(master).await)?;
@@ -136,9 +147,11 @@ impl Doctor<'_> {
             Credential::Command(_) => "credential_command".to_owned(),
         };
         let trust = settings.ca_file.as_ref().map_or("the system's".to_owned(), |path| path.display().to_string());
-        let detail = format!("masters {}; as {whom}; certificates {trust}", settings.masters.join(", "));
+        let place =
+            settings.one_address().map_or_else(|| format!("masters {}", settings.masters.join(", ")), str::to_owned);
+        let detail = format!("{place}; as {whom}; certificates {trust}");
         let (state, advice) = match (&settings.masters[..], &settings.credential) {
-            ([], _) => {
+            ([], _) if settings.endpoint.is_none() => {
                 (CheckState::Fail, Some("set CAIRN_MASTERS (http://HOST:PORT of any master), or write a profile"))
             }
             (_, Credential::None) => {
@@ -189,6 +202,10 @@ impl Doctor<'_> {
         let there = membership.nodes.values().filter(|node| holds_chunks(node)).count();
         let (found, advice) = copies((answering, there), membership.replicas);
         self.tell("copies", "", found, advice.map(str::to_owned))?;
+        self.key_and_disks(probe, client).await
+    }
+
+    async fn key_and_disks(&mut self, probe: &Probe, client: &Client) -> Result<(), Failure> {
         self.rights(probe, client).await?;
         match client.status().await {
             Ok(status) => self.status(&status),

@@ -18,6 +18,7 @@ pub(crate) mod get;
 pub(crate) mod import;
 pub(crate) mod locate;
 pub(crate) mod log;
+pub(crate) mod login;
 pub(crate) mod ls;
 pub(crate) mod mb;
 pub(crate) mod mv;

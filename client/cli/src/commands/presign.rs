@@ -1,9 +1,10 @@
-//! `presign`: a URL that lets a client without a key fetch or store one file for a limited time. Signed locally, without a
-//! request: the gateway checks it on use.
+//! `presign`: a URL that lets a client without a key fetch or store one file for a limited time. One of S3 is signed locally, and
+//! the gateway checks it on use. Where only the HTTP API can be reached, that makes the URL.
 
 use crate::address::Remote;
 use crate::context::CommandContext;
 use crate::failure::{Exit, Failure};
+use crate::gateway_client::GatewayClient;
 use crate::output::OutputRecord;
 use crate::sigv4::{EXPIRES_MAX_SECONDS, RegionArgs, Request, endpoint, signer};
 use crate::transfer::Tally;
@@ -71,7 +72,7 @@ impl OutputRecord for LinkRecord {
 }
 
 /// Runs `presign`.
-pub(crate) fn run(session: &CommandContext, args: &PresignArgs) -> Result<Tally, Failure> {
+pub(crate) async fn run(session: &CommandContext, args: &PresignArgs) -> Result<Tally, Failure> {
     let remote = Remote::parse(&args.address)?;
     let path = remote.file()?;
     let expires = args.expires.as_secs();
@@ -81,7 +82,16 @@ pub(crate) fn run(session: &CommandContext, args: &PresignArgs) -> Result<Tally,
     if args.filename.is_some() && !matches!(args.method, Method::Get) {
         return Err(Failure::new(Exit::Usage, "--filename is for downloads"));
     }
-    let settings = session.clients.settings(remote.profile.as_deref())?;
+    let settings = session.clients.with_s3(remote.profile.as_deref()).await?;
+    if settings.s3_endpoint.is_none()
+        && settings.one_address().is_some()
+        && matches!(args.method, Method::Get | Method::Put)
+    {
+        let (gateway, method) = (GatewayClient::new(&settings)?, args.method.name());
+        let (url, expires) = gateway.presign((method, &path), expires, args.filename.as_deref()).await?;
+        session.out.line(&LinkRecord { url, method, path: remote.to_string(), expires })?;
+        return Ok(Tally::one(0));
+    }
     let (endpoint, signer) = (endpoint(&settings)?, signer(&settings, &args.region.region)?);
     let now_ms = SystemClock::new().wall_ms();
     let (method, path) = (args.method.name(), format!("/{path}"));

@@ -103,9 +103,7 @@ impl OutputRecord for ProfileRecord {
 
 /// Runs a verb of `profile`.
 pub(crate) fn run(session: &CommandContext, verb: ProfileVerb) -> Result<Tally, Failure> {
-    let path = ConfigFile::path(variable).ok_or_else(|| {
-        Failure::new(Exit::Usage, "there is no place for a configuration").advise("set HOME or XDG_CONFIG_HOME")
-    })?;
+    let path = config_path()?;
     let (done, name) = match verb {
         ProfileVerb::Ls => return list(session, &ConfigFile::read(&path)?),
         ProfileVerb::Add(args) => ("profile_add", add(session, ConfigEditor::open(&path, session.dry_run)?, args)?),
@@ -126,6 +124,22 @@ pub(crate) fn run(session: &CommandContext, verb: ProfileVerb) -> Result<Tally, 
     };
     ActionRecord::of(done, name).print(session)?;
     Ok(Tally::one(0))
+}
+
+/// Where the configuration file is, or is to be.
+pub(super) fn config_path() -> Result<PathBuf, Failure> {
+    ConfigFile::path(variable).ok_or_else(|| {
+        Failure::new(Exit::Usage, "there is no place for a configuration").advise("set HOME or XDG_CONFIG_HOME")
+    })
+}
+
+/// Refuses a name that could not stand in an address.
+pub(super) fn check_name(name: &str) -> Result<(), Failure> {
+    if name.is_empty() || !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte)) {
+        let failure = Failure::new(Exit::Usage, "a profile cannot have this name").at(name);
+        return Err(failure.advise("use letters, digits, dots, hyphens and underscores"));
+    }
+    Ok(())
 }
 
 fn is_there(config: &ConfigFile, name: &str) -> Result<(), Failure> {
@@ -156,10 +170,7 @@ fn add(session: &CommandContext, mut editing: ConfigEditor, args: AddArgs) -> Re
 /// What the flags say; the environment does not count: what it says now need not be meant for later.
 fn new_profile(flags: &ConnectionArgs, args: &AddArgs) -> Result<NewProfile, Failure> {
     let usage = |message: String| Failure::new(Exit::Usage, message);
-    if args.name.is_empty() || !args.name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte)) {
-        let failure = usage("a profile cannot have this name".to_owned()).at(&args.name);
-        return Err(failure.advise("use letters, digits, dots, hyphens and underscores"));
-    }
+    check_name(&args.name)?;
     let urls = flags.masters.iter().chain(&flags.endpoint).chain(&flags.s3_endpoint);
     if let Some(url) = urls.clone().find(|url| !url.starts_with("http://") && !url.starts_with("https://")) {
         return Err(usage("it is not a URL".to_owned()).at(url).advise("write http://HOST:PORT or https://HOST:PORT"));
@@ -183,7 +194,7 @@ fn new_profile(flags: &ConnectionArgs, args: &AddArgs) -> Result<NewProfile, Fai
 }
 
 /// The absolute path of an existing file: the profile is used from other directories.
-fn whole_path(path: &Path) -> Result<String, Failure> {
+pub(super) fn whole_path(path: &Path) -> Result<String, Failure> {
     let whole = path.canonicalize().map_err(|error| Failure::local(path, "find it", &error))?;
     let text = whole.to_str().map(str::to_owned);
     text.ok_or_else(|| Failure::new(Exit::Usage, "its name is not UTF-8").at(path.display()))

@@ -86,8 +86,8 @@ struct Values<'a> {
 }
 
 /// Runs `s3-config`.
-pub(crate) fn run(session: &CommandContext, args: &S3ConfigArgs) -> Result<Tally, Failure> {
-    let settings = session.clients.settings(None)?;
+pub(crate) async fn run(session: &CommandContext, args: &S3ConfigArgs) -> Result<Tally, Failure> {
+    let settings = session.clients.with_s3(None).await?;
     let (endpoint, signer) = (endpoint(&settings)?, signer(&settings, &args.region.region)?);
     // The settings may be used from another directory.
     let absolute = |path: &PathBuf| std::path::absolute(path).unwrap_or_else(|_| path.clone()).display().to_string();

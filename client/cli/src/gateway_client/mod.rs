@@ -4,6 +4,7 @@
 //! chunk, against the masters' manifest. A partial chunk has no known hash: there the gateway is trusted. What is sent carries its
 //! SHA-256, which the gateway compares before anything is visible.
 
+mod link;
 mod new_file;
 pub(crate) mod resume_file;
 mod stream;
@@ -18,7 +19,7 @@ use crate::profile::ConnectionSettings;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use cairn_client::Client;
+use cairn_client::{Client, endpoint_transport, keeps_secrets};
 use cairn_common::name::FilePath;
 use cairn_common::seam::{BodyStream, CallError, Clock as _, HttpTransport, SystemClock, TlsTrust, Transport as _};
 use cairn_common::wire::command::Committed;
@@ -27,7 +28,6 @@ use http::{HeaderMap, Method, StatusCode};
 use new_file::Headers;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
-use std::net::IpAddr;
 use std::time::Duration;
 
 /// Largest body sent in one request; longer ones are sent in pieces of this size, as a resumable upload.
@@ -94,7 +94,9 @@ impl GatewayClient {
             );
         };
         let trust = settings.ca_file.clone().map_or(TlsTrust::System, TlsTrust::File);
-        let transport = HttpTransport::new(&trust).map_err(|reason| Failure::new(Exit::Usage, reason))?;
+        let transport =
+            if settings.masters.is_empty() { endpoint_transport(&trust) } else { HttpTransport::new(&trust) };
+        let transport = transport.map_err(|reason| Failure::new(Exit::Usage, reason))?;
         let credential = settings.credential.load()?;
         if credential.is_some() && !keeps_secrets(endpoint) {
             let failure = Failure::new(Exit::Usage, format!("the access key's secret is not sent over {endpoint}"));
@@ -245,14 +247,6 @@ fn named<const N: usize>(headers: [(&str, String); N]) -> Headers {
 /// The protocol of resumable uploads.
 fn tus() -> (&'static str, String) {
     ("tus-resumable", "1.0.0".to_owned())
-}
-
-/// Whether traffic to a URL is safe from eavesdropping: over TLS, or within this machine.
-fn keeps_secrets(endpoint: &str) -> bool {
-    let Ok(uri) = endpoint.parse::<http::Uri>() else { return false };
-    let host = uri.host().unwrap_or_default().trim_start_matches('[').trim_end_matches(']');
-    let is_here = host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
-    uri.scheme() == Some(&http::uri::Scheme::HTTPS) || is_here
 }
 
 /// The path of a file in the API. As a parameter: nothing between here and there folds it.

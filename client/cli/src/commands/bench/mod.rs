@@ -179,7 +179,7 @@ pub(crate) async fn run(session: &CommandContext, args: BenchArgs) -> Result<Tal
 async fn target(session: &CommandContext, args: &BenchArgs) -> Result<Target, Failure> {
     match args.target {
         ApiKind::S3 => {
-            let settings = session.clients.settings(None)?;
+            let settings = session.clients.with_s3(None).await?;
             let trust = settings.ca_file.clone().map_or(TlsTrust::System, TlsTrust::File);
             let signer = signer(&settings, &args.region.region)?;
             let client = S3Client::new(&trust, endpoint(&settings)?, Some(signer), "")?;

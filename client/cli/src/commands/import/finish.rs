@@ -75,7 +75,8 @@ pub(super) async fn finish(session: &CommandContext, args: FinishArgs) -> Result
     }
     let mut tally = Tally::default();
     if let Some(store) = store.filter(|_| !args.force)
-        && let Some(reason) = take_over(session, &*here(session, &remote, &args.region)?, &store, &mut tally).await?
+        && let Some(reason) =
+            take_over(session, &*here(session, &remote, &args.region).await?, &store, &mut tally).await?
     {
         let advice = "repeat the command when that is mended, or add --force to leave the rest behind";
         tally.tell(session, Failure::new(Exit::Conflict, reason).at(&remote).advise(advice))?;

@@ -127,7 +127,7 @@ async fn copy(session: &CommandContext, args: ImportArgs) -> Result<Tally, Failu
     let address = args.source.clone().unwrap_or_default();
     let (endpoint_text, bucket, prefix) = stores::split(&address)?;
     let store = SourceStore::new(session, &args.old, endpoint_text).await?;
-    let target = stores::cairn(session, None, &args.region)?;
+    let target = stores::cairn(session, None, &args.region).await?;
     let to = args.to.as_deref().map(Remote::parse_bucket).transpose()?.map(|to| to.bucket.to_string());
     let advice = "the old store does not answer: check its address, whether it is http or https, and HTTPS_PROXY";
     reach(&store.client, endpoint_text, advice).await?;

@@ -47,12 +47,12 @@ pub(super) struct SourceStore {
 }
 
 /// The S3 API of Cairn.
-pub(super) fn cairn(
+pub(super) async fn cairn(
     session: &CommandContext,
     profile: Option<&str>,
     region: &RegionArgs,
 ) -> Result<Arc<S3Client>, Failure> {
-    let settings = session.clients.settings(profile)?;
+    let settings = session.clients.with_s3(profile).await?;
     let trust = settings.ca_file.clone().map_or(TlsTrust::System, TlsTrust::File);
     Ok(Arc::new(S3Client::new(&trust, endpoint(&settings)?, Some(signer(&settings, &region.region)?), "Cairn")?))
 }

@@ -57,7 +57,7 @@ pub(super) async fn switch(session: &CommandContext, args: SwitchArgs) -> Result
     let missing = || Failure::new(Exit::Usage, "it is not said which bucket").at(&args.source);
     let name = name.ok_or_else(|| missing().advise("write http://HOST:PORT/BUCKET"))?;
     let to = Remote::parse_bucket(args.to.as_deref().unwrap_or(name))?;
-    let here = here(session, &to, &args.region)?;
+    let here = here(session, &to, &args.region).await?;
     if !args.again {
         mistakes::refuse_finished(&here).await?;
     }
@@ -148,6 +148,10 @@ async fn check(session: &CommandContext, importer: &Importer, options: ImportOpt
 }
 
 /// The bucket here, as S3 has it.
-pub(super) fn here(session: &CommandContext, remote: &Remote, region: &RegionArgs) -> Result<Arc<S3Bucket>, Failure> {
-    Ok(stores::in_cairn(&stores::cairn(session, remote.profile.as_deref(), region)?, remote.bucket.as_str()))
+pub(super) async fn here(
+    session: &CommandContext,
+    remote: &Remote,
+    region: &RegionArgs,
+) -> Result<Arc<S3Bucket>, Failure> {
+    Ok(stores::in_cairn(&stores::cairn(session, remote.profile.as_deref(), region).await?, remote.bucket.as_str()))
 }

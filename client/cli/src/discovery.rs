@@ -1,0 +1,54 @@
+//! The addresses of a cluster that the settings do not name, asked of the servers that they do.
+
+use crate::profile::ConnectionSettings;
+use bytes::Bytes;
+use cairn_client::{endpoint_transport, keeps_secrets};
+use cairn_common::addresses::{Addresses, PATH};
+use cairn_common::seam::{Clock as _, HttpTransport, SystemClock, TlsTrust, Transport as _};
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
+use std::time::Duration;
+
+/// How long the servers may take.
+const PATIENCE: Duration = Duration::from_secs(5);
+/// Longest answer, in bytes.
+const ANSWER_MAX_BYTES: usize = 4 << 10;
+
+/// The same settings, with the HTTP API and S3 filled in as far as a server tells. Those of releases before 0.3.0 do not.
+pub(crate) async fn completed(mut settings: ConnectionSettings) -> ConnectionSettings {
+    let trust = settings.ca_file.clone().map_or(TlsTrust::System, TlsTrust::File);
+    let transport = if settings.masters.is_empty() { endpoint_transport(&trust) } else { HttpTransport::new(&trust) };
+    let Ok(transport) = transport else { return settings };
+    let mut answers = FuturesUnordered::new();
+    for url in settings.endpoint.iter().chain(&settings.masters) {
+        answers.push(ask(&transport, url.trim_end_matches('/').to_owned()));
+    }
+    let learning = async {
+        while (settings.endpoint.is_none() || settings.s3_endpoint.is_none())
+            && let Some(answer) = answers.next().await
+        {
+            let Some((url, addresses)) = answer else { continue };
+            settings.endpoint =
+                settings.endpoint.take().or_else(|| addresses.api(&url).filter(|api| keeps_secrets(api)));
+            settings.s3_endpoint = settings.s3_endpoint.take().or_else(|| addresses.s3(&url));
+        }
+    };
+    let clock = SystemClock::new();
+    tokio::select! {
+        biased;
+        () = learning => {}
+        () = clock.sleep(PATIENCE) => {}
+    }
+    settings
+}
+
+async fn ask(transport: &HttpTransport, url: String) -> Option<(String, Addresses)> {
+    let answer = transport.http(&url, http::Request::get(PATH).body(Bytes::new()).ok()?).await.ok()?;
+    let (mut body, mut text) = (answer.status().is_success().then(|| answer.into_body())?, Vec::new());
+    while text.len() < ANSWER_MAX_BYTES
+        && let Some(piece) = body.next().await
+    {
+        text.extend_from_slice(&piece.ok()?);
+    }
+    Some((url, serde_json::from_slice(&text).ok()?))
+}
