@@ -39,6 +39,7 @@ mod restore_plan;
 mod server;
 mod settings;
 mod tls;
+mod welcome;
 
 use clap::{CommandFactory as _, FromArgMatches as _};
 use std::ffi::OsString;

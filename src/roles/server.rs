@@ -23,6 +23,7 @@ use super::ready;
 use super::report;
 use super::settings::RoleSettings;
 use super::tls::{self, OwnCertificates, Slots, TrustingTransport};
+use super::welcome;
 use cairn_chunkserver::Chunkserver;
 use cairn_client::{Client, ClientConfig, LocalNode};
 use cairn_common::auth::NodeKey;
@@ -282,6 +283,7 @@ async fn run(
         health.set(readiness.first().await);
         ready::write(data, &addresses)?;
         tracing::info!(node = ?addresses.node, s3 = ?addresses.s3, api = ?addresses.api, "ready");
+        welcome::print(data, &addresses);
     }
     let (own_master, identity) = (own.as_deref(), identity.clone());
     let chunks = chunkserver.as_ref();

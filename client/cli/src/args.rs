@@ -8,6 +8,7 @@ use crate::commands::{
 use crate::context::CommandContext;
 use crate::failure::Failure;
 use crate::output::OutputArgs;
+use crate::overview;
 use crate::profile::ConnectionArgs;
 use crate::time_spec::TimeSpec;
 use crate::transfer::Tally;
@@ -21,12 +22,15 @@ const ABOUT: &str = "Cairn: files in buckets, sharded, replicated, verified";
 const AFTER: &str = "\
 Servers: cairn server | master | chunkserver | gateway (each has --help)
 
-Addresses: cairn://[PROFILE@]BUCKET/KEY. In put, get, cp and mv a bare path is local and - is standard input or output;
-elsewhere BUCKET/KEY does as well. A destination that ends with a slash means \"into\". ls, find, du, get, cp, mv, rm and
+Addresses: cairn://[PROFILE@]BUCKET/KEY. In put, get, cp and mv a bare path is local and - is standard input or output; \
+elsewhere BUCKET/KEY does as well. A destination that ends with a slash means \"into\". ls, find, du, get, cp, mv, rm and \
 verify take patterns: 'cairn://BUCKET/2024/*.jpg', quoted.
 
-Exit codes: 0 done, 1 other, 2 usage, 3 network (try again), 4 access denied, 5 not found, 6 conflict, 7 unsupported,
+Exit codes: 0 done, 1 other, 2 usage, 3 network (try again), 4 access denied, 5 not found, 6 conflict, 7 unsupported, \
 8 some items failed, 9 integrity check failed, 10 no space, 130 interrupted";
+
+/// Columns of the help on a terminal that has more.
+const HELP_WIDTH_MAX: usize = 110;
 
 /// Maximum number of concurrent items.
 const JOBS_MAX: u16 = 256;
@@ -40,7 +44,7 @@ fn parse_rate(text: &str) -> Result<u64, String> {
 
 /// The client's command line.
 #[derive(Parser, Debug)]
-#[command(name = "cairn", version, about = ABOUT, after_help = AFTER, max_term_width = 110)]
+#[command(name = "cairn", version, about = ABOUT, after_help = AFTER, max_term_width = HELP_WIDTH_MAX)]
 #[command(subcommand_required = true, arg_required_else_help = true)]
 pub(crate) struct Cli {
     /// Which cluster, and which credentials.
@@ -176,7 +180,11 @@ impl Cli {
     pub(crate) fn read(
         arguments: impl IntoIterator<Item = impl Into<OsString> + Clone>,
     ) -> Result<(Cli, &'static str, bool), clap::Error> {
+        let arguments: Vec<OsString> = arguments.into_iter().map(Into::into).collect();
         let mut command = Cli::command();
+        if overview::is_wanted(&arguments) {
+            command = overview::with_overview(command, HELP_WIDTH_MAX);
+        }
         let matches = command.try_get_matches_from_mut(arguments)?;
         let (mut names, mut verb) = (Vec::new(), &matches);
         while let Some((name, below)) = verb.subcommand() {
@@ -185,8 +193,15 @@ impl Cli {
         }
         let dry_run = matches!(verb.try_get_one::<bool>("dry_run"), Ok(Some(true)));
         let cli = Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut command))?;
+        let remarks = ages_without_unit(verb);
+        if matches!(cli.verb, Verb::Rm(_)) && !remarks.is_empty() {
+            return Err(command.error(
+                clap::error::ErrorKind::ValueValidation,
+                "rm takes an age only with its unit, such as 30d or 30s",
+            ));
+        }
         // A process reads one command line.
-        Ok((Cli { remarks: ages_without_unit(verb), ..cli }, names.join(" ").leak(), dry_run))
+        Ok((Cli { remarks, ..cli }, names.join(" ").leak(), dry_run))
     }
 }
 
@@ -270,6 +285,7 @@ mod tests {
         );
         assert_eq!(remarks("cairn bucket set b --history 7").len(), 1);
         assert!(remarks("cairn rm -r b/a --older 30d --newer 0 -j 4").is_empty());
+        assert!(Cli::read("cairn rm -r b/a --older 30".split(' ')).is_err());
     }
 
     #[test]

@@ -22,6 +22,7 @@ mod listing;
 mod local;
 mod merge;
 mod output;
+mod overview;
 mod plaintext_checksum;
 mod probe;
 mod profile;
