@@ -61,6 +61,10 @@ def chart():
         pod = render(chart, shutdownDelay=60)["StatefulSet", "store-cairn"]
         assert variables(pod)["CAIRN_SHUTDOWN_DELAY"] == "60" and pod["spec"]["template"]["spec"]["terminationGracePeriodSeconds"] == 150
 
+        rules = render(chart, ingress={"host": "store.example", "s3Host": "s3.example", "tlsSecret": "tls"})["Ingress", "store-cairn"]["spec"]["rules"]
+        assert [(rule["host"], rule["http"]["paths"][0]["path"]) for rule in rules] == [("store.example", "/v1"), ("s3.example", "/")]
+        assert ("Ingress", "store-cairn") not in plain
+
         alone = render(chart, replicas=1)["StatefulSet", "store-cairn"]
         assert "," not in variables(alone)["CAIRN_MASTERS"], "the first node waits for all that are named"
 

@@ -32,6 +32,15 @@ service:
   type: ClusterIP
   annotations: {}
 
+# An Ingress, if either host is given: `host` for the HTTP API and `cairn login`, `s3Host` for S3.
+ingress:
+  host: ""
+  s3Host: ""
+  className: ""
+  # A secret of type kubernetes.io/tls for these hosts.
+  tlsSecret: ""
+  annotations: {}
+
 # Seconds for which a terminating pod still serves, while Kubernetes and load balancers send new requests to the others.
 shutdownDelay: 10
 
