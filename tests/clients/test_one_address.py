@@ -1,0 +1,148 @@
+"""The command line through one address: nginx at its defaults, below a path, in front of two gateways."""
+
+import json
+import os
+import socket
+import subprocess
+import time
+import urllib.request
+
+import pytest
+from conftest import TOP, Cluster
+
+PROGRAM = os.environ.get("CAIRN_BIN", TOP / "target/release/cairn")
+NGINX = """
+daemon off; pid nginx.pid; error_log stderr; user root; events {{}}
+http {{
+    log_format sizes '$uri $status $request_length'; access_log access.log sizes;
+    client_body_temp_path body; proxy_temp_path proxy;
+    upstream gateways {{ {servers} }}
+    server {{
+        listen 127.0.0.1:{port};
+        location /store/ {{ proxy_pass http://gateways/; proxy_set_header X-Forwarded-For 203.0.113.9; }}
+    }}
+}}
+"""
+
+
+class Laptop:
+    """A home directory that has logged in, and whose bytes go through the proxy."""
+
+    def __init__(self, folder, url):
+        self.folder, self.url = folder, url
+
+    def run(self, *arguments, code=0, stdin=b""):
+        environment = {"PATH": os.environ["PATH"], "HOME": str(self.folder)}
+        done = subprocess.run([PROGRAM, *map(str, arguments)], env=environment, input=stdin, capture_output=True, check=False, timeout=120)
+        assert done.returncode == code, f"cairn {arguments}: {done.stderr.decode()}"
+        return done
+
+    def relayed(self, *arguments, **options):
+        return self.run("--direct", "never", *arguments, **options)
+
+    def sent_by(self, *arguments):
+        """Bytes of chunks that the proxy has passed on for a command."""
+        log = self.folder / "access.log"
+        log.write_text("")
+        self.run(*arguments)
+        lines = [line.split() for line in log.read_text().splitlines()]
+        return sum(int(length) for path, status, length in lines if path.endswith("/relay/write") and status == "200")
+
+
+@pytest.fixture(scope="module")
+def behind(base):
+    cluster = Cluster(base / "behind", "--nodes", "3", "--replicas", "3", settings='trusted-proxy = ["127.0.0.1"]')
+    yield cluster
+    cluster.close()
+
+
+@pytest.fixture(scope="module")
+def laptop(behind, tmp_path_factory):
+    folder = tmp_path_factory.mktemp("laptop")
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        port = free.getsockname()[1]
+    gateways = [json.loads(ready.read_text())["api"].removeprefix("http://") for ready in sorted(behind.folder.glob("*/ready"))]
+    (folder / "nginx.conf").write_text(NGINX.format(port=port, servers=" ".join(f"server {at};" for at in gateways[:2])))
+    nginx = subprocess.Popen(["/usr/sbin/nginx", "-p", folder, "-c", folder / "nginx.conf"])
+    try:
+        while not (folder / "nginx.pid").exists():
+            assert nginx.poll() is None
+            time.sleep(0.05)
+        laptop = Laptop(folder, f"http://127.0.0.1:{port}/store")
+        laptop.run("login", laptop.url, stdin=f"{behind.access}\n{behind.secret}\n".encode())
+        laptop.run("mb", "box")
+        yield laptop
+    finally:
+        nginx.terminate()
+        nginx.wait()
+
+
+def test_login_saves_nothing_that_does_not_work(laptop, behind):
+    config = laptop.folder / ".config/cairn/config.toml"
+    before = config.read_text()
+    laptop.run("login", laptop.url, stdin=f"{behind.access}\nwrong-secret\n".encode(), code=4)
+    key = f"{behind.access}\n{behind.secret}\n".encode()
+    assert b"not the HTTP API" in laptop.run("login", "--profile", "other", laptop.url + "-typo", stdin=key, code=3).stderr
+    laptop.run("login", "--profile", "other", behind.s3, stdin=key, code=3)
+    assert config.read_text() == before
+
+
+def test_large_files_pass_the_limit_once_and_only_what_is_missing_is_sent(laptop, tmp_path):
+    file, data = tmp_path / "large", os.urandom(24 << 20)
+    file.write_bytes(data)
+    assert len(data) < laptop.sent_by("--direct", "never", "put", file, "cairn://box/large") < 1.05 * len(data)
+    assert laptop.relayed("cat", "box/large").stdout == data
+    assert laptop.sent_by("--direct", "never", "put", file, "cairn://box/again") < 1 << 20
+    file.write_bytes(data[: 12 << 20] + b"new" + data[12 << 20 :])
+    assert laptop.sent_by("--direct", "never", "put", file, "cairn://box/large") < 9 << 20
+    laptop.relayed("verify", "box/large", file)
+
+
+def test_what_was_stored_directly_is_found_through_the_proxy(laptop, tmp_path):
+    (tmp_path / "file").write_bytes(os.urandom(12 << 20))
+    assert laptop.sent_by("put", tmp_path / "file", "cairn://box/direct") == 0
+    assert laptop.sent_by("--direct", "never", "put", tmp_path / "file", "cairn://box/relayed") < 1 << 20
+
+
+def test_sync_finds_files_the_same_that_were_cut_for_the_proxy(laptop, tmp_path):
+    (tmp_path / "up").mkdir()
+    (tmp_path / "up/file").write_bytes(os.urandom(8 << 20))
+    laptop.relayed("sync", tmp_path / "up", "cairn://box/tree")
+    summary = json.loads(laptop.relayed("--json", "sync", tmp_path / "up", "cairn://box/tree").stdout.splitlines()[-1])
+    assert (summary["done"], summary["skipped"]) == (0, 1)
+    laptop.relayed("sync", "cairn://box/tree", tmp_path / "down")
+    assert (tmp_path / "down/file").read_bytes() == (tmp_path / "up/file").read_bytes()
+
+
+def test_administration_history_and_links(laptop, tmp_path):
+    laptop.relayed("pipe", "cairn://box/note.txt", stdin=b"hello")
+    laptop.run("rm", "box/note.txt")
+    laptop.run("undo", "box/note.txt")
+    with urllib.request.urlopen(laptop.run("presign", "box/note.txt", "--filename", "a b.txt").stdout.decode().strip()) as answer:
+        assert (answer.read(), answer.headers["content-disposition"]) == (b"hello", 'attachment; filename="a b.txt"')
+    for verb in (["doctor"], ["admin", "status"], ["admin", "node", "ls"], ["admin", "backup", tmp_path / "backup"]):
+        laptop.run(*verb)
+
+
+def test_a_key_has_its_own_rights_and_policies_see_its_address(laptop, behind, tmp_path):
+    laptop.run("mb", "guarded")
+    made = json.loads(laptop.run("--json", "admin", "key", "create", "app", "--grant", "guarded=read,write,list").stdout.splitlines()[0])
+    app = Laptop(tmp_path, laptop.url)
+    app.run("login", app.url, stdin=f"{made['access_key']}\n{made['secret_key']}\n".encode())
+    app.relayed("pipe", "cairn://guarded/a", stdin=os.urandom(3 << 20))
+    app.run("ls", "box", code=4)
+    app.run("admin", "key", "ls", code=4)
+    for network, code in [("198.51.100.0/24", 0), ("203.0.113.0/24", 4)]:
+        deny = {"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::guarded/*"}
+        policy = {"Version": "2012-10-17", "Statement": [{**deny, "Condition": {"IpAddress": {"aws:SourceIp": network}}}]}
+        behind.boto3().put_bucket_policy(Bucket="guarded", Policy=json.dumps(policy))
+        app.relayed("cat", "guarded/a", code=code)
+
+
+def test_the_limit_of_the_proxy_is_named_where_it_stops_an_encrypted_file(laptop, tmp_path):
+    laptop.run("mb", "sealed")
+    laptop.run("bucket", "set", "sealed", "--encrypt", "true")
+    laptop.run("pipe", "cairn://sealed/small", stdin=b"secret")
+    assert laptop.run("cat", "sealed/small").stdout == b"secret"
+    (tmp_path / "large").write_bytes(bytes(2 << 20))
+    assert b"client_max_body_size" in laptop.run("put", tmp_path / "large", "cairn://sealed/", code=7).stderr
