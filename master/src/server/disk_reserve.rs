@@ -5,8 +5,12 @@
 //! (`raft::log`), and then the write is retried. From then on no new data is accepted. A leader hands over to a member that
 //! has space; if none has, it still serves reads, deletes, and what keeps the cluster running. Once space is free again the
 //! reserve is recreated, and normal service resumes.
+//!
+//! Removals free space only by a compaction, which needs space first. So that much counts as taken, and the disk is full before the
+//! state has outgrown it. Where another program takes that space, compactions that no longer fit wait.
 
 use crate::server::{MasterServer, periodic};
+use crate::store::RocksStore;
 use cairn_common::bucket::BucketChange;
 use cairn_common::ids::NodeId;
 use cairn_common::seam::DiskErrorKind;
@@ -43,14 +47,15 @@ pub(crate) enum SpaceLevel {
 }
 
 impl SpaceLevel {
-    /// The next level, given this one and the free bytes.
-    fn now(self, free: u64) -> SpaceLevel {
+    /// The next level, given this one, the free bytes, and those that a compaction may write.
+    fn now(self, free: u64, compaction_bytes: u64) -> SpaceLevel {
+        let spare = free.saturating_sub(compaction_bytes);
         match self {
-            SpaceLevel::Enough if free >= FLOOR_BYTES => SpaceLevel::Enough,
+            SpaceLevel::Enough if spare >= FLOOR_BYTES => SpaceLevel::Enough,
             // The reserve's space is free then.
             SpaceLevel::Enough => SpaceLevel::Low,
             // Twice its size, or it would flap.
-            SpaceLevel::Low | SpaceLevel::Exhausted if free >= 2 * RESERVE_BYTES => SpaceLevel::Enough,
+            SpaceLevel::Low | SpaceLevel::Exhausted if spare >= 2 * RESERVE_BYTES => SpaceLevel::Enough,
             SpaceLevel::Low | SpaceLevel::Exhausted if free >= FLOOR_BYTES => SpaceLevel::Low,
             SpaceLevel::Low | SpaceLevel::Exhausted => SpaceLevel::Exhausted,
         }
@@ -82,7 +87,7 @@ impl ReservedDisk {
         if watched.disk.exists(&watched.reserve())? {
             watched.disk.remove(&watched.reserve())?;
         }
-        watched.look()?;
+        watched.look(0)?;
         Ok(watched)
     }
 
@@ -107,15 +112,26 @@ impl ReservedDisk {
         self.disk.remove(&self.reserve()).is_ok()
     }
 
-    /// Checks the space, and frees or creates the reserve. Blocks.
-    fn look(&self) -> io::Result<SpaceLevel> {
+    /// Checks the space, and lets the state have the compactions that fit. Blocks.
+    fn check(&self, store: &RocksStore) -> io::Result<SpaceLevel> {
+        let room = self.look(store.compaction_bytes().map_err(io::Error::other)?)?;
+        // Measured again, since the reserve may have been freed or created.
+        let free_bytes = self.disk.space(&self.folder)?.usable_bytes();
+        if let Err(error) = store.limit_compactions(free_bytes.saturating_sub(FLOOR_BYTES)) {
+            tracing::warn!(%error, "cannot pause or resume the compactions of the state");
+        }
+        Ok(room)
+    }
+
+    /// Measures the space, and frees or creates the reserve. Blocks.
+    fn look(&self, compaction_bytes: u64) -> io::Result<SpaceLevel> {
         let space = self.disk.space(&self.folder)?;
         *self.space.lock().unwrap_or_else(PoisonError::into_inner) = space;
         let free = space.usable_bytes();
         let (had, now) = {
             let mut room = self.lock();
             let had = *room;
-            *room = had.now(free);
+            *room = had.now(free, compaction_bytes);
             if *room == SpaceLevel::Enough && had < SpaceLevel::Enough {
                 *room = had;
                 if self.make_reserve()? {
@@ -308,10 +324,11 @@ pub(crate) async fn probe(server: Weak<MasterServer>) {
 
 /// Checks periodically, until the master stops.
 pub(crate) async fn run(server: Weak<MasterServer>) {
-    let mut looks = 0_u32;
+    // Not `scans`: the disk would fill while this waits behind long ones.
+    let (pool, mut looks) = (Pool::new(1), 0_u32);
     while let Some(server) = periodic::next_tick(&server, PAUSE).await {
-        let disk = Arc::clone(&server.disk);
-        let room = match server.scans.run(move || disk.look()).await {
+        let (disk, store) = (Arc::clone(&server.disk), server.stores.current());
+        let room = match pool.run(move || disk.check(&store)).await {
             Ok(room) => room,
             Err(error) => {
                 tracing::warn!(%error, "cannot determine the free space on the disk of this master");
@@ -347,13 +364,28 @@ mod tests {
         let free = || disk.space(Path::new("/master")).unwrap().free_bytes;
         assert_eq!((watched.room(), free()), (SpaceLevel::Enough, (1 << 30) - RESERVE_BYTES));
         disk.set_capacity(RESERVE_BYTES + FLOOR_BYTES - 1);
-        assert_eq!((watched.look().unwrap(), free()), (SpaceLevel::Low, RESERVE_BYTES + FLOOR_BYTES - 1));
+        assert_eq!((watched.look(0).unwrap(), free()), (SpaceLevel::Low, RESERVE_BYTES + FLOOR_BYTES - 1));
         disk.set_capacity(FLOOR_BYTES - 1);
-        assert_eq!(watched.look().unwrap(), SpaceLevel::Exhausted);
+        assert_eq!(watched.look(0).unwrap(), SpaceLevel::Exhausted);
         disk.set_capacity(2 * RESERVE_BYTES - 1);
-        assert_eq!(watched.look().unwrap(), SpaceLevel::Low, "it would be given back at once");
+        assert_eq!(watched.look(0).unwrap(), SpaceLevel::Low, "it would be given back at once");
         disk.set_capacity(2 * RESERVE_BYTES);
-        assert_eq!((watched.look().unwrap(), free()), (SpaceLevel::Enough, RESERVE_BYTES));
+        assert_eq!((watched.look(0).unwrap(), free()), (SpaceLevel::Enough, RESERVE_BYTES));
+    }
+
+    #[test]
+    fn the_disk_is_full_while_a_compaction_still_fits() {
+        let compaction_bytes = 500 << 20;
+        let next = |level: SpaceLevel, spare| level.now(compaction_bytes + spare, compaction_bytes);
+        assert_eq!(next(SpaceLevel::Enough, FLOOR_BYTES), SpaceLevel::Enough);
+        assert_eq!(next(SpaceLevel::Enough, FLOOR_BYTES - 1), SpaceLevel::Low);
+        assert_eq!(next(SpaceLevel::Low, 2 * RESERVE_BYTES - 1), SpaceLevel::Low);
+        assert_eq!(next(SpaceLevel::Low, 2 * RESERVE_BYTES), SpaceLevel::Enough);
+        assert_eq!(
+            SpaceLevel::Low.now(FLOOR_BYTES, compaction_bytes),
+            SpaceLevel::Low,
+            "files can be removed meanwhile"
+        );
     }
 
     #[test]

@@ -4,7 +4,7 @@
 //! installed from a snapshot, if it was. A new one is filled beside it, and named only when it is complete and durable, so that a crash
 //! leaves the old or the new one. The old one is then no longer needed: what this member acknowledged from its log is in the new.
 
-use crate::store::{MetaStore as _, RocksMemory, RocksStore, StoreError};
+use crate::store::{COMPACTION_MAX_BYTES, MetaStore as _, RocksMemory, RocksStore, StoreError};
 use arc_swap::ArcSwap;
 use cairn_common::remedy::NodeRemedy;
 use cairn_common::seam::Disk;
@@ -58,7 +58,10 @@ impl Stores {
             first
         };
         remove_others(folder, named.number).map_err(|error| failed(&error))?;
-        let store = RocksStore::open(&path(folder, named.number), &memory)?;
+        // RocksDB would begin a compaction before the first check of the disk.
+        let is_short = disk.space(folder).map_err(|error| failed(&error))?.free_bytes < 2 * COMPACTION_MAX_BYTES;
+        let open = if is_short { RocksStore::open_paused } else { RocksStore::open };
+        let store = open(&path(folder, named.number), &memory)?;
         if store.applied()?.index > 0 {
             note_member(disk.as_ref(), folder).map_err(|error| failed(&error))?;
         }

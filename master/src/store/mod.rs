@@ -27,7 +27,7 @@ pub use entries::EntryWalk;
 pub use memory::MemoryStore;
 pub use overlay::Overlay;
 #[cfg(feature = "rocks")]
-pub use rocks::{RocksMemory, RocksStore};
+pub use rocks::{COMPACTION_MAX_BYTES, RocksMemory, RocksStore};
 pub use scan::{Cursor, KeyRange, ScanDirection, successor};
 pub use slot_sums::SlotSums;
 pub use versions::{

@@ -127,7 +127,8 @@ pub fn the_disks_of_all_run_full(masters: u32) -> Result<()> {
     result
 }
 
-/// Small files fill the disk of a lone master. Once they are removed it takes writes again, without a restart.
+/// Small files fill the disk of a lone master. Once half of them are removed it takes writes again, without a restart: the compaction has
+/// to write the other half anew. So it does after they have filled it once more, and all are removed.
 pub fn small_files_fill_the_disk() -> Result<()> {
     const ROUND: u64 = 500;
     let (folder, images) = (new_folder()?, new_folder()?);
@@ -137,15 +138,17 @@ pub fn small_files_fill_the_disk() -> Result<()> {
         let plan = Plan { replicas: Some(1), config: "backup-pause = 0\ninline-budget = \"1G\"\n", ..Plan::new(shape) };
         let cluster = Cluster::start_in(folder.clone(), plan)?;
         let client = client_with_bucket(&cluster).await?;
-        let mut written = 0;
-        while put_small(&client, written..written + ROUND).await.is_ok() {
-            written += ROUND;
-            ensure!(written < 100 * ROUND, "the disk does not fill");
+        let (bucket, mut written) = (format!("cairn://{BUCKET}"), 0);
+        for selection in [&["--include", "*[02468]"][..], &[]] {
+            while put_small(&client, written..written + ROUND).await.is_ok() {
+                written += ROUND;
+                ensure!(written < 100 * ROUND, "the disk does not fill");
+            }
+            let removed = cluster.cli(&[&["rm", "-r", "--now", "--yes", "-q", &bucket], selection].concat())?;
+            ensure!(removed.status.success(), "rm: {}", String::from_utf8_lossy(&removed.stderr));
+            let is_taken = async || Ok(put_small(&client, 0..1).await.is_ok());
+            ensure!(eventually(PATIENCE, is_taken).await?, "no writes after rm {selection:?} of {written} files");
         }
-        let removed = cluster.cli(&["rm", "-r", "--now", "--yes", "-q", &format!("cairn://{BUCKET}")])?;
-        ensure!(removed.status.success(), "rm: {}", String::from_utf8_lossy(&removed.stderr));
-        let is_taken = async || Ok(put_small(&client, 0..1).await.is_ok());
-        ensure!(eventually(PATIENCE, is_taken).await?, "the master takes no writes after {written} files were removed");
         client.close().await;
         cluster.down()?;
         disk.unmount()?;

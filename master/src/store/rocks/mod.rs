@@ -5,11 +5,13 @@
 //! and each batch carries its [`Position`] in the same write, so what a crash leaves is the state at one position,
 //! never a mixture; [`MetaStore::flushed`] reads that position from the files alone.
 
+mod compaction;
 mod options;
 mod settings_cache;
 mod sums_cache;
 mod view;
 
+pub use compaction::COMPACTION_MAX_BYTES;
 pub use options::RocksMemory;
 
 use super::{
@@ -26,6 +28,7 @@ use rocksdb::{
 };
 use settings_cache::SettingsCache;
 use std::path::Path;
+use std::sync::atomic::AtomicBool;
 use sums_cache::SumsCache;
 use view::RocksSnapshot;
 
@@ -42,6 +45,7 @@ pub struct RocksStore {
     read: ReadOptions,
     settled: SettingsCache,
     sums: SumsCache,
+    is_compaction_paused: [AtomicBool; Table::COUNT],
 }
 
 impl std::fmt::Debug for RocksStore {
@@ -53,7 +57,20 @@ impl std::fmt::Debug for RocksStore {
 impl RocksStore {
     /// Opens the database at `path`, or makes it. Its memory comes out of `memory`. Blocks on the disk.
     pub fn open(path: &Path, memory: &RocksMemory) -> Result<RocksStore, StoreError> {
-        let families = Table::ALL.map(|table| ColumnFamilyDescriptor::new(table.name(), options::table(table, memory)));
+        RocksStore::open_with(path, memory, false)
+    }
+
+    /// The same for a disk that may lack the space for compactions: none begins before [`RocksStore::limit_compactions`] allows it.
+    pub fn open_paused(path: &Path, memory: &RocksMemory) -> Result<RocksStore, StoreError> {
+        RocksStore::open_with(path, memory, true)
+    }
+
+    fn open_with(path: &Path, memory: &RocksMemory, is_compaction_paused: bool) -> Result<RocksStore, StoreError> {
+        let families = Table::ALL.map(|table| {
+            let mut options = options::table(table, memory);
+            options.set_disable_auto_compactions(is_compaction_paused);
+            ColumnFamilyDescriptor::new(table.name(), options)
+        });
         let db = DB::open_cf_descriptors(&options::database(memory), path, families).map_err(failed)?;
         let mut unlogged = WriteOptions::default();
         unlogged.disable_wal(true);
@@ -63,6 +80,7 @@ impl RocksStore {
             read: ReadOptions::default(),
             settled: SettingsCache::default(),
             sums: SumsCache::default(),
+            is_compaction_paused: Table::ALL.map(|_| AtomicBool::new(is_compaction_paused)),
         })
     }
 
