@@ -99,7 +99,11 @@ impl Client {
     /// configure the bucket. In a versioned bucket only the history is removed; [`Client::delete_now`] removes both. Also returns whether the history still keeps some of them;
     /// then call again.
     pub async fn purge(&self, bucket: &BucketName, keys: Vec<Key>) -> Result<(Vec<DeleteOutcome>, bool), Error> {
-        match self.write(Command::Purge { bucket: bucket.clone(), keys }).await? {
+        self.purge_once(Command::Purge { bucket: bucket.clone(), keys }).await
+    }
+
+    async fn purge_once(&self, purge: Command) -> Result<(Vec<DeleteOutcome>, bool), Error> {
+        match self.write(purge).await? {
             CommandOutput::Purged { files, more } => Ok((files, more)),
             _ => Err(MasterError::wrong_reply().into()),
         }
@@ -108,10 +112,14 @@ impl Client {
     /// The same, repeated until the history keeps nothing of them: it has no bound in a file that was replaced very often. Events not yet sent to a webhook
     /// stay; after some seconds that is left to the history. Returns the outcomes of the first call.
     pub async fn purge_all(&self, bucket: &BucketName, keys: Vec<Key>) -> Result<Vec<DeleteOutcome>, Error> {
-        let (outcomes, mut more) = self.purge(bucket, keys.clone()).await?;
+        self.repeat_purge(Command::Purge { bucket: bucket.clone(), keys }).await
+    }
+
+    pub(crate) async fn repeat_purge(&self, purge: Command) -> Result<Vec<DeleteOutcome>, Error> {
+        let (outcomes, mut more) = self.purge_once(purge.clone()).await?;
         let mut patience = Backoff::new(self.inner.clock.as_ref(), ASK_PATIENCE);
         while more && patience.wait().await {
-            (_, more) = self.purge(bucket, keys.clone()).await?;
+            (_, more) = self.purge_once(purge.clone()).await?;
         }
         Ok(outcomes)
     }

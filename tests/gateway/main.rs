@@ -19,6 +19,7 @@ mod links;
 mod metadata;
 mod native;
 mod old_store;
+mod purge;
 mod readers;
 mod s3_answers;
 mod s3_bodies;

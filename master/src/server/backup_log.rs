@@ -106,6 +106,7 @@ fn is_change(command: &Command) -> bool {
         | Command::SetAcl { .. }
         | Command::SetLogging { .. }
         | Command::Purge { .. }
+        | Command::PurgeUnchanged(_)
         | Command::ShortenHistory { .. }
         | Command::ForgetNode { .. }
         | Command::SetOldStore { .. }

@@ -258,6 +258,7 @@ fn brings(command: &Command) -> bool {
         | Command::ChangeSecret(_)
         | Command::SetLogging { .. }
         | Command::Purge { .. }
+        | Command::PurgeUnchanged(_)
         | Command::ShortenHistory { .. }
         | Command::ForgetReleased { .. }
         | Command::ReleaseAbandoned(_)

@@ -13,6 +13,7 @@ use crate::store::key::{AttributesKey, BucketRow, CurrentKey, CurrentRow, Versio
 use cairn_common::bucket::Tags;
 use cairn_common::event::EventKind;
 use cairn_common::file::{Condition, ConditionOutcome, ETags, S3ETag};
+use cairn_common::ids::Stamp;
 use cairn_common::limits::{LIST_MAX_KEYS, PURGED_MAX};
 use cairn_common::name::{BucketName, FilePath, Key};
 use cairn_common::seam::seeded_bug;
@@ -112,9 +113,7 @@ pub(super) fn rename(
 }
 
 pub(super) fn delete(tx: &mut Tx<'_>, bucket: &BucketName, files: &[(Key, Condition)]) -> ApplyResult<CommandOutput> {
-    if files.len() > LIST_MAX_KEYS as usize {
-        return Err(Refusal::Unsupported(format!("at most {LIST_MAX_KEYS} files are removed at once")).into());
-    }
+    check_count(files.len())?;
     let bucket = bucket::find(tx, bucket)?;
     let mut outcomes = Vec::with_capacity(files.len());
     for (key, condition) in files {
@@ -133,9 +132,7 @@ pub(super) fn delete(tx: &mut Tx<'_>, bucket: &BucketName, files: &[(Key, Condit
 
 /// Removes files with all that the history keeps of them. Versions are removed by their ids, so that no locked one is removed.
 pub(super) fn purge(tx: &mut Tx<'_>, bucket: &BucketName, keys: &[Key]) -> ApplyResult<CommandOutput> {
-    if keys.len() > LIST_MAX_KEYS as usize {
-        return Err(Refusal::Unsupported(format!("at most {LIST_MAX_KEYS} files are removed at once")).into());
-    }
+    check_count(keys.len())?;
     let row = bucket::find(tx, bucket)?;
     let outcomes = if row.versioning == Versioning::Off {
         let files: Vec<(Key, Condition)> = keys.iter().map(|key| (key.clone(), Condition::default())).collect();
@@ -151,6 +148,37 @@ pub(super) fn purge(tx: &mut Tx<'_>, bucket: &BucketName, keys: &[Key]) -> Apply
         (left, more) = (left - gone, more || has_more);
     }
     Ok(CommandOutput::Purged { files: outcomes, more })
+}
+
+/// The same, but for files whose current version has another stamp than the one given.
+pub(super) fn purge_unchanged(
+    tx: &mut Tx<'_>,
+    bucket: &BucketName,
+    files: &[(Key, Stamp)],
+) -> ApplyResult<CommandOutput> {
+    check_count(files.len())?;
+    let row = bucket::find(tx, bucket)?;
+    let (mut places, mut keys) = (Vec::new(), Vec::new());
+    for (place, (key, stamp)) in files.iter().enumerate() {
+        fork::copy_up(tx, &row, key.as_str())?;
+        if tx.get(&CurrentKey { bucket: row.id, key: key.as_str() })?.is_none_or(|current| current.stamp == *stamp) {
+            places.push(place);
+            keys.push(key.clone());
+        }
+    }
+    let CommandOutput::Purged { files: purged, more } = purge(tx, bucket, &keys)? else { unreachable!("it purges") };
+    let mut outcomes = vec![DeleteOutcome::ConditionFailed; files.len()];
+    for (place, outcome) in places.into_iter().zip(purged) {
+        outcomes[place] = outcome;
+    }
+    Ok(CommandOutput::Purged { files: outcomes, more })
+}
+
+fn check_count(files: usize) -> Result<(), Refusal> {
+    if files > LIST_MAX_KEYS as usize {
+        return Err(Refusal::Unsupported(format!("at most {LIST_MAX_KEYS} files are removed at once")));
+    }
+    Ok(())
 }
 
 /// Changes the tags of a version. Its stamp and ETag stay, because its bytes and headers are unchanged.

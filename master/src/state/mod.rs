@@ -209,6 +209,7 @@ fn dispatch(tx: &mut Tx<'_>, command: &Command) -> ApplyResult<CommandOutput> {
         Command::DeleteFiles { bucket, files } => file::delete(tx, bucket, files),
         Command::DeleteVersions { bucket, versions, bypass } => noncurrent::delete(tx, bucket, versions, *bypass),
         Command::Purge { bucket, keys } => file::purge(tx, bucket, keys),
+        Command::PurgeUnchanged(purge) => file::purge_unchanged(tx, &purge.bucket, &purge.files),
         Command::ShortenHistory { bucket, to } => past::shorten(tx, *bucket, *to),
         Command::Expire { bucket, keys, uploads, day } => lifecycle::expire(tx, bucket, keys, uploads, *day),
         Command::CopyFile(copy) => file::copy(tx, copy),

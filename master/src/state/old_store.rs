@@ -178,6 +178,10 @@ fn changed<'a>(command: &'a Command, output: &CommandOutput) -> Vec<&'a Key> {
             let gone = versions.iter().zip(outcomes).filter(|(_, outcome)| is_gone(outcome));
             gone.map(|((key, ..), _)| key).collect()
         }
+        (Command::PurgeUnchanged(purge), CommandOutput::Purged { files, .. }) => {
+            let gone = purge.files.iter().zip(files).filter(|(_, outcome)| **outcome != DeleteOutcome::ConditionFailed);
+            gone.map(|((key, _), _)| key).collect()
+        }
         _ => named(command).map(|(_, keys)| keys).unwrap_or_default(),
     }
 }
@@ -193,6 +197,7 @@ pub(crate) fn named(command: &Command) -> Option<(&BucketName, Vec<&Key>)> {
         Command::SetAcl { bucket, change: AclChange::Object { key, .. } } => (bucket, vec![key]),
         Command::DeleteFiles { bucket, files } => (bucket, files.iter().map(|(key, _)| key).collect()),
         Command::DeleteVersions { bucket, versions, .. } => (bucket, versions.iter().map(|(key, ..)| key).collect()),
+        Command::PurgeUnchanged(purge) => (&purge.bucket, purge.files.iter().map(|(key, _)| key).collect()),
         Command::Purge { bucket, keys } | Command::Expire { bucket, keys, .. } => (bucket, keys.iter().collect()),
         Command::OpenSession { .. }
         | Command::RenewSession { .. }

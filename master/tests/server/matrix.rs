@@ -183,6 +183,7 @@ fn command_needs(command: &Command) -> Needs {
         | C::DeleteFiles { .. }
         | C::DeleteVersions { .. }
         | C::Purge { .. }
+        | C::PurgeUnchanged(_)
         | C::CopyFile(_)
         | C::RenameFile { .. }
         | C::AtomicBatch { .. }
@@ -371,6 +372,10 @@ fn commands(session: SessionId) -> Vec<Command> {
         Command::DeleteVersions { bucket: photos(), versions: vec![(key(), VersionId::Null, none())], bypass: true },
         Command::SetLock { path: path(), version: None, change: LockChange::LegalHold(false), bypass: true },
         Command::Purge { bucket: photos(), keys: vec![key()] },
+        Command::PurgeUnchanged(Extensible(cairn_common::wire::command::PurgeUnchanged {
+            bucket: photos(),
+            files: vec![(key(), Stamp(1))],
+        })),
         Command::ShortenHistory { bucket: BucketId(1), to: Stamp(1) },
         Command::ForgetReleased { chunks: vec![] },
         Command::ReleaseAbandoned(Extensible::default()),
@@ -543,7 +548,7 @@ fn check_complete(requests: &[MasterRequest]) {
         _ => None,
     });
     let kinds: BTreeSet<u8> = commands.collect();
-    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..71).collect::<Vec<u8>>());
+    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..72).collect::<Vec<u8>>());
 }
 
 /// Somebody, and what of all this somebody may do.

@@ -179,28 +179,6 @@ fn not_replaced(file: &SourceFile) -> Condition {
     Condition { unmodified_since_ms: file.stamp.map(|stamp| stamp.ms()), ..Condition::default() }
 }
 
-/// A permanent removal has no condition, so it follows one that has.
-async fn remove_selected_now(
-    client: &Client,
-    remote: &Remote,
-    files: &[SourceFile],
-) -> Result<Vec<DeleteOutcome>, Error> {
-    let (bucket, key) = (&remote.bucket, |file: &SourceFile| file.path.key.clone());
-    // A key without the right is refused before anything is removed.
-    client.dry_run().purge(bucket, files.iter().map(key).collect()).await?;
-    let mut outcomes =
-        client.delete(bucket, files.iter().map(|file| (key(file), not_replaced(file))).collect()).await?;
-    let is_removed = |outcome: &DeleteOutcome| matches!(outcome, DeleteOutcome::Removed | DeleteOutcome::Marked(_));
-    let removed: Vec<usize> = (0..outcomes.len()).filter(|at| is_removed(&outcomes[*at])).collect();
-    if !removed.is_empty() {
-        let rest = client.delete_now(bucket, removed.iter().map(|at| key(&files[*at])).collect()).await?;
-        for (at, outcome) in removed.into_iter().zip(rest).filter(|(_, outcome)| *outcome == DeleteOutcome::Locked) {
-            outcomes[at] = outcome;
-        }
-    }
-    Ok(outcomes)
-}
-
 async fn remove(
     session: &CommandContext,
     args: &RmArgs,
@@ -214,7 +192,8 @@ async fn remove(
         let keys = files.iter().map(|file| file.path.key.clone()).collect();
         client.delete_now(&remote.bucket, keys).await.at(remote)?
     } else if args.now {
-        remove_selected_now(client, remote, &files).await.at(remote)?
+        let listed = |file: &SourceFile| (file.path.key.clone(), file.stamp.expect("it was selected by its stamp"));
+        client.delete_unchanged_now(&remote.bucket, files.iter().map(listed).collect()).await.at(remote)?
     } else {
         let condition = |file| if is_selected { not_replaced(file) } else { Condition::default() };
         let keys = files.iter().map(|file| (file.path.key.clone(), condition(file))).collect();

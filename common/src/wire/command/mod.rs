@@ -6,6 +6,7 @@ mod batch;
 mod content;
 mod file_import;
 mod outcome;
+mod purge;
 mod ruling;
 mod secret;
 mod take_back;
@@ -20,6 +21,7 @@ pub use content::{
 };
 pub use file_import::{FileImport, ImportedChange, Origin};
 pub use outcome::{CommandOutput, CommandResult, Committed, DeleteOutcome, Refusal};
+pub use purge::PurgeUnchanged;
 pub use ruling::{Ruling, SystemDigest};
 pub use secret::{CertificateName, ResealedSecret, SealedClusterKeys, SecretChange, SecretPlace};
 pub use take_back::{TakeBack, TakeBackStep};
@@ -560,6 +562,8 @@ pub enum Command {
     TakeIn(Extensible<TakeIn>),
     /// Leader: their writer will not commit these chunks. Those that nothing refers to count as released. Answer: [`CommandOutput::Nothing`].
     ReleaseAbandoned(Extensible<AbandonedChunks>),
+    /// Purges the files that are still the versions that were listed. Answer: [`CommandOutput::Purged`].
+    PurgeUnchanged(Extensible<PurgeUnchanged>),
 }
 
 impl Command {
@@ -570,7 +574,7 @@ impl Command {
         match self {
             Command::SetLevel { level } => *level,
             Command::SetBucketSetting(set) => set.level(),
-            Command::TakeIn(_) | Command::ReleaseAbandoned(_) => 4,
+            Command::TakeIn(_) | Command::ReleaseAbandoned(_) | Command::PurgeUnchanged(_) => 4,
             Command::SetLost { .. } | Command::DrainVolume { .. } => 2,
             Command::ChangeSecret(_)
             | Command::TakeBack(_)

@@ -144,6 +144,12 @@ impl<'a> Demand<'a> {
         Demand { instead, ..Demand::read(path, version) }
     }
 
+    /// To remove files with their history.
+    fn purge(bucket: &'a BucketName, keys: impl Iterator<Item = &'a Key>) -> Vec<Demand<'a>> {
+        let each = keys.map(|key| Demand::key(bucket, key, &[Action::DeleteObject]));
+        each.chain([Demand::configure(bucket, ADMIN)]).collect()
+    }
+
     /// To make a conditional change: its outcome reveals what exists.
     fn test(
         bucket: &'a BucketName,
@@ -420,10 +426,8 @@ fn need_of_command(command: &Command, stated: Option<Action>) -> Requirement<'_>
                 .filter_map(|(key, condition)| Demand::test(bucket, key, VersionSelector::Current, condition));
             each.chain(tests).collect()
         }
-        Command::Purge { bucket, keys } => {
-            let each = keys.iter().map(|key| Demand::key(bucket, key, &[Action::DeleteObject]));
-            each.chain([Demand::configure(bucket, ADMIN)]).collect()
-        }
+        Command::Purge { bucket, keys } => Demand::purge(bucket, keys.iter()),
+        Command::PurgeUnchanged(purge) => Demand::purge(&purge.bucket, purge.files.iter().map(|(key, _)| key)),
         Command::DeleteVersions { bucket, versions, bypass } => {
             let actions = with_bypass(Action::DeleteObjectVersion, *bypass);
             let each = versions

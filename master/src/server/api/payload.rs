@@ -110,6 +110,7 @@ impl<'a> Payload<'a> {
             | Command::SetAcl { .. }
             | Command::SetLogging { .. }
             | Command::Purge { .. }
+            | Command::PurgeUnchanged(_)
             | Command::ShortenHistory { .. }
             | Command::ForgetReleased { .. }
             | Command::ReleaseAbandoned(_)
