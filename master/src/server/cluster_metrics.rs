@@ -19,6 +19,8 @@ pub(super) struct ClusterFacts<'a> {
     pub(super) heartbeats: &'a BTreeMap<NodeId, Heartbeat>,
     /// Unresponsive chunkservers.
     pub(super) silent: &'a [NodeId],
+    /// Chunkservers that have said that they identified every disk in their settings.
+    pub(super) with_all_disks: &'a [NodeId],
     pub(super) masters: &'a MastersStatus,
     pub(super) alarms: usize,
     /// Up to when the automatic backups have every change, and whether all is well with them; `None`: they are switched off.
@@ -52,8 +54,8 @@ pub(super) fn render(facts: &ClusterFacts<'_>) -> String {
         |node: &&Node| node.roles.chunkserver && matches!(node.state, NodeState::Live | NodeState::Draining);
     for node in facts.membership.nodes.values().filter(holds_chunks) {
         match facts.heartbeats.get(&node.id) {
-            _ if facts.silent.contains(&node.id) => chunkserver(&mut metrics, node, None),
-            Some(heard) => chunkserver(&mut metrics, node, Some(heard)),
+            _ if facts.silent.contains(&node.id) => chunkserver(&mut metrics, node, None, false),
+            Some(heard) => chunkserver(&mut metrics, node, Some(heard), facts.with_all_disks.contains(&node.id)),
             // This master has only just become leader: nothing is known of the node yet.
             None => {}
         }
@@ -85,7 +87,7 @@ fn masters(metrics: &mut Exposition, masters: &MastersStatus) {
 }
 
 /// `heard`: its last heartbeat, if it still sends any. That of an unresponsive node would be mistaken for current.
-fn chunkserver(metrics: &mut Exposition, node: &Node, heard: Option<&Heartbeat>) {
+fn chunkserver(metrics: &mut Exposition, node: &Node, heard: Option<&Heartbeat>, has_all_disks: bool) {
     let of_node = [("node", node.name.as_str())];
     let flag = |is_so: bool| f64::from(u8::from(is_so));
     metrics.set("cairn_node_up", &of_node, flag(heard.is_some()));
@@ -99,6 +101,10 @@ fn chunkserver(metrics: &mut Exposition, node: &Node, heard: Option<&Heartbeat>)
     for (id, volume) in node.volumes.iter().filter(|(_, volume)| volume.state.is_in_service()) {
         let of_disk = [("node", node.name.as_str()), ("disk", volume.label.as_str())];
         let report = heard.and_then(|heard| heard.volumes.iter().find(|report| report.volume == *id));
+        if report.is_none() && has_all_disks {
+            // It was taken off the node's list while it was missing. The membership keeps it, since it may come back.
+            continue;
+        }
         let serves = report.filter(|report| report.fault.is_none());
         metrics.set("cairn_disk_up", &of_disk, flag(serves.is_some()));
         metrics.set("cairn_disk_draining", &of_disk, flag(volume.state == VolumeState::Draining));
@@ -204,6 +210,7 @@ mod tests {
             membership: &membership,
             heartbeats: &(1..=4).map(|id| (NodeId(id), heartbeat())).collect(),
             silent: &[NodeId(3)],
+            with_all_disks: &[NodeId(2), NodeId(3)],
             masters: &masters,
             alarms: 2,
             backup: Some((Some(7_000), false)),
@@ -245,6 +252,7 @@ mod tests {
         ] {
             assert!(text.lines().any(|found| found == line), "{line} is not in {text}");
         }
+        assert!(!text.contains("{node=\"n2\",disk=\"away\"}"), "it was taken off the list: {text}");
         for absent in ["n4", "n5", "n6", "gone", "free_bytes{node=\"n3\"", "free_bytes{node=\"n1\",disk=\"b\""] {
             assert!(!text.contains(absent), "{absent} is in {text}");
         }

@@ -5,6 +5,7 @@ use crate::server::MasterServer;
 use crate::server::cluster_metrics::{BUCKETS_NAMED, ClusterFacts, render};
 use crate::store::MetaView;
 use crate::store::key::TotalsKey;
+use cairn_common::wire::level::LEVEL_OF_0_2_0;
 use cairn_common::wire::master::{MasterError, MasterReply};
 use std::sync::PoisonError;
 use std::time::Duration;
@@ -54,10 +55,14 @@ impl MasterServer {
         let survival = self.survival().await?;
         let heard = || self.heartbeats.lock().unwrap_or_else(PoisonError::into_inner);
         let heartbeats = heard().iter().map(|(node, (_, heartbeat))| (*node, heartbeat.clone())).collect();
+        let mut reports = self.reports.current(&members.membership, self.clock.monotonic());
+        // Those of 0.2.0 do not name such disks.
+        reports.retain(|_, heard| heard.report.level > LEVEL_OF_0_2_0 && heard.report.unidentified_disks.is_empty());
         Ok(render(&ClusterFacts {
             membership: &members.membership,
             heartbeats: &heartbeats,
             silent: &silent,
+            with_all_disks: &Vec::from_iter(reports.into_keys()),
             masters: &masters,
             alarms,
             backup: self.backups.load().as_ref().map(|status| (status.complete_ms, self.backup_alarm().is_none())),
