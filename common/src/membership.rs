@@ -111,6 +111,13 @@ pub struct Node {
     pub volumes: BTreeMap<VolumeId, Volume>,
 }
 
+impl Node {
+    /// Whether it is no machine, but what a restore has added: see [`Membership::is_restored_since`].
+    pub fn is_restore_marker(&self) -> bool {
+        self.state == NodeState::Removed && self.address.is_empty() && !self.roles.chunkserver && !self.roles.gateway
+    }
+}
+
 /// The cluster as its nodes and clients see it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Membership {

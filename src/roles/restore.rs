@@ -5,7 +5,7 @@ use super::backup_sources::Source;
 use super::cluster::{self, parse_key, write_key};
 use super::identity::{DataFolder, Identity};
 use super::modes;
-use super::restore_plan::Plan;
+use super::restore_plan::{Plan, next_steps};
 use anyhow::{Context as _, bail, ensure};
 use cairn_chunkserver::store::volume::{VolumeIdentity, identity_of};
 use cairn_common::auth::ClusterKey;
@@ -136,15 +136,13 @@ pub(super) fn run(args: RestoreArgs) -> anyhow::Result<()> {
     cluster::write_joined(&data, &restored.membership)?;
     let identity = Identity::derive(&cluster_key, header.cluster, header.key_generation, restored.node);
     data.store_identity(&RealDisk, &identity)?;
+    let (generation, node) = (restored.membership.generation.0, restored.node);
     println!(
-        "restored generation {} of cluster {} as node {} ({}), from stamp {}\n\
-         1. Start this node.\n\
-         2. Start the other nodes again, with --join URL of this one. Where a subdirectory `master` is left, move it away first.\n\
-         3. Let them vote again with `cairn admin master add NAME`.\n\
-         4. See `cairn admin audit --unreferenced`: it names every chunk that is missing, and those of files that were written after the backup.\n\
-         5. Nothing is removed before `cairn admin collect resume`",
-        restored.membership.generation.0, header.cluster, restored.name, restored.node, stamp
+        "restored generation {generation} of cluster {} as node {} ({node}), from stamp {stamp}",
+        header.cluster, restored.name
     );
+    let has_others = restored.membership.nodes.values().any(|other| other.id != node && !other.is_restore_marker());
+    print!("{}", next_steps(has_others));
     Ok(())
 }
 

@@ -1,4 +1,4 @@
-//! What a restore says before it changes anything: which time it goes back to, and what it does not have.
+//! What a restore says before it changes anything: which time it goes back to, and what it does not have. And what is to do afterwards.
 
 use cairn_cli::{moment, printable};
 use cairn_common::backup::BackupHeader;
@@ -87,11 +87,33 @@ impl fmt::Display for Plan<'_> {
     }
 }
 
+/// What the operator does after a restore, in numbered lines. `has_others`: the cluster has other nodes than the restored one.
+pub(super) fn next_steps(has_others: bool) -> String {
+    let mut steps = vec!["Start this node."];
+    if has_others {
+        steps.extend([
+            "Start the other nodes again, with --join URL of this one. Where a subdirectory `master` is left, move it away first.",
+            "Let them vote again with `cairn admin master add NAME`.",
+        ]);
+    }
+    steps.extend([
+        "See `cairn admin audit --unreferenced`: it names every chunk that is missing, and those of files that were written after the backup.",
+        "Nothing is removed before `cairn admin collect resume`",
+    ]);
+    (1..).zip(steps).map(|(number, step): (u32, _)| format!("{number}. {step}\n")).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use cairn_common::ids::{BootCount, ClusterId, Generation};
     use cairn_common::membership::{Roles, Volume, VolumeState};
+
+    #[test]
+    fn a_single_server_is_not_told_to_start_other_nodes() {
+        assert!(next_steps(true).contains("\n2. Start the other nodes"));
+        assert!(next_steps(false).contains("\n2. See `cairn admin audit") && !next_steps(false).contains("vote"));
+    }
 
     #[test]
     fn a_plan_names_the_time_and_what_is_missing() {

@@ -91,6 +91,8 @@ pub fn combined_server_wiped() -> Result<()> {
     put(&large)?;
     ensure!(cluster.fetch_from("abc", "large")? == std::fs::read(&large)?, "the wrong bytes");
     let nodes = cluster.cli_json(&["admin", "node", "ls"])?;
+    let is_nowhere = |node: &serde_json::Value| node["address"] == "";
+    ensure!(!nodes.iter().any(is_nowhere), "a node that never was is listed: {nodes:?}");
     let restored = nodes.iter().find(|node| node["name"] == "restored").context("the restored node is not listed")?;
     ensure!(restored["roles"] == serde_json::json!(["master", "chunkserver", "gateway"]), "its roles: {restored}");
     cluster.wipe()

@@ -75,7 +75,7 @@ impl NodeRecord {
     /// The nodes of a status, removed ones last.
     pub(crate) fn all(cluster: &ClusterStatus) -> Vec<NodeRecord> {
         let status = &cluster.status;
-        let mut nodes: Vec<&Node> = status.membership.nodes.values().collect();
+        let mut nodes: Vec<&Node> = status.membership.nodes.values().filter(|node| !node.is_restore_marker()).collect();
         nodes.sort_by_key(|node| (node.state == NodeState::Removed, node.id));
         let ring = status.membership.ring().and_then(|spec| Ring::new(spec.clone()).ok());
         let shares = ring.map_or_else(BTreeMap::new, |ring| ring.shares(usize::from(status.membership.replicas)));
