@@ -72,22 +72,20 @@ pub(crate) fn wish_of(headers: &HeaderMap, secure: bool) -> S3Result<EncryptionR
             if headers.contains_key(CONTEXT) {
                 return Err(unsupported("An encryption context"));
             }
-            let bucket_key =
-                headers.get(BUCKET_KEY).is_some_and(|value| !value.as_bytes().eq_ignore_ascii_case(b"false"));
-            gateway_key(algorithm, name, bucket_key).map(EncryptionRequest::Gateways)
+            gateway_key(algorithm, name).map(EncryptionRequest::Gateways)
         }
         (None, None) => Ok(EncryptionRequest::BucketDefault),
     }
 }
 
-/// The key that is meant by a method and a name, in headers or in the default of a bucket.
-fn gateway_key(algorithm: &str, name: Option<&str>, bucket_key: bool) -> S3Result<GatewayKey> {
+/// The key that is meant by a method and a name, in headers or in the default of a bucket. A bucket key changes nothing: it saves
+/// calls to a key service, and gateways make none.
+fn gateway_key(algorithm: &str, name: Option<&str>) -> S3Result<GatewayKey> {
     match (algorithm, name) {
         (AES256, None) => Ok(GatewayKey::Cluster),
         (AES256, Some(_)) => {
             Err(invalid("A key of a key management service is not applicable if the method is not aws:kms"))
         }
-        (KMS, _) if bucket_key => Err(unsupported("A bucket key")),
         (KMS, Some(name)) => KeyName::new(name).map(GatewayKey::Named).map_err(|problem| invalid(problem.to_string())),
         // In AWS an account has a key for this. Cairn has no such default key.
         (KMS, None) => {
@@ -215,8 +213,7 @@ pub(crate) async fn put_bucket(caller: &Caller, input: PutBucketEncryptionInput)
     if ![AES256, KMS, KMS_TWICE].contains(&algorithm) {
         return Err(malformed());
     }
-    let bucket_key = rule.bucket_key_enabled.unwrap_or(false);
-    let key = gateway_key(algorithm, by_default.kms_master_key_id.as_deref(), bucket_key)?;
+    let key = gateway_key(algorithm, by_default.kms_master_key_id.as_deref())?;
     // With a key that is not here, every write would fail.
     caller.features.keyring.gateway_key(&key).await.map_err(error::key)?;
     set(caller, &input.bucket, BucketChange { encrypts: Some(Some(key)), ..BucketChange::default() }).await
@@ -284,12 +281,12 @@ mod tests {
             panic!("a key with a name")
         };
         assert_eq!(key.as_str(), "k");
+        assert!(matches!(named(&[(CLUSTER, KMS), (BUCKET_KEY, "true")]), Ok(EncryptionRequest::Gateways(_))));
         for (pairs, problem) in [
             (&[][..], "InvalidArgument"),
             (&[(CLUSTER, AES256)], "InvalidArgument"),
             (&[(CLUSTER, KMS_TWICE)], "NotImplemented"),
             (&[(CLUSTER, KMS), (CONTEXT, "e30=")], "NotImplemented"),
-            (&[(CLUSTER, KMS), (BUCKET_KEY, "true")], "NotImplemented"),
         ] {
             assert_eq!(code(named(pairs)), problem, "{pairs:?}");
         }
