@@ -34,7 +34,7 @@ impl GatewayClient {
         let (length, digest) = tokio::select! {
             biased;
             fed = feed(source, sender) => fed?,
-            early = &mut answer => return Err(early.err().unwrap_or_else(altered)),
+            early = &mut answer => return Err(early.err().unwrap_or_else(|| unconfirmed("the answer came before the end of the input"))),
         };
         let answer = tokio::select! {
             biased;
@@ -43,7 +43,8 @@ impl GatewayClient {
         };
         match answer.headers().get("repr-digest") {
             Some(theirs) if *theirs == digest => Ok((length, receipt(answer.headers()))),
-            _ => Err(altered()),
+            Some(_) => Err(altered()),
+            None => Err(unconfirmed("the answer has no Repr-Digest, which a proxy may have removed")),
         }
     }
 }
@@ -68,4 +69,9 @@ async fn feed(mut source: impl ByteSource, mut sender: mpsc::Sender<Option<Bytes
 fn altered() -> Failure {
     let failure = Failure::new(Exit::Corrupt, "the gateway has stored other bytes than were sent");
     failure.advise("store it again; cairn undo brings back what it replaced")
+}
+
+fn unconfirmed(reason: &str) -> Failure {
+    let failure = Failure::new(Exit::Other, format!("it is not known whether the right bytes were stored: {reason}"));
+    failure.advise("look at the file with cairn stat before you remove its source")
 }
