@@ -23,7 +23,7 @@ pub enum PointInTime {
 /// The text is not a point in time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "a point in time is a time such as 2026-12-24T18:00:00Z, a day (its beginning in UTC), the number of a commit, or the name of a snapshot"
+    "a point in time is a time with its zone, such as 2026-12-24T18:00:00Z or 2026-12-24T19:00:00+01:00, a day (its beginning in UTC), the number of a commit, or the name of a snapshot"
 )]
 pub struct ParsePointInTimeError;
 
@@ -42,10 +42,23 @@ impl FromStr for PointInTime {
             return text.parse().map(|stamp| PointInTime::At(Stamp(stamp))).map_err(|_| ParsePointInTimeError);
         }
         let is_day = text.len() == "2026-12-24".len();
-        let text = if is_day { format!("{text}T00:00:00Z") } else { text.to_owned() };
+        let text = if is_day { format!("{text}T00:00:00Z") } else { with_rfc_offset(text) };
         let time = OffsetDateTime::parse(&text, &Rfc3339).map_err(|_| ParsePointInTimeError)?;
         let ms = u64::try_from(time.unix_timestamp_nanos() / 1_000_000).map_err(|_| ParsePointInTimeError)?;
         Ok(PointInTime::At(Stamp::before_ms(ms)))
+    }
+}
+
+/// Writes an offset such as `+0100`, which `date +%z` and git print, as RFC 3339 has it.
+fn with_rfc_offset(text: &str) -> String {
+    match text.split_at_checked(text.len().saturating_sub("+0100".len())) {
+        Some((time, offset))
+            if offset.starts_with(['+', '-']) && offset[1..].bytes().all(|byte| byte.is_ascii_digit()) =>
+        {
+            let (hours, minutes) = offset.split_at(offset.len().min("+01".len()));
+            format!("{}{hours}:{minutes}", time.trim_end())
+        }
+        _ => text.to_owned(),
     }
 }
 
@@ -146,6 +159,9 @@ mod tests {
         assert_eq!("1970-01-01T00:00:01.5Z".parse(), at(Stamp::before_ms(1500)));
         assert_eq!("1970-01-01T01:00:00+01:00".parse(), at(Stamp::ZERO));
         assert_eq!("1970-01-02".parse(), at(Stamp::before_ms(86_400_000)));
+        for text in ["1970-01-02T01:00:00+0100", "1970-01-01 22:30:00 -0130"] {
+            assert_eq!(text.parse(), at(Stamp::before_ms(86_400_000)), "{text}");
+        }
         let stamp = Stamp::from_ms(1_795_000_000_000).next(7);
         assert_eq!(stamp.to_string().parse(), at(stamp));
         assert_eq!("before-v2".parse(), Ok(PointInTime::Snapshot(SnapshotName::new("before-v2").unwrap())));
@@ -154,6 +170,8 @@ mod tests {
             "5",
             "7d",
             "2026-12",
+            "+1",
+            "2026-12-24T18:00:00",
             "2026-13-24",
             "1969-12-31T00:00:00Z",
             "1969-12-31",
