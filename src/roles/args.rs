@@ -8,6 +8,7 @@ use cairn_common::membership::Roles;
 use cairn_common::policy::ObjectOwnership;
 use cairn_common::text::{curly_quotes, read_text};
 use cairn_gateway::SignatureVersion2;
+use clap::builder::Resettable;
 use clap::{ArgMatches, Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand, ValueEnum, value_parser};
 use std::ffi::OsString;
 use std::num::NonZeroU32;
@@ -297,10 +298,14 @@ pub(super) const NOT_IN_FILES: [&str; 3] = ["config", "help", "version"];
 /// all three. The outer error is of the flags, the inner one of the file.
 pub(super) fn parse(arguments: Vec<OsString>) -> Result<anyhow::Result<RoleCommand>, clap::Error> {
     let command = without_empty_variables(RoleCommand::command());
-    let matches = command.clone().try_get_matches_from(&arguments)?;
-    let given = RoleCommand::from_arg_matches(&matches)?;
-    let Some((role, given_to_role)) = matches.subcommand() else { return Ok(Ok(given)) };
-    let Some(file) = given_to_role.get_one::<PathBuf>("config") else { return Ok(Ok(given)) };
+    // The file may have the other half of a pair.
+    let unpaired = |role: clap::Command| role.mut_args(|argument| argument.requires(Resettable::<clap::Id>::Reset));
+    let matches = command.clone().mut_subcommands(unpaired).try_get_matches_from(&arguments)?;
+    let config =
+        matches.subcommand().and_then(|(role, given)| Some((role, given, given.get_one::<PathBuf>("config")?)));
+    let Some((role, given_to_role, file)) = config else {
+        return RoleCommand::from_arg_matches(&command.try_get_matches_from(&arguments)?).map(Ok);
+    };
     let with_file = || {
         let of_role = command.find_subcommand(role).context("every role has arguments")?;
         let added = flags_of_file(file, of_role, given_to_role)?;
@@ -396,6 +401,14 @@ mod tests {
             let told = format!("{:#}", with_file(unknown, &[]).unwrap_err());
             assert!(told.contains("there is no setting"), "{told}");
         }
+    }
+
+    #[test]
+    fn a_certificate_may_be_a_flag_and_its_key_in_the_file() {
+        let args = with_file("tls-key = \"k\"", &["--tls-cert", "c"]).unwrap();
+        assert_eq!((args.tls_cert, args.tls_key), (Some("c".into()), Some("k".into())));
+        assert!(with_file("", &["--tls-cert", "c"]).is_err());
+        assert!(parse(["cairn", "server", "--tls-cert", "c"].map(OsString::from).into()).is_err());
     }
 
     #[test]
