@@ -43,6 +43,7 @@ pub mod sim;
 pub mod system_attributes;
 pub mod telemetry;
 pub mod text;
+pub mod transition;
 pub mod version;
 pub mod website;
 pub mod wire;

@@ -155,7 +155,7 @@ pub struct LifecycleObject<'a> {
 }
 
 impl LifecycleFilter {
-    fn covers(&self, subject: LifecycleObject<'_>) -> bool {
+    pub(crate) fn covers(&self, subject: LifecycleObject<'_>) -> bool {
         subject.key.starts_with(&self.prefix)
             && self.tags.iter().all(|(name, value)| subject.tags.get(name) == Some(value))
             && self.larger_than.is_none_or(|bound| subject.length > bound)
@@ -174,7 +174,7 @@ fn end_ms(since: Stamp, days: u32, day: DayLength) -> u64 {
     since.ms().saturating_add(u64::from(days) * day_ms).div_ceil(day_ms) * day_ms
 }
 
-fn over(since: Stamp, days: u32, at: EvaluationTime) -> bool {
+pub(crate) fn over(since: Stamp, days: u32, at: EvaluationTime) -> bool {
     at.now.ms() >= end_ms(since, days, at.day)
 }
 
@@ -244,7 +244,16 @@ impl LifecycleRule {
             && self.abort_uploads_days.is_some_and(|days| over(since, days, at))
     }
 
+    pub(crate) fn has_action(&self) -> bool {
+        self.expire.is_some() || self.noncurrent.is_some() || self.abort_uploads_days.is_some()
+    }
+
     fn check(&self) -> Result<(), LifecycleError> {
+        self.check_limits()?;
+        if self.has_action() { Ok(()) } else { Err(LifecycleError::Nothing) }
+    }
+
+    pub(crate) fn check_limits(&self) -> Result<(), LifecycleError> {
         let length = self.id.chars().count();
         if length == 0 || length > LIFECYCLE_ID_MAX_CHARS {
             return Err(LifecycleError::Id);
@@ -278,8 +287,7 @@ impl LifecycleRule {
                 return Err(LifecycleError::Scope);
             }
         }
-        let nothing = self.expire.is_none() && self.noncurrent.is_none() && self.abort_uploads_days.is_none();
-        if nothing { Err(LifecycleError::Nothing) } else { Ok(()) }
+        Ok(())
     }
 }
 
@@ -290,14 +298,18 @@ pub fn check_midnight(date: u64) -> Result<(), LifecycleError> {
 
 /// The first rule that cannot be kept, if any. No rules at all is how a lifecycle is taken off.
 pub fn check_rules(rules: &[LifecycleRule]) -> Result<(), LifecycleError> {
-    if rules.len() > LIFECYCLE_RULES_MAX {
+    check_ids(rules.iter())?;
+    rules.iter().try_for_each(LifecycleRule::check)
+}
+
+/// Refuses too many rules, and two of one name.
+pub(crate) fn check_ids<'a>(rules: impl ExactSizeIterator<Item = &'a LifecycleRule>) -> Result<(), LifecycleError> {
+    let count = rules.len();
+    if count > LIFECYCLE_RULES_MAX {
         return Err(LifecycleError::Count);
     }
-    let ids: BTreeSet<&str> = rules.iter().map(|rule| rule.id.as_str()).collect();
-    if ids.len() != rules.len() {
-        return Err(LifecycleError::Id);
-    }
-    rules.iter().try_for_each(LifecycleRule::check)
+    let ids: BTreeSet<&str> = rules.map(|rule| rule.id.as_str()).collect();
+    if ids.len() == count { Ok(()) } else { Err(LifecycleError::Id) }
 }
 
 #[cfg(test)]

@@ -19,8 +19,8 @@ pub const STORAGE_CLASS_HEADER: &str = "x-amz-storage-class";
 pub const REDIRECT_HEADER: &str = "x-amz-website-redirect-location";
 /// The storage class of an object that names none.
 pub const STANDARD_CLASS: &str = "STANDARD";
-/// The other storage classes. They are only names: all bytes are stored alike.
-const CLASSES: [&str; 5] = ["GLACIER_IR", "INTELLIGENT_TIERING", "ONEZONE_IA", "REDUCED_REDUNDANCY", "STANDARD_IA"];
+/// The other storage classes. They are only names: all bytes are stored alike. Transitions lead only to later ones, so the order is a format.
+pub const CLASSES: [&str; 5] = ["REDUCED_REDUNDANCY", "STANDARD_IA", "INTELLIGENT_TIERING", "ONEZONE_IA", "GLACIER_IR"];
 
 /// The user metadata of the released form.
 const RELEASED_NAMES: [&str; 4] = [Acl::KEY, STORAGE_CLASS_HEADER, REDIRECT_HEADER, Lock::HOLD_KEY];

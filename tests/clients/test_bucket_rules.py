@@ -92,6 +92,32 @@ def test_objects_end_by_themselves_when_a_rule_says_so(s3, bucket):
     assert keys() == ["future/1"]
 
 
+def test_transitions_are_shown_as_given_and_change_only_the_name_of_a_class(s3, bucket):
+    s3.put_object(Bucket=bucket, Key="logs/a", Body=b"x", Metadata={"kept": "yes"})
+    before = s3.head_object(Bucket=bucket, Key="logs/a")
+    past = datetime.datetime(2020, 1, 1, tzinfo=datetime.UTC)
+    plain = {"ID": "end", "Filter": {"Prefix": "logs/"}, "Status": "Enabled", "Expiration": {"Days": 365}}
+    tiered = {
+        "ID": "tiers",
+        "Filter": {"Prefix": "logs/"},
+        "Status": "Enabled",
+        "Transitions": [{"Date": past, "StorageClass": "STANDARD_IA"}, {"Days": 90, "StorageClass": "GLACIER_IR"}],
+        "NoncurrentVersionTransitions": [{"NoncurrentDays": 30, "NewerNoncurrentVersions": 2, "StorageClass": "ONEZONE_IA"}],
+    }
+    s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": [tiered, plain]})
+    assert s3.get_bucket_lifecycle_configuration(Bucket=bucket)["Rules"] == [tiered, plain]
+    until = time.monotonic() + 60
+    while "StorageClass" not in (after := s3.head_object(Bucket=bucket, Key="logs/a")) and time.monotonic() < until:
+        time.sleep(0.2)
+    assert after["StorageClass"] == s3.list_objects_v2(Bucket=bucket)["Contents"][0]["StorageClass"] == "STANDARD_IA"
+    assert all(after[name] == before[name] for name in ["ETag", "LastModified", "Metadata"]) and 'rule-id="end"' in after["Expiration"]
+    s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": [plain]})
+    assert s3.get_bucket_lifecycle_configuration(Bucket=bucket)["Rules"] == [plain]
+    s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": [tiered]})
+    s3.delete_bucket_lifecycle(Bucket=bucket)
+    assert refused(s3.get_bucket_lifecycle_configuration, Bucket=bucket)[0] == 404
+
+
 def test_days_end_versions_marks_and_uploads_each_in_its_time(base):
     """In a cluster whose lifecycles take two seconds for a day."""
     cluster = Cluster(base / "short-days", "--nodes", "1", settings="test-lifecycle-day = 2")

@@ -170,6 +170,7 @@ def test_rules_of_a_lifecycle_come_one_by_one_and_the_dry_run_agrees(new):
         "all": "<Expiration><Days>400</Days><ExpiredObjectAllVersions>true</ExpiredObjectAllVersions></Expiration>",
         "newer": "<NoncurrentVersionExpiration><NewerNoncurrentVersions>3</NewerNoncurrentVersions></NoncurrentVersionExpiration>",
         "tier": "<Transition><Days>1</Days><StorageClass>COLD</StorageClass></Transition>",
+        "rare": "<Transition><Days>30</Days><StorageClass>STANDARD_IA</StorageClass></Transition>",
     }
     rules = [f"<Rule><ID>{name}</ID><Status>Enabled</Status><Filter><Prefix></Prefix></Filter>{rule}</Rule>" for name, rule in rules.items()]
     with MockStore({}) as old:
@@ -178,7 +179,7 @@ def test_rules_of_a_lifecycle_come_one_by_one_and_the_dry_run_agrees(new):
     state, reason = settings(printed)["lifecycle"]
     assert (dry_code, code, state, settings(planned)["lifecycle"]) == (0, 0, "copied in part", ("would be copied in part", reason))
     assert all(f"rule {name}" in reason for name in ["all", "newer", "tier"]), reason
-    assert [rule["ID"] for rule in new.boto3().get_bucket_lifecycle_configuration(Bucket="rules")["Rules"]] == ["plain", "all"]
+    assert [rule["ID"] for rule in new.boto3().get_bucket_lifecycle_configuration(Bucket="rules")["Rules"]] == ["plain", "all", "rare"]
 
 
 def test_one_bucket_that_cannot_come_does_not_stop_the_others(new):

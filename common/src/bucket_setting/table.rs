@@ -8,6 +8,7 @@ use crate::cors::{CorsRule, check_cors};
 use crate::lifecycle::{LifecycleRule, check_rules};
 use crate::logging::BucketLogging;
 use crate::notify::{NotificationRule, check_notifications};
+use crate::transition::{TieredRule, check_tiered_rules};
 use crate::website::Website;
 
 bucket_settings! {
@@ -51,5 +52,12 @@ bucket_settings! {
         number: 0x27, level: 3,
         get: GetBucketLogging, put: PutBucketLogging, delete: PutBucketLogging,
         check: |_| Ok(()),
+    }
+
+    /// Its whole lifecycle, if that has transitions. Setting it sets `Lifecycle` to the rest, and setting that removes it.
+    TieredLifecycle(Vec<TieredRule>) {
+        number: 0x80, level: 4,
+        get: GetLifecycleConfiguration, put: PutLifecycleConfiguration, delete: PutLifecycleConfiguration,
+        check: |rules| Ok(check_tiered_rules(rules)?),
     }
 }

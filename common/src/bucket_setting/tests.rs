@@ -25,6 +25,11 @@ const VALUES: &[&str] = &[
     r#"{"Logging":{"target":"logs","prefix":"p","format":"Simple"}}"#,
     r#"{"Logging":{"target":"logs","prefix":"p","format":{"Partitioned":"Event"}}}"#,
     r#"{"Logging":{"target":"logs","prefix":"p","format":{"Partitioned":"Delivery"}}}"#,
+    r#"{"TieredLifecycle":[{
+        "rule":{"id":"a","enabled":true,"scope":{"form":"Filter","prefix":"","tags":{},"larger_than":null,"smaller_than":null},
+                "expire":null,"noncurrent":null,"abort_uploads_days":null},
+        "transitions":[{"class":"STANDARD_IA","when":{"Days":0}},{"class":"ONEZONE_IA","when":{"Date":86400000}},
+                       {"class":"GLACIER_IR","when":{"Noncurrent":{"days":1,"keep":2}}}]}]}"#,
 ];
 
 fn values() -> impl Iterator<Item = SettingValue> {

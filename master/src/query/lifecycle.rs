@@ -2,15 +2,16 @@
 
 use super::common_prefix::CommonPrefixes;
 use super::{QueryError, bucket, walk};
-use crate::state::ended;
+use crate::state::{ended, lifecycle_rules};
 use crate::store::key::decode_row;
 use crate::store::key::{BucketKey, BucketRow, CurrentKey, MultipartKey, NoncurrentKey, Record, RowKey, SettingKey};
 use crate::store::{KeyRange, MetaView, ScanDirection, StoreError, Table, successor};
 use cairn_common::bucket_setting::SettingKind;
 use cairn_common::ids::{BucketId, Stamp, UploadId};
-use cairn_common::lifecycle::{EvaluationTime, LifecycleRule};
+use cairn_common::lifecycle::EvaluationTime;
 use cairn_common::limits::{EXPIRED_AT_ONCE_MAX, LIFECYCLE_WALK_MAX};
 use cairn_common::name::{BucketName, Key};
+use cairn_common::transition::TieredRule;
 use cairn_common::wire::DecodeError;
 use std::ops::Bound;
 
@@ -33,7 +34,8 @@ pub fn lifecycle_buckets(view: &dyn MetaView) -> Result<Vec<BucketName>, QueryEr
     while let Some((key, value)) = cursor.row() {
         let damaged = |reason| StoreError::row(Table::System, key, reason);
         let row = BucketRow::from_slice(value).map_err(damaged)?;
-        if view.row(&SettingKey::of(SettingKind::Lifecycle, row.id))?.is_some() {
+        let has = |kind| view.row(&SettingKey::of(kind, row.id)).map(|row| row.is_some());
+        if has(SettingKind::Lifecycle)? || has(SettingKind::TieredLifecycle)? {
             let name = key.get(all.len()..).and_then(|name| std::str::from_utf8(name).ok());
             let name = name.and_then(|name| BucketName::new(name).ok());
             names.push(name.ok_or_else(|| damaged(DecodeError::Malformed))?);
@@ -52,7 +54,7 @@ pub fn lifecycle_work(
     at: EvaluationTime,
 ) -> Result<LifecycleWork, QueryError> {
     let bucket = bucket::find(view, name)?;
-    let rules: Vec<LifecycleRule> = view.setting(bucket.id)?;
+    let rules = lifecycle_rules(view, bucket.id)?;
     let mut work = LifecycleWork::default();
     if rules.is_empty() {
         return Ok(work);
@@ -77,9 +79,11 @@ pub fn lifecycle_work(
 }
 
 /// Where the scan continues after the key `last`. `None`: no rule expires a later key.
-fn resume_at<'a>(rules: &'a [LifecycleRule], last: Option<&'a str>) -> Option<Bound<&'a str>> {
-    let expiring = rules.iter().filter(|rule| rule.enabled && (rule.expire.is_some() || rule.noncurrent.is_some()));
-    let prefixes = expiring.map(|rule| rule.scope.prefix.as_str());
+fn resume_at<'a>(rules: &'a [TieredRule], last: Option<&'a str>) -> Option<Bound<&'a str>> {
+    let expiring = rules.iter().filter(|TieredRule { rule, transitions }| {
+        rule.enabled && (rule.expire.is_some() || rule.noncurrent.is_some() || !transitions.is_empty())
+    });
+    let prefixes = expiring.map(|tiered| tiered.rule.scope.prefix.as_str());
     match last {
         Some(last) if prefixes.clone().any(|prefix| last.starts_with(prefix)) => Some(Bound::Excluded(last)),
         _ => prefixes.filter(|prefix| last.is_none_or(|last| *prefix > last)).min().map(Bound::Included),
@@ -116,7 +120,7 @@ fn next_key(view: &dyn MetaView, bucket: &BucketRow, from: Bound<&str>) -> Resul
 fn uploads(
     view: &dyn MetaView,
     bucket: BucketId,
-    rules: &[LifecycleRule],
+    rules: &[TieredRule],
     at: EvaluationTime,
 ) -> Result<Vec<(Key, UploadId)>, StoreError> {
     let mut due = Vec::new();
@@ -128,7 +132,7 @@ fn uploads(
         && let Some((key, _)) = decode_row::<MultipartKey>(&*cursor)?
     {
         walked += 1;
-        if rules.iter().any(|rule| rule.ends_upload(&key.key, Stamp(key.upload.0), at)) {
+        if rules.iter().any(|tiered| tiered.rule.ends_upload(&key.key, Stamp(key.upload.0), at)) {
             due.push((Key::new(key.key).map_err(|_| damaged())?, key.upload));
         }
         cursor.advance()?;

@@ -51,7 +51,7 @@ mod tx;
 mod window;
 
 pub use check::{Violation, check};
-pub use lifecycle::{ExpiredVersion, ended};
+pub use lifecycle::{ExpiredVersion, ended, lifecycle_rules};
 pub use membership_index::MembershipIndex;
 pub(crate) use past::is_in_snapshot;
 pub use release_0_2_0::add_deletions_of_0_2_0;

@@ -4,10 +4,11 @@ use super::tx::{ApplyResult, Tx};
 use super::{bucket, notify};
 use crate::store::StoreError;
 use crate::store::key::{BucketKey, BucketRow, SettingKey, setting_rows};
-use cairn_common::bucket_setting::SettingValue;
+use cairn_common::bucket_setting::{SettingKind, SettingValue};
 use cairn_common::ids::BucketId;
 use cairn_common::logging::BucketLogging;
 use cairn_common::name::BucketName;
+use cairn_common::transition::plain_rules;
 use cairn_common::wire::command::{CommandOutput, Refusal};
 
 /// Replaces one setting of a bucket.
@@ -24,14 +25,26 @@ pub(super) fn store(tx: &mut Tx<'_>, name: &BucketName, row: &BucketRow, value: 
     match value {
         SettingValue::Notifications(rules) => notify::subscribe(tx, name, row, rules)?,
         SettingValue::Logging(Some(logging)) => check_logging(tx, row, logging)?,
+        SettingValue::TieredLifecycle(rules) => write(tx, row.id, &plain_rules(rules).into()),
+        SettingValue::Lifecycle(_) => {
+            let tiered = SettingKey::of(SettingKind::TieredLifecycle, row.id);
+            // Only if it exists: earlier releases wrote no such deletion.
+            if tx.get(&tiered)?.is_some() {
+                tx.delete(&tiered);
+            }
+        }
         _ => {}
     }
-    let key = SettingKey::of(value.kind(), row.id);
+    write(tx, row.id, value);
+    Ok(())
+}
+
+fn write(tx: &mut Tx<'_>, bucket: BucketId, value: &SettingValue) {
+    let key = SettingKey::of(value.kind(), bucket);
     match value.to_row() {
         Some(bytes) => tx.put(&key, &bytes.into()),
         None => tx.delete(&key),
     }
-    Ok(())
 }
 
 /// Deletes all settings of a bucket.

@@ -9,19 +9,16 @@ use crate::s3_client::{Element, S3Failure};
 use bytes::Bytes;
 use cairn_common::name::BucketName;
 use cairn_common::policy::Policy;
+use cairn_common::system_attributes::storage_class;
 
 /// With it a request that sets something of a bucket is only judged. It begins with `x-amz-`, so gateways that do not know it refuse the request.
 pub(crate) const DRY_RUN_HEADER: &str = "x-amz-cairn-dry-run";
 
 const ENABLED: &str = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
 /// Actions of lifecycle rules that Cairn does not have. Without them a rule removes no more than it did.
-const FOREIGN_ACTIONS: [&str; 5] = [
-    "Transition",
-    "NoncurrentVersionTransition",
-    "ExpiredObjectAllVersions",
-    "DelMarkerExpiration",
-    "AllVersionsExpiration",
-];
+const FOREIGN_ACTIONS: [&str; 3] = ["ExpiredObjectAllVersions", "DelMarkerExpiration", "AllVersionsExpiration"];
+/// Those that it has for its own storage classes only.
+const TRANSITIONS: [&str; 2] = ["Transition", "NoncurrentVersionTransition"];
 /// Those that it has.
 const ACTIONS: [&str; 3] = ["Expiration", "NoncurrentVersionExpiration", "AbortIncompleteMultipartUpload"];
 
@@ -94,12 +91,19 @@ impl Importer {
         let mut left_out = Vec::new();
         let name = |rule: &Element| format!("rule {}", rule.text_of("ID").unwrap_or("without an ID"));
         document.elements.retain_mut(|rule| {
-            let removed: Vec<_> =
-                FOREIGN_ACTIONS.into_iter().filter(|action| !rule.remove(action).is_empty()).collect();
+            let foreign = FOREIGN_ACTIONS.into_iter().filter(|action| !rule.remove(action).is_empty());
+            let mut removed: Vec<String> = foreign.map(str::to_owned).collect();
+            rule.elements.retain(|action| {
+                let class = action.text_of("StorageClass").unwrap_or_default();
+                let is_foreign = TRANSITIONS.contains(&action.name.as_str()) && storage_class(class).is_none();
+                removed.extend(is_foreign.then(|| format!("{} to {class}", action.name)));
+                !is_foreign
+            });
             if !removed.is_empty() {
                 left_out.push(format!("{}: Cairn has no {}", name(rule), removed.join(", ")));
             }
-            rule.name == "Rule" && (removed.is_empty() || ACTIONS.iter().any(|action| rule.get(action).is_some()))
+            rule.name == "Rule"
+                && (removed.is_empty() || ACTIONS.iter().chain(&TRANSITIONS).any(|action| rule.get(action).is_some()))
         });
         if self.refusal(&document).await?.is_some() {
             let rules = std::mem::take(&mut document.elements);

@@ -2,20 +2,21 @@
 
 use super::buckets::name_all;
 use super::dto;
-use super::error::{error, unsupported};
+use super::error::error;
 use super::service::{Answer, Caller};
 use super::settings;
-use super::tagging;
+use super::{tagging, transitions};
 use crate::context::GatewayContext;
 use crate::reading::http_date;
 use cairn_common::bucket::Tags;
 use cairn_common::ids::Stamp;
 use cairn_common::lifecycle::{
     Expiration, LifecycleError, LifecycleFilter, LifecycleObject, LifecycleRule, NoncurrentExpiration, ScopeForm,
-    check_midnight, check_rules, ends_at, upload_ends_at,
+    ends_at, upload_ends_at,
 };
 use cairn_common::limits::LIFECYCLE_RULES_MAX;
 use cairn_common::name::FilePath;
+use cairn_common::transition::{TieredRule, check_tiered_rules, plain_rules};
 use cairn_common::wire::command::{Committed, MultipartRef};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use s3s::dto::{
@@ -34,7 +35,12 @@ pub(crate) async fn get(
     caller: &Caller,
     input: GetBucketLifecycleConfigurationInput,
 ) -> Answer<GetBucketLifecycleConfigurationOutput> {
-    let (rules, size) = take_size(settings::get(caller, &input.bucket).await?);
+    let mut rules: Vec<TieredRule> = settings::get(caller, &input.bucket).await?;
+    if rules.is_empty() {
+        let plain: Vec<LifecycleRule> = settings::get(caller, &input.bucket).await?;
+        rules.extend(plain.into_iter().map(TieredRule::from));
+    }
+    let (rules, size) = take_size(rules);
     if rules.is_empty() {
         let message = "The lifecycle configuration does not exist";
         return Err(error(S3ErrorCode::NoSuchLifecycleConfiguration, message));
@@ -58,23 +64,26 @@ pub(crate) async fn put(
     let size = input.transition_default_minimum_object_size;
     let size = size.unwrap_or_else(|| MinimumSize::from_static(MinimumSize::ALL_STORAGE_CLASSES_128K));
     let mut rules = given.into_iter().map(read).collect::<S3Result<Vec<_>>>()?;
-    name_all("rule", rules.iter_mut().map(|rule| &mut rule.id).collect());
+    name_all("rule", rules.iter_mut().map(|tiered| &mut tiered.rule.id).collect());
     match size.as_str() {
         MinimumSize::ALL_STORAGE_CLASSES_128K => {}
-        MinimumSize::VARIES_BY_STORAGE_CLASS => rules.push(size_varies()),
+        MinimumSize::VARIES_BY_STORAGE_CLASS => rules.push(size_varies().into()),
         _ => {
             let message =
                 "x-amz-transition-default-minimum-object-size is all_storage_classes_128K or varies_by_storage_class";
             return Err(error(S3ErrorCode::InvalidArgument, message));
         }
     }
-    check_rules(&rules).map_err(refused)?;
-    settings::put::<()>(caller, &input.bucket, rules).await?;
+    check_tiered_rules(&rules).map_err(refused)?;
+    match rules.iter().all(|tiered| tiered.transitions.is_empty()) {
+        true => settings::put::<()>(caller, &input.bucket, plain_rules(&rules)).await?,
+        false => settings::put::<()>(caller, &input.bucket, rules).await?,
+    };
     let transition_default_minimum_object_size = Some(size);
     Ok(S3Response::new(PutBucketLifecycleConfigurationOutput { transition_default_minimum_object_size }))
 }
 
-/// How a lifecycle keeps that the least size of a transition varies by storage class. There are no transitions, but programs wait until a
+/// How a lifecycle keeps that the least size of a transition varies by storage class. Size plays no part here, but programs wait until a
 /// lifecycle reads as they wrote it. A rule that is off is what the masters of every release can keep, and do nothing with.
 fn size_varies() -> LifecycleRule {
     LifecycleRule {
@@ -86,10 +95,10 @@ fn size_varies() -> LifecycleRule {
 }
 
 /// Separates the given rules from what is said about transitions.
-fn take_size(mut rules: Vec<LifecycleRule>) -> (Vec<LifecycleRule>, MinimumSize) {
+fn take_size(mut rules: Vec<TieredRule>) -> (Vec<TieredRule>, MinimumSize) {
     let varies = size_varies();
     let kept = rules.len();
-    rules.retain(|rule| *rule != varies);
+    rules.retain(|tiered| tiered.rule != varies);
     let size = match rules.len() == kept {
         true => MinimumSize::ALL_STORAGE_CLASSES_128K,
         false => MinimumSize::VARIES_BY_STORAGE_CLASS,
@@ -149,15 +158,11 @@ fn refused(problem: LifecycleError) -> S3Error {
     error(code, problem.to_string())
 }
 
-fn read(rule: Rule) -> S3Result<LifecycleRule> {
-    let transitions = rule.transitions.unwrap_or_default();
-    for date in transitions.iter().filter_map(|transition| transition.date.clone()) {
-        // What is wrong is said before what is not here.
-        check_midnight(dto::milliseconds(date)?).map_err(refused)?;
-    }
-    if !transitions.is_empty() || rule.noncurrent_version_transitions.is_some_and(|list| !list.is_empty()) {
-        return Err(unsupported("A transition to another storage class"));
-    }
+fn read(rule: Rule) -> S3Result<TieredRule> {
+    let transitions = transitions::read(
+        rule.transitions.unwrap_or_default(),
+        rule.noncurrent_version_transitions.unwrap_or_default(),
+    )?;
     let enabled = match rule.status.as_str() {
         ExpirationStatus::ENABLED => true,
         ExpirationStatus::DISABLED => false,
@@ -174,14 +179,15 @@ fn read(rule: Rule) -> S3Result<LifecycleRule> {
         (None, Some(filter)) => read_filter(filter)?,
     };
     let abort = |rule: AbortIncompleteMultipartUpload| count(rule.days_after_initiation.ok_or_else(malformed)?);
-    Ok(LifecycleRule {
+    let rule = LifecycleRule {
         id: rule.id.unwrap_or_default(),
         enabled,
         scope,
         expire: rule.expiration.map(read_expiration).transpose()?,
         noncurrent: rule.noncurrent_version_expiration.map(read_noncurrent).transpose()?,
         abort_uploads_days: rule.abort_incomplete_multipart_upload.map(abort).transpose()?,
-    })
+    };
+    Ok(TieredRule { rule, transitions })
 }
 
 /// The scope of a filter without conditions. One with an empty prefix is for the same files, and is written with it.
@@ -246,7 +252,8 @@ fn size(bytes: i64) -> S3Result<u64> {
 }
 
 /// A rule as it was given.
-fn shown(rule: LifecycleRule) -> S3Result<Rule> {
+fn shown(TieredRule { rule, transitions }: TieredRule) -> S3Result<Rule> {
+    let (of_current, of_noncurrent) = transitions::shown(transitions);
     let too_large = |_| error(S3ErrorCode::InternalError, "A number does not fit");
     let number = |number: u32| i32::try_from(number).map_err(too_large);
     let bytes = |bytes: u64| i64::try_from(bytes).map_err(|_| error(S3ErrorCode::InternalError, "A size does not fit"));
@@ -303,10 +310,10 @@ fn shown(rule: LifecycleRule) -> S3Result<Rule> {
         filter,
         id: Some(rule.id),
         noncurrent_version_expiration: noncurrent.transpose()?,
-        noncurrent_version_transitions: None,
+        noncurrent_version_transitions: Some(of_noncurrent).filter(|list| !list.is_empty()),
         prefix,
         status: ExpirationStatus::from_static(status),
-        transitions: None,
+        transitions: Some(of_current).filter(|list| !list.is_empty()),
     })
 }
 
@@ -315,7 +322,7 @@ fn shown(rule: LifecycleRule) -> S3Result<Rule> {
 pub(crate) fn fuzz(given: s3s::dto::BucketLifecycleConfiguration) {
     for rule in given.rules {
         let Ok(rule) = read(rule) else { continue };
-        if check_rules(std::slice::from_ref(&rule)).is_ok() {
+        if check_tiered_rules(std::slice::from_ref(&rule)).is_ok() {
             let again = shown(rule.clone()).and_then(read);
             assert!(again.is_ok_and(|again| again == rule), "{rule:?}");
         }
@@ -404,7 +411,7 @@ mod tests {
             let scope = LifecycleFilter { form, ..LifecycleFilter::default() };
             let stored =
                 LifecycleRule { scope, expire: Some(Expiration::Days(1)), enabled: true, ..Default::default() };
-            assert_eq!(read(shown(stored.clone()).unwrap()).unwrap(), stored);
+            assert_eq!(read(shown(stored.clone().into()).unwrap()).unwrap().rule, stored);
         }
     }
 

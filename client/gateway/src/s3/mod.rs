@@ -47,6 +47,7 @@ mod signature_v2;
 mod signature_v4;
 mod signed;
 mod tagging;
+mod transitions;
 mod unconfigured;
 mod unsupported;
 mod upload_body;

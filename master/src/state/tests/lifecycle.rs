@@ -2,13 +2,18 @@
 
 use super::{START_MS, World, inline, name, path};
 use crate::query;
+use crate::store::key::BucketKey;
+use crate::store::{VersionLookup, locate};
 use cairn_common::bucket::{BucketChange, Tags};
 use cairn_common::file::{Attributes, Condition};
 use cairn_common::lifecycle::{
     DayLength, EvaluationTime, Expiration, LifecycleFilter, LifecycleRule, NoncurrentExpiration,
 };
 use cairn_common::name::Key;
+use cairn_common::transition::{TieredRule, Transition, TransitionTime};
 use cairn_common::version::{Lock, ObjectLock, Retention, RetentionMode, Versioning};
+use cairn_common::wire::Extensible;
+use cairn_common::wire::bucket_setting::SetSetting;
 use cairn_common::wire::command::{Command, CommandOutput, CommitFile, Refusal};
 use cairn_common::wire::master::Usage;
 
@@ -226,4 +231,44 @@ fn the_scan_skips_keys_that_no_rule_expires() {
     // Those of the rules, and one beyond each range.
     let work = scan(&world, 24);
     assert_eq!((work.keys.len(), work.next), (21, None));
+}
+
+#[test]
+fn versions_get_the_coldest_class_that_is_due_and_never_a_warmer_one() {
+    let mut world = versioned();
+    world.bare(Command::SetLevel { level: 4 }).unwrap();
+    let versions = [&b"1"[..], b"22", b"333"].map(|body| world.put_inline("k", body).version);
+    let give = |world: &mut World, transitions: &[(&str, TransitionTime)]| {
+        let transitions =
+            transitions.iter().map(|(class, when)| Transition { class: (*class).to_owned(), when: *when });
+        let value = vec![TieredRule { rule: rule("a"), transitions: transitions.collect() }].into();
+        world.run(Command::SetBucketSetting(Extensible(SetSetting { bucket: name("one"), value }))).unwrap();
+    };
+    let classes = |world: &World| {
+        let bucket = world.view().row(&BucketKey(&name("one"))).unwrap().unwrap();
+        versions.map(|version| match locate(world.view(), &bucket, "k", version).unwrap() {
+            VersionLookup::File(found) => found.attributes.clone().split().1.storage_class.unwrap_or_default(),
+            _ => panic!("{version:?} is gone"),
+        })
+    };
+    let noncurrent = TransitionTime::Noncurrent { days: 1, keep: 1 };
+    give(
+        &mut world,
+        &[
+            ("GLACIER_IR", TransitionTime::Days(3)),
+            ("STANDARD_IA", TransitionTime::Days(1)),
+            ("ONEZONE_IA", noncurrent),
+        ],
+    );
+    assert_eq!(walk(&mut world, 9), 0);
+    world.wait_ms(2 * DAY_MS);
+    assert_eq!((walk(&mut world, 9), walk(&mut world, 9)), (2, 0));
+    assert_eq!(classes(&world), ["ONEZONE_IA", "", "STANDARD_IA"]);
+    world.wait_ms(2 * DAY_MS);
+    assert_eq!(walk(&mut world, 9), 1);
+    give(&mut world, &[("STANDARD_IA", TransitionTime::Days(0))]);
+    assert_eq!(walk(&mut world, 9), 0);
+    assert_eq!(classes(&world), ["ONEZONE_IA", "", "GLACIER_IR"]);
+    rules(&mut world, Vec::new());
+    assert!(query::lifecycle_buckets(world.view()).unwrap().is_empty());
 }
