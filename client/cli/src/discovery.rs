@@ -1,24 +1,21 @@
 //! The addresses of a cluster that the settings do not name, asked of the servers that they do.
 
+use crate::gateway_client::{read_short, transport};
 use crate::profile::ConnectionSettings;
 use bytes::Bytes;
-use cairn_client::{endpoint_transport, keeps_secrets};
+use cairn_client::keeps_secrets;
 use cairn_common::addresses::{Addresses, PATH};
-use cairn_common::seam::{Clock as _, HttpTransport, SystemClock, TlsTrust, Transport as _};
+use cairn_common::seam::{Clock as _, HttpTransport, SystemClock, Transport as _};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use std::time::Duration;
 
 /// How long the servers may take.
 const PATIENCE: Duration = Duration::from_secs(5);
-/// Longest answer, in bytes.
-const ANSWER_MAX_BYTES: usize = 4 << 10;
 
 /// The same settings, with the HTTP API and S3 filled in as far as a server tells. Those of releases before 0.3.0 do not.
 pub(crate) async fn completed(mut settings: ConnectionSettings) -> ConnectionSettings {
-    let trust = settings.ca_file.clone().map_or(TlsTrust::System, TlsTrust::File);
-    let transport = if settings.masters.is_empty() { endpoint_transport(&trust) } else { HttpTransport::new(&trust) };
-    let Ok(transport) = transport else { return settings };
+    let Ok(transport) = transport(&settings) else { return settings };
     let mut answers = FuturesUnordered::new();
     for url in settings.endpoint.iter().chain(&settings.masters) {
         answers.push(ask(&transport, url.trim_end_matches('/').to_owned()));
@@ -44,11 +41,6 @@ pub(crate) async fn completed(mut settings: ConnectionSettings) -> ConnectionSet
 
 async fn ask(transport: &HttpTransport, url: String) -> Option<(String, Addresses)> {
     let answer = transport.http(&url, http::Request::get(PATH).body(Bytes::new()).ok()?).await.ok()?;
-    let (mut body, mut text) = (answer.status().is_success().then(|| answer.into_body())?, Vec::new());
-    while text.len() < ANSWER_MAX_BYTES
-        && let Some(piece) = body.next().await
-    {
-        text.extend_from_slice(&piece.ok()?);
-    }
+    let text = read_short(Some(answer).filter(|answer| answer.status().is_success())?).await;
     Some((url, serde_json::from_slice(&text).ok()?))
 }

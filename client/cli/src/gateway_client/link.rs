@@ -1,9 +1,8 @@
 //! Presigned URLs of the HTTP API, for clusters whose S3 port is not known.
 
-use super::{GatewayClient, PROBLEM_MAX_BYTES};
+use super::{GatewayClient, read_short};
 use crate::failure::{Exit, Failure};
 use cairn_common::name::FilePath;
-use futures::StreamExt as _;
 use http::Method;
 use serde::Deserialize;
 
@@ -24,12 +23,7 @@ impl GatewayClient {
         let order =
             serde_json::json!({"method": method, "file": file.to_string(), "expires_s": seconds, "filename": filename});
         let answer = self.call(Method::POST, "/v1/presign", &Vec::new(), order.to_string().into()).await?;
-        let (mut body, mut text) = (answer.into_body(), Vec::new());
-        while text.len() < PROBLEM_MAX_BYTES
-            && let Some(Ok(piece)) = body.next().await
-        {
-            text.extend_from_slice(&piece);
-        }
+        let text = read_short(answer).await;
         let unreadable =
             |error| Failure::new(Exit::Network, format!("the answer of the HTTP API cannot be read: {error}"));
         let Made { path, expires } = serde_json::from_slice(&text).map_err(unreadable)?;

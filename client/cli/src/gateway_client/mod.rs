@@ -38,8 +38,8 @@ const PIECES_MAX: u64 = cairn_common::limits::APPENDED_PARTS_MAX as u64 * 9 / 10
 pub(super) const PATIENCE: Duration = Duration::from_secs(120);
 /// Slowest that a body is sent, in bytes a second.
 const PACE_BYTES: u64 = 64 << 10;
-/// Bytes of an error's body that are read.
-const PROBLEM_MAX_BYTES: usize = 16 << 10;
+/// Bytes that are read of an answer that is no file.
+const ANSWER_MAX_BYTES: usize = 16 << 10;
 
 /// A gateway's HTTP API.
 pub(crate) struct GatewayClient {
@@ -93,10 +93,7 @@ impl GatewayClient {
                 failure.advise("use --endpoint http://HOST:PORT, set CAIRN_ENDPOINT, or write endpoint in the profile")
             );
         };
-        let trust = settings.ca_file.clone().map_or(TlsTrust::System, TlsTrust::File);
-        let transport =
-            if settings.masters.is_empty() { endpoint_transport(&trust) } else { HttpTransport::new(&trust) };
-        let transport = transport.map_err(|reason| Failure::new(Exit::Usage, reason))?;
+        let transport = transport(settings).map_err(|reason| Failure::new(Exit::Usage, reason))?;
         let credential = settings.credential.load()?;
         if credential.is_some() && !keeps_secrets(endpoint) {
             let failure = Failure::new(Exit::Usage, format!("the access key's secret is not sent over {endpoint}"));
@@ -235,6 +232,23 @@ impl GatewayClient {
     }
 }
 
+/// The transport to the servers that the settings name. Only the one address of a cluster is reached through `HTTPS_PROXY`.
+pub(crate) fn transport(settings: &ConnectionSettings) -> Result<HttpTransport, String> {
+    let trust = settings.ca_file.clone().map_or(TlsTrust::System, TlsTrust::File);
+    if settings.masters.is_empty() { endpoint_transport(&trust) } else { HttpTransport::new(&trust) }
+}
+
+/// The body of an answer that is no file, as far as it arrives and is of a plausible length.
+pub(crate) async fn read_short(answer: http::Response<BodyStream>) -> Vec<u8> {
+    let (mut body, mut text) = (answer.into_body(), Vec::new());
+    while text.len() < ANSWER_MAX_BYTES
+        && let Some(Ok(piece)) = body.next().await
+    {
+        text.extend_from_slice(&piece);
+    }
+    text
+}
+
 fn no_answer() -> Failure {
     let failure = Failure::new(Exit::Network, "the HTTP API does not answer");
     failure.advise("what was sent may be stored all the same: see cairn stat, then repeat it")
@@ -272,13 +286,7 @@ async fn refused(answer: http::Response<BodyStream>) -> Failure {
     // By it the request is found in the gateway's log.
     let id = answer.headers().get("x-request-id").and_then(|id| id.to_str().ok());
     let id = id.map(|id| format!(" (request {id})")).unwrap_or_default();
-    let mut text = Vec::new();
-    let mut body = answer.into_body();
-    while let Some(Ok(piece)) = body.next().await
-        && text.len() < PROBLEM_MAX_BYTES
-    {
-        text.extend_from_slice(&piece);
-    }
+    let text = read_short(answer).await;
     let problem: Option<ProblemBody> = serde_json::from_slice(&text).ok();
     if problem.is_none() && status == StatusCode::PAYLOAD_TOO_LARGE {
         let failure =
