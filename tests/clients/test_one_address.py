@@ -1,16 +1,13 @@
-"""The command line through one address: nginx at its defaults, below a path, in front of two gateways."""
+"""The command line through one address: nginx at its defaults, below a path, in front of two gateways; Caddy; a company's proxy."""
 
 import json
 import os
-import socket
-import subprocess
-import time
 import urllib.request
 
 import pytest
-from conftest import TOP, Cluster
+from conftest import Cluster
+from laptop import Laptop, free_port, serving
 
-PROGRAM = os.environ.get("CAIRN_BIN", TOP / "target/release/cairn")
 NGINX = """
 daemon off; pid nginx.pid; error_log stderr; user root; events {{}}
 http {{
@@ -25,30 +22,6 @@ http {{
 """
 
 
-class Laptop:
-    """A home directory that has logged in, and whose bytes go through the proxy."""
-
-    def __init__(self, folder, url):
-        self.folder, self.url = folder, url
-
-    def run(self, *arguments, code=0, stdin=b""):
-        environment = {"PATH": os.environ["PATH"], "HOME": str(self.folder)}
-        done = subprocess.run([PROGRAM, *map(str, arguments)], env=environment, input=stdin, capture_output=True, check=False, timeout=120)
-        assert done.returncode == code, f"cairn {arguments}: {done.stderr.decode()}"
-        return done
-
-    def relayed(self, *arguments, **options):
-        return self.run("--direct", "never", *arguments, **options)
-
-    def sent_by(self, *arguments):
-        """Bytes of chunks that the proxy has passed on for a command."""
-        log = self.folder / "access.log"
-        log.write_text("")
-        self.run(*arguments)
-        lines = [line.split() for line in log.read_text().splitlines()]
-        return sum(int(length) for path, status, length in lines if path.endswith("/relay/write") and status == "200")
-
-
 @pytest.fixture(scope="module")
 def behind(base):
     cluster = Cluster(base / "behind", "--nodes", "3", "--replicas", "3", settings='trusted-proxy = ["127.0.0.1"]')
@@ -59,22 +32,14 @@ def behind(base):
 @pytest.fixture(scope="module")
 def laptop(behind, tmp_path_factory):
     folder = tmp_path_factory.mktemp("laptop")
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port = free.getsockname()[1]
+    port = free_port()
     gateways = [json.loads(ready.read_text())["api"].removeprefix("http://") for ready in sorted(behind.folder.glob("*/ready"))]
     (folder / "nginx.conf").write_text(NGINX.format(port=port, servers=" ".join(f"server {at};" for at in gateways[:2])))
-    nginx = subprocess.Popen(["/usr/sbin/nginx", "-p", folder, "-c", folder / "nginx.conf"])
-    try:
-        while not (folder / "nginx.pid").exists():
-            assert nginx.poll() is None
-            time.sleep(0.05)
+    with serving(port, "/usr/sbin/nginx", "-p", folder, "-c", folder / "nginx.conf"):
         laptop = Laptop(folder, f"http://127.0.0.1:{port}/store")
-        laptop.run("login", laptop.url, stdin=f"{behind.access}\n{behind.secret}\n".encode())
+        laptop.log_in(behind)
         laptop.run("mb", "box")
         yield laptop
-    finally:
-        nginx.terminate()
-        nginx.wait()
 
 
 def test_login_saves_nothing_that_does_not_work(laptop, behind):
@@ -146,3 +111,36 @@ def test_the_limit_of_the_proxy_is_named_where_it_stops_an_encrypted_file(laptop
     assert laptop.run("cat", "sealed/small").stdout == b"secret"
     (tmp_path / "large").write_bytes(bytes(2 << 20))
     assert b"client_max_body_size" in laptop.run("put", tmp_path / "large", "cairn://sealed/", code=7).stderr
+
+
+def store_and_read(laptop, bucket):
+    data = os.urandom(20 << 20)
+    laptop.run("mb", bucket)
+    for encrypt in ("false", "true"):
+        laptop.run("bucket", "set", bucket, "--encrypt", encrypt)
+        laptop.relayed("pipe", f"cairn://{bucket}/a b//{encrypt}%2F", stdin=data)
+        assert laptop.relayed("cat", f"{bucket}/a b//{encrypt}%2F").stdout == data
+    laptop.run("admin", "status")
+
+
+def test_caddy_at_its_defaults_passes_plain_and_encrypted_files(behind, tmp_path):
+    port = free_port()
+    site = f"http://127.0.0.1:{port} {{\n bind 127.0.0.1\n handle_path /store/* {{\n  reverse_proxy {behind.api}\n }}\n}}\n"
+    (tmp_path / "Caddyfile").write_text("{\n admin off\n}\n" + site)
+    with serving(port, "env", "-i", f"HOME={tmp_path}", "/usr/bin/caddy", "run", "--config", tmp_path / "Caddyfile"):
+        laptop = Laptop(tmp_path, f"http://127.0.0.1:{port}/store")
+        laptop.log_in(behind)
+        store_and_read(laptop, "by-caddy")
+
+
+@pytest.mark.parametrize("cluster", ["https"], indirect=True)
+def test_the_one_address_is_reached_through_https_proxy(cluster, tmp_path):
+    port, log = free_port(), tmp_path / "proxy.log"
+    (tmp_path / "proxy.conf").write_text(f'Listen 127.0.0.1\nPort {port}\nBasicAuth ada secret\nLogFile "{log}"\nLogLevel Connect\n')
+    laptop = Laptop(tmp_path, cluster.api, HTTPS_PROXY=f"http://ada:secret@127.0.0.1:{port}")
+    with serving(port, "tinyproxy", "-d", "-c", tmp_path / "proxy.conf"):
+        laptop.log_in(cluster)
+        store_and_read(laptop, "by-tunnel")
+    assert f"CONNECT {cluster.api.removeprefix('https://')}" in log.read_text()
+    assert b"secret" not in laptop.run("ls", code=3).stderr
+    Laptop(tmp_path, cluster.api, **laptop.variables, NO_PROXY="127.0.0.1,localhost").run("ls", "by-tunnel")
