@@ -34,6 +34,16 @@ def test_a_change_of_mode_or_time_alone_is_synced_both_ways(cluster, bucket, tmp
     assert cluster.boto3().head_object(Bucket=bucket, Key="index.html")["ContentType"] == "text/html"
 
 
+def test_an_empty_directory_replaces_a_file_and_a_full_directory(cluster, bucket, tmp_path):
+    (tmp_path / "full").mkdir()
+    for name in ("file", "full/last"):
+        (tmp_path / name).write_text(name)
+    for key in ("file/", "full/", "other"):
+        cluster.boto3().put_object(Bucket=bucket, Key=key)
+    cluster.cli("sync", "--delete", f"cairn://{bucket}/", tmp_path)
+    assert {path.name: path.is_dir() for path in tmp_path.rglob("*")} == {"file": True, "full": True, "other": False}
+
+
 def test_rm_takes_the_selections_of_find_and_spares_the_history_of_the_rest(cluster, bucket):
     s3 = cluster.boto3()
     s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})

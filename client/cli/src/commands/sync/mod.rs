@@ -304,9 +304,9 @@ impl SyncRun<'_> {
             None => (side.name.as_str(), false),
         };
         let relative = relative_path(name).map_err(|error| error.at(&from))?;
-        if self.makes_way && !is_folder {
+        if self.makes_way {
             let (root, relative) = (root.to_owned(), relative.clone());
-            if self.session.pool.run(move || is_blocked(&root, &relative)).await {
+            if self.session.pool.run(move || is_blocked(&root, &relative, is_folder)).await {
                 return Ok(ItemOutcome::Later);
             }
         }
@@ -333,11 +333,13 @@ impl SyncRun<'_> {
     }
 }
 
-/// Whether a file is where a directory must be, or the reverse.
-fn is_blocked(root: &Path, relative: &Path) -> bool {
+/// Whether a file is where a directory must be, or the reverse. An empty directory also waits for one of its name that is not empty: that is
+/// removed with its last file.
+fn is_blocked(root: &Path, relative: &Path, is_folder: bool) -> bool {
     let at = |relative: &Path| std::fs::symlink_metadata(root.join(relative));
     let mut above = relative.ancestors().skip(1).filter(|folder| !folder.as_os_str().is_empty());
-    at(relative).is_ok_and(|found| found.is_dir()) || above.any(|folder| at(folder).is_ok_and(|found| found.is_file()))
+    at(relative).is_ok_and(|found| is_folder || found.is_dir())
+        || above.any(|folder| at(folder).is_ok_and(|found| found.is_file()))
 }
 
 /// Refused at the start; nothing leads here.
