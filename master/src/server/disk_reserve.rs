@@ -11,6 +11,7 @@
 
 use crate::server::{MasterServer, periodic};
 use crate::store::RocksStore;
+use cairn_common::backup::pieces;
 use cairn_common::bucket::BucketChange;
 use cairn_common::ids::NodeId;
 use cairn_common::seam::DiskErrorKind;
@@ -199,8 +200,9 @@ fn brings(command: &Command) -> bool {
         Command::SetBucketSetting(set) => !set.value.is_default(),
         Command::TakeBack(back) => brings(&back.to_command()),
         Command::ImportFile(import) => brings(&import.to_command()),
+        // The last backup holds the chunks of files that were removed since, and those may be what fills this disk.
+        Command::CommitFile(commit) => commit.path.bucket.as_str() != pieces::BUCKET,
         Command::CreateBucket { .. }
-        | Command::CommitFile(_)
         | Command::CopyFile(_)
         | Command::RenameFile { .. }
         | Command::BeginStaging { .. }
@@ -395,6 +397,16 @@ mod tests {
         let watched = ReservedDisk::open(disk, Path::new("/master")).unwrap();
         assert_eq!((watched.give_back(), watched.room()), (true, SpaceLevel::Low));
         assert!(!watched.give_back());
+    }
+
+    #[test]
+    fn without_room_backups_are_stored_and_no_other_files() {
+        let commit = |bucket| {
+            let mut commit = crate::state::tests::inline("key", b"bytes");
+            commit.path.bucket = BucketName::new(bucket).unwrap();
+            Command::CommitFile(commit.into())
+        };
+        assert!(brings(&commit("one")) && !brings(&commit(pieces::BUCKET)));
     }
 
     #[test]
