@@ -235,6 +235,8 @@ pub const BACKUP_BEGUN_HOLD_MS: u64 = 6 * 60 * 60_000;
 pub const UPLOAD_RESULT_MS: u64 = 24 * 60 * 60_000;
 /// How long a staged upload stays without being appended to.
 pub const STAGED_UPLOAD_MS: u64 = 24 * 60 * 60_000;
+/// How long a gateway takes rules and settings of a bucket that many requests need to be as they were.
+pub const REMEMBERED_MS: u64 = 1_000;
 /// Life of an upload that is appended to.
 pub const APPENDED_UPLOAD_MS: u64 = 7 * 24 * 60 * 60_000;
 /// How far a client's clock may be off when it signs a request, as S3.

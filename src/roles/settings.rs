@@ -96,7 +96,7 @@ impl RoleSettings {
         };
         let (upkeep, room) = (UpkeepSettings::default(), RoomPolicy::default());
         if let Some(url) = &args.s3_url {
-            cairn_gateway::s3_client::Endpoint::parse(url).context("--s3-url")?;
+            cairn_import::s3_client::Endpoint::parse(url).context("--s3-url")?;
         }
         let tls = args.tls_cert.map(expand_home).zip(args.tls_key.map(expand_home));
         let settings = RoleSettings {

@@ -1,7 +1,7 @@
 //! Any store that speaks S3, as commands use it.
 
 use crate::failure::{Exit, Failure};
-pub(crate) use cairn_gateway::s3_client::{InvalidStore, S3Body, S3Call, S3Client, S3Failure};
+pub(crate) use cairn_import::s3_client::{InvalidStore, S3Body, S3Call, S3Client, S3Failure};
 use std::fmt;
 
 /// Describes a failed request for the user.

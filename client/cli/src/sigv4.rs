@@ -2,7 +2,7 @@
 
 use crate::failure::{Exit, Failure};
 use crate::profile::ConnectionSettings;
-pub(crate) use cairn_gateway::s3_client::{EXPIRES_MAX_SECONDS, Endpoint, Request, Signer};
+pub(crate) use cairn_import::s3_client::{EXPIRES_MAX_SECONDS, Endpoint, Request, Signer};
 use clap::Args;
 
 /// The region that signatures name.

@@ -5,12 +5,12 @@
 //! themselves; checking here first keeps a gateway from receiving a body that will be refused.
 
 use crate::limits::{CREDENTIAL_AGE_MS, CREDENTIALS_MAX};
-use crate::signing::signing_key;
 use cairn_client::Client;
 use cairn_common::ids::Stamp;
 use cairn_common::policy::Principal;
 use cairn_common::seam::Clock;
 use cairn_common::wire::master::{Caller, Credential, MasterError};
+use cairn_import::signing::signing_key;
 use ring::hmac;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};

@@ -41,7 +41,7 @@ mod features;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
 mod gateway;
-pub mod import;
+mod import;
 pub mod limits;
 mod made_private;
 mod named_keys;
@@ -53,9 +53,7 @@ mod reading;
 mod request_facts;
 mod request_metrics;
 mod s3;
-pub mod s3_client;
 mod shares;
-mod signing;
 mod sse;
 #[cfg(test)]
 mod testing;

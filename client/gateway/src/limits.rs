@@ -12,8 +12,7 @@ pub const URI_MAX_BYTES: usize = 8 << 10;
 
 /// Concurrent appends to resumable uploads: they continue when their connection is gone.
 pub const APPENDS_MAX: usize = 256;
-/// How long rules and settings of a bucket that many requests need are taken to be as they were.
-pub const REMEMBERED_MS: u64 = 1_000;
+pub use cairn_common::limits::REMEMBERED_MS;
 /// Buckets of which that is remembered; the rules of one may have 64 KiB.
 pub const REMEMBERED_MAX: usize = 256;
 

@@ -1,14 +1,18 @@
 //! Both ends of an import that a gateway runs: the bucket of the old store, and the bucket here, behind the gateway's own S3 API.
 
-use super::S3Bucket;
 use crate::context::GatewayContext;
-use crate::s3_client::{Endpoint, InvalidStore, S3Client, Signer};
+use axum::body::Body;
 use axum::{Extension, Router};
 use cairn_common::name::BucketName;
 use cairn_common::old_store::OldStore;
-use cairn_common::seam::TlsTrust;
+use cairn_common::seam::{BodyStream, CallError, TlsTrust};
+use cairn_import::S3Bucket;
+use cairn_import::s3_client::{Endpoint, InvalidStore, S3Body, S3Client, Signer};
+use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _};
+use http::{Request, Response, header};
 use std::sync::Arc;
 use std::time::Duration;
+use tower::ServiceExt as _;
 
 /// Marks requests of a gateway to itself that store what was fetched. Nothing that comes over a connection has it.
 #[derive(Clone, Copy, Debug)]
@@ -43,9 +47,21 @@ impl OwnS3 {
         let signer = Signer { access: writer.clone(), secret: key.secret.clone(), region, token: None };
         let router = (self.router)().ok_or_else(|| NotStored("the gateway is shutting down".to_owned()))?;
         let router = if store.is_switched() { router.layer(Extension(Fetched)) } else { router };
-        let client = Arc::new(S3Client::own(router, signer));
+        let client = Arc::new(S3Client::own(Arc::new(move |request| ask(router.clone(), request).boxed()), signer));
         Ok(Arc::new(S3Bucket { client, name: name.to_string(), address: format!("cairn://{name}") }))
     }
+}
+
+async fn ask(router: Router, mut request: Request<S3Body>) -> Response<BodyStream> {
+    let length = request.body().length();
+    request.headers_mut().insert(header::CONTENT_LENGTH, length.into());
+    let request = request.map(|body| match body {
+        S3Body::Whole(bytes) => Body::from(bytes),
+        S3Body::Stream(stream, _) => Body::from_stream(stream),
+    });
+    let Ok(answer) = router.oneshot(request).await;
+    let lost = |error: axum::Error| CallError::Lost { address: "Cairn".to_owned(), reason: error.to_string() };
+    answer.map(|body| body.into_data_stream().map_err(lost).boxed())
 }
 
 /// The bucket of an old store. `patience`: its response timeout, if not the default.

@@ -3,13 +3,13 @@
 //! A task that fails because a store is down stays in its job and is taken again when its lease has expired. So an import outlasts
 //! outages of either side, and the loss of any gateway.
 
-use super::listing::Listing;
-use super::{Applied, Comparison, Difference, Flow, Importer, OwnS3, Setting, source_bucket};
+use super::{OwnS3, source_bucket};
 use crate::context::GatewayContext;
-use crate::s3_client::S3Failure;
 use cairn_client::{Client, RateLimiter};
 use cairn_common::import::{Amount, ImportJob, ImportOptions, ImportPass, ImportReport, ImportTask, NextTask};
 use cairn_common::wire::master::Subject;
+use cairn_import::s3_client::S3Failure;
+use cairn_import::{Applied, Comparison, Difference, Flow, Importer, Setting};
 use futures::{FutureExt as _, TryStreamExt as _};
 use std::convert::Infallible;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -19,10 +19,6 @@ use tokio::sync::oneshot;
 
 /// Between two looks for work, and between two words about a task.
 const PAUSE: Duration = Duration::from_secs(2);
-/// A range ends after so many keys, which one page of a listing has.
-const RANGE_KEYS: u64 = 990;
-/// Or after so many bytes, if it has an object for each concurrent copy.
-const RANGE_BYTES: u64 = 1 << 30;
 /// Consecutive transient failures after which a range is abandoned for now.
 const HOPELESS: u32 = 16;
 
@@ -109,7 +105,7 @@ impl Worker<'_> {
     ) -> Result<Option<ImportTask>, Problem> {
         let task = match next {
             NextTask::Take(task) => task,
-            NextTask::RangeAfter(after) => match end_of_range(importer, &after, pass).await? {
+            NextTask::RangeAfter(after) => match importer.end_of_range(&after, pass).await? {
                 Some(until) => ImportTask::Range { after, until },
                 None => return self.update(|job| job.cursor.take().as_ref() == Some(&after)).await.map(|_| None),
             },
@@ -298,19 +294,4 @@ impl Worker<'_> {
     fn now_ms(&self) -> u64 {
         self.context.clock.wall_ms()
     }
-}
-
-/// The last key of the range that begins after `after`; `None`: there is none.
-async fn end_of_range(importer: &Importer, after: &str, pass: &ImportPass) -> Result<Option<String>, S3Failure> {
-    let mut listing = Listing::new(&importer.source, &importer.prefix, importer.options.versions).after(after);
-    let (mut amount, mut last) = (Amount::default(), None);
-    while amount.objects < RANGE_KEYS
-        && (amount.bytes < RANGE_BYTES || amount.objects < pass.jobs.into())
-        && let Some(found) = listing.next().await?
-    {
-        amount.objects += 1;
-        amount.bytes = found.versions.iter().map(|version| version.size).fold(amount.bytes, u64::saturating_add);
-        last = last.max(Some(found.key));
-    }
-    Ok(last.filter(|last| last.as_str() > after))
 }

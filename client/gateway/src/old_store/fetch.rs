@@ -3,9 +3,9 @@
 //! They are stored as a pass stores them, by S3 requests of this gateway to itself. The masters refuse what an application has changed since.
 
 use super::{OldBucket, OldObject, OldStoreError, OldStores, lock, version};
-use crate::import::StoredVersion;
 use crate::limits::{OLD_STORE_WAIT_MS, OLD_STORE_WAITING_MAX};
 use cairn_common::name::FilePath;
+use cairn_import::StoredVersion;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

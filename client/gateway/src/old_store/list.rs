@@ -5,9 +5,7 @@
 
 use super::{OldBucket, OldStoreError, OldStores, is_newer};
 use crate::context::{GatewayContext, RequestIdentity};
-use crate::import::StoredVersion;
 use crate::limits::OLD_STORE_PAGES_MAX;
-use crate::s3_client::{Element, S3Failure, parse_etag};
 use cairn_client::Client;
 use cairn_common::bucket::covers;
 use cairn_common::file::ETags;
@@ -17,6 +15,8 @@ use cairn_common::manifest::Root;
 use cairn_common::name::Key;
 use cairn_common::system_attributes::storage_class;
 use cairn_common::wire::master::{EntryDetails, FilesPage, ListAfter, ListRequest, ListedFile};
+use cairn_import::StoredVersion;
+use cairn_import::s3_client::{Element, S3Failure, parse_etag};
 use std::cmp::Ordering;
 
 /// The root of an object that was not fetched yet: it is unknown.

@@ -18,7 +18,7 @@ pub(crate) use remote::{OldBucket, OldObject};
 
 use crate::bucket_cache::BucketCache;
 use crate::context::GatewayContext;
-use crate::import::{Importer, NotStored, OwnS3, StoredVersion};
+use crate::import::{NotStored, OwnS3};
 use crate::limits::{LOGGED_REMEMBERED_MAX, OLD_STORE_FETCHES_MAX, REMEMBERED_MS};
 use cairn_client::Error;
 use cairn_common::error::ErrorKind;
@@ -28,6 +28,7 @@ use cairn_common::name::{BucketName, FilePath};
 use cairn_common::system_attributes::SystemAttributes;
 use cairn_common::wire::command::Origin;
 use cairn_common::wire::master::{MasterError, Subject};
+use cairn_import::{Importer, StoredVersion};
 use fetch::Running;
 use http::HeaderMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -2,14 +2,14 @@
 //! would leave behind.
 
 use super::{OldStoreError, OldStores, UNKNOWN_ROOT};
-use crate::import::{Difference, Importer};
-use crate::s3_client::S3Failure;
 use cairn_client::Client;
 use cairn_common::file::{ETags, S3ETag};
 use cairn_common::ids::Stamp;
 use cairn_common::name::Key;
 use cairn_common::wire::master::{FilesPage, ListAfter, ListRequest, ListedFile};
 use cairn_common::wire::switch::NameState;
+use cairn_import::s3_client::S3Failure;
+use cairn_import::{Difference, Importer};
 use futures::{StreamExt as _, TryStreamExt as _};
 
 /// Keys that one page compares: about those of a page of each store.

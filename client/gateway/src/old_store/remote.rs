@@ -1,11 +1,8 @@
 //! The bucket of an old store, as gateways read it: over S3, a bounded number of requests at a time, each bounded in time.
 
 use super::{AttributeReader, OldStoreError, UNKNOWN_ROOT};
-use crate::import::{Learnt, NotStored, S3Bucket, source_bucket};
+use crate::import::{NotStored, source_bucket};
 use crate::limits::{OLD_STORE_PATIENCE_MS, OLD_STORE_REQUESTS_MAX};
-use crate::s3_client::{
-    Element, Headers, InvalidStore, S3Body, S3Call, S3Failure, etag_of, is_tagged, kept, length_of, parse_etag,
-};
 use cairn_common::bucket::Tags;
 use cairn_common::file::{ETags, FileInfo};
 use cairn_common::ids::Stamp;
@@ -13,6 +10,10 @@ use cairn_common::name::FilePath;
 use cairn_common::old_store::OldStore;
 use cairn_common::seam::BodyStream;
 use cairn_common::system_attributes::ObjectInfo;
+use cairn_import::s3_client::{
+    Element, Headers, InvalidStore, S3Body, S3Call, S3Failure, etag_of, is_tagged, kept, length_of, parse_etag,
+};
+use cairn_import::{Learnt, S3Bucket};
 use futures::StreamExt as _;
 use http::{HeaderMap, HeaderName, HeaderValue, header};
 use std::sync::Arc;

@@ -7,11 +7,11 @@ use super::dto;
 use super::error;
 use super::list_entries::ListEntries;
 use super::service::{Answer, Caller};
-use crate::s3_client::UNRESERVED_IN_PATH;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use cairn_common::limits::LIST_MAX_KEYS;
 use cairn_common::wire::master::{FilesPage, ListAfter, ListRequest, ListingDetails};
+use cairn_import::s3_client::UNRESERVED_IN_PATH;
 use percent_encoding::utf8_percent_encode;
 use s3s::S3Result;
 use s3s::dto::{

@@ -3,11 +3,11 @@
 
 use super::dto;
 use super::list::Encoding;
-use crate::import::origin;
 use cairn_common::file::ETags;
 use cairn_common::ids::{Stamp, TenantId};
 use cairn_common::name::Key;
 use cairn_common::wire::master::{ListedFile, ListingDetails, Version};
+use cairn_import::origin;
 use memchr::memmem;
 use quick_xml::escape::escape;
 use s3s::S3Response;
@@ -125,9 +125,9 @@ fn write_time(text: &mut String, ms: u64) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::s3_client::Element;
     use cairn_common::file::S3ETag;
     use cairn_common::manifest::Root;
+    use cairn_import::s3_client::Element;
     use proptest::prelude::{any, prop_assert_eq, proptest};
     use s3s::dto::{Object, ObjectStorageClass};
 

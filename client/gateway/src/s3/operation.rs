@@ -118,9 +118,9 @@ const DIRECTIVES: &[&str] = &[
 const ACL: &[&str] = &["x-amz-acl", "x-amz-grant-*"];
 const BYPASS: &[&str] = &["x-amz-bypass-governance-retention"];
 /// Cairn's own: what an imported version was.
-const ORIGIN: &[&str] = &[crate::import::origin::HEADER];
+const ORIGIN: &[&str] = &[cairn_import::origin::HEADER];
 /// Cairn's own: a setting is only judged.
-const DRY_RUN: &[&str] = &[crate::import::DRY_RUN_HEADER];
+const DRY_RUN: &[&str] = &[cairn_import::DRY_RUN_HEADER];
 const MFA: &[&str] = &["x-amz-mfa"];
 const LOCK_TOKEN: &[&str] = &["x-amz-bucket-object-lock-token"];
 

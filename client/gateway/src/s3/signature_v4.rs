@@ -6,9 +6,9 @@ use super::head::hash_in_query;
 use super::operation::Query;
 use crate::context::GatewayContext;
 use crate::credentials::AccessKey;
-use crate::s3_client::{UNRESERVED, UNRESERVED_IN_PATH};
 use crate::upload::SignedHead;
 use cairn_common::limits::CLOCK_SKEW_MS;
+use cairn_import::s3_client::{UNRESERVED, UNRESERVED_IN_PATH};
 use http::request::Parts;
 use percent_encoding::{percent_decode_str, percent_encode, utf8_percent_encode};
 use ring::digest::{Context, SHA256};
@@ -244,7 +244,7 @@ mod tests {
             let hash = hex::encode(ring::digest::digest(&SHA256, canonical.as_bytes()));
             let text = format!("AWS4-HMAC-SHA256\n20130524T000000Z\n20130524/us-east-1/s3/aws4_request\n{hash}");
             let mut signed = Signature { headers: names.to_owned(), ..signature(Some(1)) };
-            signed.head.signature = crate::signing::signature_of(text.as_bytes(), "", "20130524", "us-east-1");
+            signed.head.signature = cairn_import::signing::signature_of(text.as_bytes(), "", "20130524", "us-east-1");
             signed.made_by(&key, &parts, &pairs(parts.uri.query().unwrap()))
         };
         let amazon = "p=1&p=2\na:x \u{3000} y\nhost:h";

@@ -9,10 +9,10 @@ use super::error::{self, error, unsupported};
 use super::list::{Encoding, common_prefix, limit, prefixes, shown_delimiter, shown_limit};
 use super::list_entries::ListEntries;
 use super::service::{Answer, Caller};
-use crate::import::origin;
 use cairn_common::bucket::BucketChange;
 use cairn_common::version::{VersionId, Versioning};
 use cairn_common::wire::master::ListVersions;
+use cairn_import::origin;
 use s3s::dto::{
     BucketVersioningStatus, GetBucketVersioningInput, GetBucketVersioningOutput, ListObjectVersionsInput,
     ListObjectVersionsOutput, MFADelete, PutBucketVersioningInput, PutBucketVersioningOutput,

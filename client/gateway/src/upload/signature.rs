@@ -5,7 +5,7 @@
 //! chunks" (Amazon S3 API Reference). The head's own signature was checked before ([`crate::s3`]).
 
 use super::chunked::ChunkedError;
-use crate::signing::signing_key;
+use cairn_import::signing::signing_key;
 use ring::{digest, hmac};
 
 /// What the head of a signed request says that chunk signatures need too.

@@ -10,7 +10,7 @@ use crate::s3_client::{S3Client, S3FailureAt as _};
 use crate::sigv4::{Endpoint, Signer};
 use cairn_common::seam::TlsTrust;
 use cairn_common::text::read_text;
-use cairn_gateway::import::patiently;
+use cairn_import::patiently;
 use serde_json::Value;
 use std::path::Path;
 use std::process::{Command, Stdio};

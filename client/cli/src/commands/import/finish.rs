@@ -13,7 +13,7 @@ use crate::transfer::{ItemOutcome, Tally, each};
 use cairn_common::bucket::BucketChange;
 use cairn_common::old_store::OldStore;
 use cairn_common::seam::{Clock as _, SystemClock};
-use cairn_gateway::import::{S3Bucket, Setting, patiently};
+use cairn_import::{S3Bucket, Setting, patiently};
 use clap::Args;
 use futures::{Stream, StreamExt as _, TryStreamExt as _};
 use std::pin::pin;

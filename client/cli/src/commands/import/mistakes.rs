@@ -6,7 +6,7 @@ use crate::context::CommandContext;
 use crate::failure::{Exit, Failure};
 use crate::s3_client::S3FailureAt as _;
 use cairn_common::name::BucketName;
-use cairn_gateway::import::{Importer, S3Bucket};
+use cairn_import::{Importer, S3Bucket};
 use std::collections::BTreeSet;
 
 /// Response header for a bucket that falls back to an old store.

@@ -1,5 +1,5 @@
 //! `import`: brings buckets from another S3 store, with versions, metadata, tags, locks and settings. The work is done by
-//! [`cairn_gateway::import`], here or in the gateways; this is the command line and its output.
+//! [`cairn_import`], here or in the gateways; this is the command line and its output.
 
 mod accounts;
 mod aws_config;
@@ -22,7 +22,7 @@ use crate::s3_client::{S3Body, S3Call, S3Client, S3FailureAt as _};
 use crate::sigv4::RegionArgs;
 use crate::transfer::Tally;
 use cairn_common::import::Hours;
-use cairn_gateway::import::{S3Bucket, Setting, patiently};
+use cairn_import::{S3Bucket, Setting, patiently};
 use clap::{Args, Subcommand};
 use minio::MinioAdmin;
 use pass::Pass;

@@ -13,9 +13,7 @@ use crate::transfer::{ItemOutcome, Tally, each};
 use cairn_common::import::{Hours, ImportOptions, ImportPass};
 use cairn_common::old_store::OldStore;
 use cairn_common::seam::{Clock as _, SystemClock};
-use cairn_gateway::import::{
-    Applied, Difference, Flow, Importer, KeyState, S3Bucket, Setting, SettingOutcome, SettingState,
-};
+use cairn_import::{Applied, Difference, Flow, Importer, KeyState, S3Bucket, Setting, SettingOutcome, SettingState};
 use chrono::{Local, TimeZone as _};
 use futures::{FutureExt as _, TryStreamExt as _};
 use std::sync::Arc;

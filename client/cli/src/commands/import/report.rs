@@ -7,7 +7,7 @@ use crate::s3_client::{S3Failure, S3FailureAt as _};
 use crate::units::{printable, size};
 use cairn_common::import::ImportReport;
 use cairn_common::seam::{Clock as _, OsRandom, Random as _, SystemClock};
-use cairn_gateway::import::{Importer, StoredVersion};
+use cairn_import::{Importer, StoredVersion};
 use futures::{StreamExt as _, TryStreamExt as _};
 use serde::Serialize;
 use std::collections::BTreeSet;

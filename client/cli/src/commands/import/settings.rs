@@ -6,7 +6,7 @@ use crate::output::OutputRecord;
 use crate::s3_client::{S3Failure, S3FailureAt as _};
 use crate::transfer::{ItemOutcome, Tally};
 use crate::units::printable;
-use cairn_gateway::import::{Importer, Setting, SettingOutcome, SettingState};
+use cairn_import::{Importer, Setting, SettingOutcome, SettingState};
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use serde::Serialize;
 

@@ -11,7 +11,7 @@ use cairn_common::import::ImportOptions;
 use cairn_common::old_store::OldStore;
 use cairn_common::seam::{Clock as _, SystemClock, TlsTrust};
 use cairn_common::text::read_text;
-use cairn_gateway::import::S3Bucket;
+use cairn_import::S3Bucket;
 use clap::Args;
 use std::convert::Infallible;
 use std::path::PathBuf;

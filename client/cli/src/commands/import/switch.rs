@@ -14,7 +14,7 @@ use crate::transfer::Tally;
 use cairn_common::import::ImportOptions;
 use cairn_common::seam::{Clock as _, SystemClock};
 use cairn_common::version::Versioning;
-use cairn_gateway::import::{Importer, MINIO_CORS, S3Bucket, Setting};
+use cairn_import::{Importer, MINIO_CORS, S3Bucket, Setting};
 use clap::Args;
 use std::sync::Arc;
 use std::time::Duration;

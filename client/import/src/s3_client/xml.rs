@@ -70,13 +70,13 @@ impl Element {
     }
 
     /// Of an entry of a listing: its time, in milliseconds since 1970; 0 if it has none.
-    pub(crate) fn modified_ms(&self) -> u64 {
+    pub fn modified_ms(&self) -> u64 {
         let time = OffsetDateTime::parse(self.text_of("LastModified").unwrap_or_default().trim(), &Rfc3339);
         time.ok().and_then(|time| u64::try_from(time.unix_timestamp_nanos() / 1_000_000).ok()).unwrap_or(0)
     }
 
     /// Of a document of tags: these.
-    pub(crate) fn tags(&self) -> Tags {
+    pub fn tags(&self) -> Tags {
         let text = |tag: &Element, name| tag.text_of(name).unwrap_or_default().to_owned();
         let tags = self.get("TagSet").into_iter().flat_map(|set| set.all("Tag"));
         tags.map(|tag| (text(tag, "Key"), text(tag, "Value"))).collect()

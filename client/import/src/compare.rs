@@ -20,7 +20,7 @@ pub struct Comparison {
 }
 
 impl Comparison {
-    pub(super) fn new((source, target): (&Arc<S3Bucket>, &Arc<S3Bucket>), prefix: &str, versions: bool) -> Comparison {
+    pub(crate) fn new((source, target): (&Arc<S3Bucket>, &Arc<S3Bucket>), prefix: &str, versions: bool) -> Comparison {
         Comparison {
             source: Listing::new(source, prefix, versions).doubting_its_end(),
             target: Listing::of_target(target, prefix),
@@ -38,7 +38,7 @@ impl Comparison {
     }
 
     /// The same for the keys after one key.
-    pub(crate) fn after(self, key: &str) -> Comparison {
+    pub fn after(self, key: &str) -> Comparison {
         Comparison {
             source: self.source.after(key),
             target: self.target.after(key),
@@ -48,7 +48,7 @@ impl Comparison {
     }
 
     /// The same for the keys up to and including one key.
-    pub(super) fn until(self, key: &str) -> Comparison {
+    pub fn until(self, key: &str) -> Comparison {
         Comparison { source: self.source.until(key), target: self.target.until(key), ..self }
     }
 

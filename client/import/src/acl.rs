@@ -6,9 +6,9 @@ use super::bucket::is_of_minio;
 use super::interim::{PublicBlock, is_interim, read_denials};
 use super::settings::same;
 use super::{Applied, Difference, Importer, S3Bucket, Setting, SettingOutcome, SettingState};
-use crate::limits::REMEMBERED_MS;
 use crate::s3_client::{Element, S3Failure};
 use bytes::Bytes;
+use cairn_common::limits::REMEMBERED_MS;
 use cairn_common::policy::{Acl, AclPermission, Grantee};
 use cairn_common::seam::{Clock as _, SystemClock};
 use std::collections::BTreeSet;
@@ -22,16 +22,16 @@ const AUTHENTICATED: &str = "authenticated-read";
 
 /// What can be kept of a list.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct KeptAcl {
+pub(crate) struct KeptAcl {
     /// `None`: it is private.
-    pub(super) canned: Option<&'static str>,
+    pub(crate) canned: Option<&'static str>,
     /// The other grants: `READ for ID`.
     lost: Vec<String>,
 }
 
 /// What is found out once about public lists, when the first is met. Not for longer than a pass or a fetch: owners change it.
 #[derive(Default)]
-pub(super) struct PublicAcls {
+pub(crate) struct PublicAcls {
     /// Whether the old store's policy denies reads that nothing denies here.
     lacks_denials: OnceCell<bool>,
     /// Why the bucket here takes none, if so.
@@ -42,7 +42,7 @@ pub(super) struct PublicAcls {
 
 impl KeptAcl {
     /// That of an object, or with an empty key of the bucket.
-    pub(super) async fn read(side: &S3Bucket, key: &str, version: &[(&str, &str)]) -> Result<KeptAcl, S3Failure> {
+    pub(crate) async fn read(side: &S3Bucket, key: &str, version: &[(&str, &str)]) -> Result<KeptAcl, S3Failure> {
         match side.xml(key, &[version, &[("acl", "")]].concat()).await {
             Err(failure) if failure.is_absent() => Ok(KeptAcl::default()),
             Err(failure) => Err(failure.noting("when its ACL is asked for, which --without acl leaves out")),
@@ -76,7 +76,7 @@ impl KeptAcl {
 
 impl Importer {
     /// Whether lists are wanted, and worth a request for each object.
-    pub(super) async fn copies_acls(&self) -> Result<bool, S3Failure> {
+    pub(crate) async fn copies_acls(&self) -> Result<bool, S3Failure> {
         let look = || async {
             // MinIO has none, and shows a private one of everything.
             let has_some = match self.source.ask("GET", "", &[("acl", "")], &[]).await {
@@ -90,7 +90,7 @@ impl Importer {
     }
 
     /// The canned list that is in force in the old store for an object, or with an empty key for the bucket.
-    pub(super) async fn acl_there(
+    pub(crate) async fn acl_there(
         &self,
         key: &str,
         version: &[(&str, &str)],
@@ -115,7 +115,7 @@ impl Importer {
     }
 
     /// The list, if the bucket here takes it.
-    pub(super) async fn admitted(
+    pub(crate) async fn admitted(
         &self,
         canned: Option<&'static str>,
         applied: &mut Applied,
@@ -134,7 +134,7 @@ impl Importer {
     }
 
     /// The list that the current version of a key gets here; `None`: it is private. Changes nothing.
-    pub(crate) async fn acl_here(&self, key: &str) -> Result<Option<Acl>, S3Failure> {
+    pub async fn acl_here(&self, key: &str) -> Result<Option<Acl>, S3Failure> {
         let mut applied = Applied::default();
         let there = self.acl_there(key, &[], &mut applied).await?;
         let readers = |canned| if canned == AUTHENTICATED { Grantee::Authenticated } else { Grantee::Everybody };
@@ -142,12 +142,12 @@ impl Importer {
     }
 
     /// Whether lists were wanted, and count in the bucket here.
-    pub(crate) async fn has_acls_here(&self) -> Result<bool, S3Failure> {
+    pub async fn has_acls_here(&self) -> Result<bool, S3Failure> {
         Ok(self.options.acls && allows_acls(&self.target).await? == Some(true))
     }
 
     /// Whether the list of a copy lets more people read than that of its version in the old store does now.
-    pub(crate) async fn is_more_public_here(&self, difference: &Difference) -> Result<bool, S3Failure> {
+    pub async fn is_more_public_here(&self, difference: &Difference) -> Result<bool, S3Failure> {
         let readers = |canned: Option<&str>| canned.map_or(0, |canned| if canned == AUTHENTICATED { 1 } else { 2 });
         for (there, here) in &difference.pairs {
             let here = KeptAcl::read(&self.target, &difference.key, &here.query()).await?.canned;
@@ -167,7 +167,7 @@ impl Importer {
     }
 
     /// The list to give something, out of that which it has there. If there is one, the bucket here allows lists when this returns.
-    pub(super) async fn acl_to_set(
+    pub(crate) async fn acl_to_set(
         &self,
         there: Option<&'static str>,
         applied: &mut Applied,
@@ -189,12 +189,12 @@ impl Importer {
     }
 
     /// Gives an object, or with an empty key the bucket, a canned list.
-    pub(super) async fn set_acl(&self, key: &str, version: &[(&str, &str)], canned: &str) -> Result<(), S3Failure> {
+    pub(crate) async fn set_acl(&self, key: &str, version: &[(&str, &str)], canned: &str) -> Result<(), S3Failure> {
         let headers = [("x-amz-acl".to_owned(), canned.to_owned())];
         self.target.ask("PUT", key, &[version, &[("acl", "")]].concat(), &headers).await.map(drop)
     }
 
-    pub(super) async fn copy_bucket_acl(&self) -> Result<Option<SettingOutcome>, S3Failure> {
+    pub(crate) async fn copy_bucket_acl(&self) -> Result<Option<SettingOutcome>, S3Failure> {
         let mut applied = Applied::default();
         let state = match self.acl_there("", &[], &mut applied).await? {
             None => SettingState::LeftOut,

@@ -66,7 +66,7 @@ impl Importer {
 
     /// Refuses a version whose `answer` shows no lock because the key may not see it: rights may differ from prefix to prefix. Gateways do not ask,
     /// since they do not know whether locks were left out.
-    pub(super) async fn check_locks_are_seen(
+    pub(crate) async fn check_locks_are_seen(
         &self,
         key: &str,
         version: &[(&str, &str)],
@@ -84,7 +84,7 @@ impl Importer {
     }
 
     /// The kind of lock that `answer` does not show, and that the key may not ask for.
-    pub(super) async fn unseen_lock(
+    pub(crate) async fn unseen_lock(
         &self,
         key: &str,
         version: &[(&str, &str)],

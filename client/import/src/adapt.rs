@@ -12,7 +12,7 @@ use cairn_common::policy::Policy;
 use cairn_common::system_attributes::storage_class;
 
 /// With it a request that sets something of a bucket is only judged. It begins with `x-amz-`, so gateways that do not know it refuse the request.
-pub(crate) const DRY_RUN_HEADER: &str = "x-amz-cairn-dry-run";
+pub const DRY_RUN_HEADER: &str = "x-amz-cairn-dry-run";
 
 const ENABLED: &str = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
 /// Actions of lifecycle rules that Cairn does not have. Without them a rule removes no more than it did.
@@ -23,15 +23,15 @@ const TRANSITIONS: [&str; 2] = ["Transition", "NoncurrentVersionTransition"];
 const ACTIONS: [&str; 3] = ["Expiration", "NoncurrentVersionExpiration", "AbortIncompleteMultipartUpload"];
 
 /// A setting as it can be here.
-pub(super) struct Adapted {
+pub(crate) struct Adapted {
     /// `None`: nothing of it is left.
-    pub(super) document: Option<Bytes>,
+    pub(crate) document: Option<Bytes>,
     /// What it lacks.
-    pub(super) left_out: Vec<String>,
+    pub(crate) left_out: Vec<String>,
 }
 
 impl Importer {
-    pub(super) async fn adapt(&self, setting: Setting, original: &Bytes) -> Result<Adapted, S3Failure> {
+    pub(crate) async fn adapt(&self, setting: Setting, original: &Bytes) -> Result<Adapted, S3Failure> {
         Ok(match (setting, Element::parse(original)) {
             (Setting::Policy, _) => Adapted { document: Some(self.renamed(original)), left_out: Vec::new() },
             (Setting::Versioning, Ok(document)) => versioning(&document),
@@ -42,7 +42,7 @@ impl Importer {
     }
 
     /// Fails as setting the document would, and sets nothing.
-    pub(super) async fn judge(&self, setting: Setting, document: Bytes) -> Result<(), S3Failure> {
+    pub(crate) async fn judge(&self, setting: Setting, document: Bytes) -> Result<(), S3Failure> {
         if setting == Setting::Policy {
             // Masters read it only for a bucket that exists.
             self.check_policy(&document)?;
@@ -59,19 +59,19 @@ impl Importer {
         }
     }
 
-    pub(super) fn check_policy(&self, policy: &[u8]) -> Result<(), S3Failure> {
+    pub(crate) fn check_policy(&self, policy: &[u8]) -> Result<(), S3Failure> {
         let bucket = BucketName::new(&self.target.name).map_err(|problem| S3Failure::wrong(problem.to_string()))?;
         let policy = Policy::parse(&String::from_utf8_lossy(policy), &bucket);
         policy.map(drop).map_err(|problem| S3Failure::wrong(format!("Cairn does not take it: {problem}")))
     }
 
     /// A policy names its bucket.
-    pub(super) fn renamed(&self, policy: &[u8]) -> Bytes {
+    pub(crate) fn renamed(&self, policy: &[u8]) -> Bytes {
         renamed(policy, &self.source.name, &self.target.name)
     }
 
     /// Where a setting that is copied may do something else here.
-    pub(super) async fn remarks(&self, setting: Setting, original: &[u8]) -> Vec<String> {
+    pub(crate) async fn remarks(&self, setting: Setting, original: &[u8]) -> Vec<String> {
         if setting != Setting::Policy {
             return Vec::new();
         }

@@ -61,12 +61,12 @@ impl S3Bucket {
     }
 
     /// Stores a document.
-    pub(super) async fn put(&self, key: &str, query: &[(&str, &str)], document: Bytes) -> Result<(), S3Failure> {
+    pub(crate) async fn put(&self, key: &str, query: &[(&str, &str)], document: Bytes) -> Result<(), S3Failure> {
         self.put_with(key, query, document, Headers::new()).await
     }
 
     /// The same with more headers.
-    pub(super) async fn put_with(
+    pub(crate) async fn put_with(
         &self,
         key: &str,
         query: &[(&str, &str)],
@@ -92,7 +92,7 @@ impl S3Bucket {
     }
 
     /// Whether a key has a current object.
-    pub(super) async fn has(&self, key: &str) -> Result<bool, S3Failure> {
+    pub(crate) async fn has(&self, key: &str) -> Result<bool, S3Failure> {
         match self.ask("HEAD", key, &[], &[]).await {
             Err(failure) if failure.status == 404 => Ok(false),
             answer => answer.map(|_| true),
@@ -106,7 +106,7 @@ impl S3Bucket {
 }
 
 /// Whether an answer is MinIO's.
-pub(super) fn is_of_minio(headers: &http::HeaderMap) -> bool {
+pub(crate) fn is_of_minio(headers: &http::HeaderMap) -> bool {
     headers.get("server").is_some_and(|name| name.as_bytes().starts_with(b"MinIO"))
 }
 

@@ -59,17 +59,17 @@ impl S3Failure {
     }
 
     /// The key lacks a right.
-    pub(crate) fn denied(message: String) -> S3Failure {
+    pub fn denied(message: String) -> S3Failure {
         S3Failure { status: 403, code: "AccessDenied".to_owned(), ..S3Failure::local(message) }
     }
 
     /// The bytes of an object are not those that its store says.
-    pub(crate) fn damaged() -> S3Failure {
+    pub fn damaged() -> S3Failure {
         S3Failure::wrong("its bytes do not match its ETag or its checksum in the old store")
     }
 
     /// Its length is not.
-    pub(crate) fn other_length(listed: u64, sent: u64) -> S3Failure {
+    pub fn other_length(listed: u64, sent: u64) -> S3Failure {
         S3Failure::wrong(format!("the old store lists it with {listed} bytes, and sends {sent}"))
     }
 
@@ -79,7 +79,7 @@ impl S3Failure {
     }
 
     /// The same, with a remark after its message.
-    pub(crate) fn noting(self, remark: &str) -> S3Failure {
+    pub fn noting(self, remark: &str) -> S3Failure {
         S3Failure { message: format!("{} ({remark})", self.message), ..self }
     }
 
@@ -89,7 +89,7 @@ impl S3Failure {
     }
 
     /// Whether the gateway of this process has answered it.
-    pub(crate) fn is_own(&self) -> bool {
+    pub fn is_own(&self) -> bool {
         self.name == OWN
     }
 

@@ -12,7 +12,7 @@ use time::format_description::well_known::Rfc3339;
 
 impl Importer {
     /// Brings them to what they are in the old store. A retention that was shortened there stays as it is.
-    pub(super) async fn amend(
+    pub(crate) async fn amend(
         &self,
         key: &str,
         (there, here): (&StoredVersion, &StoredVersion),
@@ -53,7 +53,7 @@ impl Importer {
     }
 
     /// Whether the old store has a lock on a version that is not on its copy here, or may have one that its key does not see.
-    pub(crate) async fn lacks_lock(&self, difference: &Difference) -> Result<bool, S3Failure> {
+    pub async fn lacks_lock(&self, difference: &Difference) -> Result<bool, S3Failure> {
         let key = difference.key.as_str();
         for (there, here) in &difference.pairs {
             let source_id = there.query();
@@ -72,7 +72,7 @@ impl Importer {
     }
 
     /// The tags of a version in the old store; `None`: the key may not see them, and they were left out.
-    pub(super) async fn tags_there(&self, key: &str, version: &[(&str, &str)]) -> Result<Option<Tags>, S3Failure> {
+    pub(crate) async fn tags_there(&self, key: &str, version: &[(&str, &str)]) -> Result<Option<Tags>, S3Failure> {
         match self.source.tags(key, version).await {
             Err(failure) if failure.status == 403 && !self.wants(Setting::Tagging) => Ok(None),
             tags => tags.map(Some),

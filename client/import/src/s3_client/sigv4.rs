@@ -13,9 +13,9 @@ use time::OffsetDateTime;
 pub const EXPIRES_MAX_SECONDS: u64 = 7 * 24 * 3600;
 
 /// What RFC 3986 calls unreserved stays as it is.
-pub(crate) const UNRESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+pub const UNRESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 /// In a path slashes stay as well.
-pub(crate) const UNRESERVED_IN_PATH: &AsciiSet = &UNRESERVED.remove(b'/');
+pub const UNRESERVED_IN_PATH: &AsciiSet = &UNRESERVED.remove(b'/');
 
 /// An S3 endpoint: scheme and authority, nothing more.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -16,8 +16,8 @@ const INTERIM: &str = "cairn-import-interim";
 
 /// A public access block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct PublicBlock {
-    pub(super) block_acls: bool,
+pub(crate) struct PublicBlock {
+    pub(crate) block_acls: bool,
     block_policy: bool,
     ignore_acls: bool,
     restrict: bool,
@@ -25,7 +25,7 @@ pub(super) struct PublicBlock {
 
 impl PublicBlock {
     /// That of a bucket, also if it blocks nothing.
-    pub(super) async fn read(side: &S3Bucket) -> Result<Option<PublicBlock>, S3Failure> {
+    pub(crate) async fn read(side: &S3Bucket) -> Result<Option<PublicBlock>, S3Failure> {
         Ok(Setting::PublicAccessBlock.document(side).await?.as_deref().and_then(PublicBlock::parse))
     }
 
@@ -56,12 +56,12 @@ impl PublicBlock {
 }
 
 /// Whether a policy is an interim one.
-pub(super) fn is_interim(policy: &[u8]) -> bool {
+pub(crate) fn is_interim(policy: &[u8]) -> bool {
     serde_json::from_slice::<Value>(policy).is_ok_and(|policy| policy["Id"] == INTERIM)
 }
 
 /// The statements of a policy that deny.
-pub(super) fn denials(policy: &[u8]) -> Vec<Value> {
+pub(crate) fn denials(policy: &[u8]) -> Vec<Value> {
     let statements = match serde_json::from_slice::<Value>(policy).unwrap_or_default().get("Statement") {
         Some(Value::Array(statements)) => statements.clone(),
         one => Vec::from_iter(one.cloned()),
@@ -70,7 +70,7 @@ pub(super) fn denials(policy: &[u8]) -> Vec<Value> {
 }
 
 /// Those that may deny a stranger a read over HTTPS, or that Cairn cannot judge.
-pub(super) fn read_denials(policy: &[u8], bucket: &str) -> Vec<Value> {
+pub(crate) fn read_denials(policy: &[u8], bucket: &str) -> Vec<Value> {
     let may_deny = |statement: &Value| {
         let mut keys =
             statement["Condition"].as_object().into_iter().flatten().filter_map(|(_, keys)| keys.as_object());
@@ -107,7 +107,7 @@ fn interim_policy(policy: &[u8], bucket: &str) -> Bytes {
 }
 
 /// A policy, if Cairn takes it for the bucket.
-pub(super) fn parse(policy: &[u8], bucket: &str) -> Option<Policy> {
+pub(crate) fn parse(policy: &[u8], bucket: &str) -> Option<Policy> {
     Policy::parse(std::str::from_utf8(policy).ok()?, &BucketName::new(bucket).ok()?).ok()
 }
 
@@ -118,7 +118,7 @@ fn unless_denied<T>(setting: Result<Option<T>, S3Failure>) -> Result<Option<T>, 
 
 impl Importer {
     /// What the bucket here has instead of a document until the objects are copied; `None`: it can have the document at once.
-    pub(super) fn interim(&self, setting: Setting, document: &[u8]) -> Option<Bytes> {
+    pub(crate) fn interim(&self, setting: Setting, document: &[u8]) -> Option<Bytes> {
         match setting {
             Setting::Policy if !denials(document).is_empty() => Some(interim_policy(document, &self.target.name)),
             Setting::PublicAccessBlock => PublicBlock::parse(document)?.interim().map(PublicBlock::document),

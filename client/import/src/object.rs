@@ -3,7 +3,6 @@
 use super::cut::{Cut, etag_of_parts};
 use super::listing::{Listing, StoredVersion};
 use super::{Applied, Importer, Setting, origin, patiently};
-use crate::checksum::Algorithm;
 use crate::s3_client::{Headers, S3Body, S3Failure, encoded_query, etag_of, is_tagged, kept, length_of, md5_of};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -26,18 +25,18 @@ const ONE_PART_MAX_BYTES: u64 = 1 << 20;
 const ENCRYPTION: &str = "x-amz-server-side-encryption";
 
 /// A version on its way.
-pub(super) struct Transfer<'a> {
-    pub(super) key: &'a str,
-    pub(super) version: StoredVersion,
+pub(crate) struct Transfer<'a> {
+    pub(crate) key: &'a str,
+    pub(crate) version: StoredVersion,
     /// The time that it gets here, in milliseconds since 1970.
-    pub(super) time_ms: u64,
+    pub(crate) time_ms: u64,
     /// Its canned access control list; `None`: it is private.
     acl: Option<&'static str>,
 }
 
 impl Transfer<'_> {
     /// The header that gives it its time and its ETag.
-    pub(super) fn origin(&self) -> (String, String) {
+    pub(crate) fn origin(&self) -> (String, String) {
         origin::header(self.time_ms, if self.version.is_marker { "" } else { &self.version.etag })
     }
 
@@ -50,14 +49,14 @@ impl Transfer<'_> {
     }
 
     /// Refuses an answer that is about other bytes than were listed. Not every store looks at conditions.
-    pub(super) fn check(&self, answer: &HeaderMap) -> Result<(), S3Failure> {
+    pub(crate) fn check(&self, answer: &HeaderMap) -> Result<(), S3Failure> {
         if etag_of(answer) == self.version.etag { Ok(()) } else { Err(S3Failure::changed()) }
     }
 }
 
 impl Importer {
     /// Copies a version, or what has replaced it by now, after one with the time `after_ms`. Returns the time that it got.
-    pub(super) async fn copy(
+    pub(crate) async fn copy(
         &self,
         key: &str,
         version: &StoredVersion,
@@ -166,7 +165,7 @@ impl Importer {
     }
 
     /// The headers that store an object as it was, out of those that it was answered with.
-    pub(super) async fn described(&self, transfer: &Transfer<'_>, answer: &HeaderMap) -> Result<Headers, S3Failure> {
+    pub(crate) async fn described(&self, transfer: &Transfer<'_>, answer: &HeaderMap) -> Result<Headers, S3Failure> {
         let version = transfer.version.query();
         self.check_locks_are_seen(transfer.key, &version, answer).await?;
         let mut headers = kept(answer, SystemClock::new().wall_ms());
@@ -187,7 +186,7 @@ impl Importer {
     }
 
     /// A body that is counted as it flows, and no faster than the import may go.
-    pub(super) fn flowing(&self, body: BodyStream) -> BodyStream {
+    pub(crate) fn flowing(&self, body: BodyStream) -> BodyStream {
         let flow = Arc::clone(&self.flow);
         let pass = move |piece: Result<Bytes, _>| {
             let passed = flow(piece.as_ref().map_or(0, Bytes::len));
@@ -202,8 +201,10 @@ impl Importer {
 
 /// The checksum of the whole object that an answer has, which Cairn verifies and keeps.
 fn checksum(answer: &HeaderMap) -> Option<(String, String)> {
-    Algorithm::ALL.into_iter().find_map(|algorithm| {
-        let value = answer.get(algorithm.header())?.to_str().ok()?;
-        algorithm.decode(value).map(|_| (algorithm.header().to_string(), value.to_owned()))
+    let lengths = [("crc32", 4), ("crc32c", 4), ("crc64nvme", 8), ("sha1", 20), ("sha256", 32)];
+    lengths.into_iter().find_map(|(algorithm, bytes)| {
+        let name = format!("x-amz-checksum-{algorithm}");
+        let value = answer.get(&name)?.to_str().ok()?;
+        STANDARD.decode(value).is_ok_and(|sum| sum.len() == bytes).then(|| (name, value.to_owned()))
     })
 }

@@ -8,21 +8,19 @@ mod xml;
 
 pub use failure::S3Failure;
 pub use sigv4::{EXPIRES_MAX_SECONDS, Endpoint, Request, Signer, encoded_path, encoded_query};
-pub(crate) use sigv4::{UNRESERVED, UNRESERVED_IN_PATH};
+pub use sigv4::{UNRESERVED, UNRESERVED_IN_PATH};
 pub use stored::Headers;
-pub(crate) use stored::{etag_of, is_tagged, kept, length_of, md5_of, parse_etag, part_sizes};
+pub use stored::{etag_of, is_tagged, kept, length_of, md5_of, parse_etag, part_sizes};
 pub use xml::Element;
 
-use axum::Router;
-use axum::body::Body;
 use bytes::Bytes;
 use cairn_common::seam::{BodyStream, CallError, Clock as _, HttpTransport, SystemClock, TlsTrust, Transport as _};
 use failure::{refused, told};
-use futures::{StreamExt as _, TryStreamExt as _};
+use futures::StreamExt as _;
+use futures::future::BoxFuture;
 use http::{HeaderName, HeaderValue, header};
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
-use tower::ServiceExt as _;
 
 /// How long a signed URL is good for, in seconds.
 const EXPIRES: u64 = 900;
@@ -66,8 +64,11 @@ pub struct S3Client {
 enum Route {
     Network(HttpTransport),
     /// It is the gateway of this process.
-    Own(Router),
+    Own(OwnApi),
 }
+
+/// Answers requests as the S3 API of this process does.
+pub type OwnApi = Arc<dyn Fn(http::Request<S3Body>) -> BoxFuture<'static, http::Response<BodyStream>> + Send + Sync>;
 
 /// What is asked of it. Nothing is encoded.
 #[derive(Clone, Debug, Default)]
@@ -106,7 +107,8 @@ impl S3Body {
         S3Body::Whole(Bytes::new())
     }
 
-    fn length(&self) -> u64 {
+    /// Its length, in bytes.
+    pub fn length(&self) -> u64 {
         match self {
             S3Body::Whole(bytes) => bytes.len() as u64,
             S3Body::Stream(_, length) => *length,
@@ -140,9 +142,9 @@ impl S3Client {
     }
 
     /// The S3 API of this process, reached without a connection.
-    pub(crate) fn own(router: Router, signer: Signer) -> S3Client {
+    pub fn own(api: OwnApi, signer: Signer) -> S3Client {
         let endpoint = Endpoint::parse("http://127.0.0.1").expect("a constant that is an address");
-        S3Client::over(Route::Own(router), endpoint, Some(signer), OWN)
+        S3Client::over(Route::Own(api), endpoint, Some(signer), OWN)
     }
 
     fn over(route: Route, endpoint: Endpoint, signer: Option<Signer>, name: &'static str) -> S3Client {
@@ -276,10 +278,8 @@ impl S3Client {
                 (Route::Network(transport), S3Body::Stream(stream, length)) => {
                     transport.http_stream(&address, request.body(stream).map_err(wrong)?, length).await?
                 }
-                (Route::Own(router), body) => {
-                    ask_own(router.clone(), request.header(header::HOST, &self.endpoint.host), body)
-                        .await
-                        .map_err(wrong)?
+                (Route::Own(api), body) => {
+                    api(request.header(header::HOST, &self.endpoint.host).body(body).map_err(wrong)?).await
                 }
             })
         };
@@ -314,20 +314,6 @@ impl S3Client {
         }
         Ok(document)
     }
-}
-
-async fn ask_own(
-    router: Router,
-    request: http::request::Builder,
-    body: S3Body,
-) -> Result<http::Response<BodyStream>, http::Error> {
-    let request = request.header(header::CONTENT_LENGTH, body.length()).body(match body {
-        S3Body::Whole(bytes) => Body::from(bytes),
-        S3Body::Stream(stream, _) => Body::from_stream(stream),
-    })?;
-    let Ok(answer) = router.oneshot(request).await;
-    let lost = |error: axum::Error| CallError::Lost { address: OWN.to_owned(), reason: error.to_string() };
-    Ok(answer.map(|body| body.into_data_stream().map_err(lost).boxed()))
 }
 
 /// A body that ends with an error when it stalls. It can be polled again after its end, as servers do.

@@ -34,22 +34,22 @@ pub struct Difference {
     /// Versions to copy, the oldest first.
     pub missing: Vec<StoredVersion>,
     /// Objects that both sides have, there and here, the oldest first.
-    pub(super) pairs: Vec<(StoredVersion, StoredVersion)>,
+    pub(crate) pairs: Vec<(StoredVersion, StoredVersion)>,
     /// Versions that an import has brought and that the old store no longer has, newest first.
-    pub(super) gone: Vec<StoredVersion>,
+    pub(crate) gone: Vec<StoredVersion>,
     /// Versions there that cannot be copied, because later ones are here.
     left_out: u64,
     /// The time of the newest version here, in milliseconds since 1970; 0: there is none.
-    pub(super) newest_here_ms: u64,
+    pub(crate) newest_here_ms: u64,
     /// Of the newest object there that is not here: the time that it would have here, in milliseconds since 1970.
-    pub(crate) newest_absent_ms: Option<u64>,
+    pub newest_absent_ms: Option<u64>,
     /// Whether the key was taken to be here alone, before the old store listed it out of order.
-    pub(super) was_only_here: bool,
+    pub(crate) was_only_here: bool,
 }
 
 impl Difference {
     /// Both sides have the newest version first. `versions`: whether more than the current ones count.
-    pub(super) fn of(there: StoredKey, mut here: Vec<StoredVersion>, versions: bool, now_ms: u64) -> Difference {
+    pub(crate) fn of(there: StoredKey, mut here: Vec<StoredVersion>, versions: bool, now_ms: u64) -> Difference {
         let StoredKey { key, versions: mut there } = there;
         here.truncate(if versions { usize::MAX } else { 1 });
         there.reverse();
@@ -94,7 +94,7 @@ impl Difference {
     }
 
     /// Whether versions are missing although the current objects do not show it: the newest is a delete marker, or like the one that is here.
-    pub(crate) fn lacks_hidden_versions(&self) -> bool {
+    pub fn lacks_hidden_versions(&self) -> bool {
         let is_like_here = |newest: &StoredVersion| self.pairs.last().is_some_and(|(_, here)| newest.is_like(here));
         self.missing.last().is_some_and(|newest| newest.is_marker || is_like_here(newest))
     }

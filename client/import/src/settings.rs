@@ -118,7 +118,7 @@ impl Setting {
     }
 
     /// The sub-resource that it is.
-    pub(super) fn parameter(self) -> &'static str {
+    pub fn parameter(self) -> &'static str {
         match self {
             Setting::OwnershipControls => "ownershipControls",
             Setting::PublicAccessBlock => "publicAccessBlock",
@@ -142,7 +142,7 @@ impl Setting {
     }
 
     /// Its document in a bucket, whatever it says.
-    pub(super) async fn document(self, side: &S3Bucket) -> Result<Option<Bytes>, S3Failure> {
+    pub(crate) async fn document(self, side: &S3Bucket) -> Result<Option<Bytes>, S3Failure> {
         let query = [(self.parameter(), "")];
         let call = side.call("GET", "", &query, &[]);
         match patiently(|| side.client.document(&call, S3Body::none())).await {
@@ -275,7 +275,7 @@ fn in_order(mut element: Element) -> Element {
 }
 
 /// Whether two documents say the same, in whatever order of attributes and spaces.
-pub(super) fn same(one: &[u8], other: &[u8]) -> bool {
+pub(crate) fn same(one: &[u8], other: &[u8]) -> bool {
     match (Element::parse(one), Element::parse(other)) {
         (Ok(one), Ok(other)) => in_order(one) == in_order(other),
         _ => {

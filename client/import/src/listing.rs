@@ -27,7 +27,7 @@ pub struct StoredVersion {
 
 impl StoredVersion {
     /// The current version of a key, from what masters say of files.
-    pub(crate) fn current(size: u64, tags: &ETags, stamp: Stamp) -> StoredVersion {
+    pub fn current(size: u64, tags: &ETags, stamp: Stamp) -> StoredVersion {
         let (modified_ms, is_imported) = (stamp.ms(), stamp.is_imported());
         StoredVersion { id: None, etag: tags.s3(), size, modified_ms, is_marker: false, is_imported }
     }
@@ -38,18 +38,18 @@ impl StoredVersion {
     }
 
     /// The header that asks for these bytes and no others.
-    pub(super) fn if_match(&self) -> (String, String) {
+    pub(crate) fn if_match(&self) -> (String, String) {
         ("if-match".to_owned(), format!("\"{}\"", self.etag))
     }
 
     /// The number of parts in its ETag, if it can have so many here.
-    pub(super) fn parts(&self) -> Option<u64> {
+    pub(crate) fn parts(&self) -> Option<u64> {
         let S3ETag::Multipart(_, parts @ 1..=PARTS_MAX) = parse_etag(&self.etag) else { return None };
         Some(u64::from(parts)).filter(|parts| self.size <= parts * PART_MAX_BYTES)
     }
 
     /// Whether a version here has its bytes, as far as listings tell. What is beyond the limits of S3 has another ETag here.
-    pub(crate) fn is_like(&self, here: &StoredVersion) -> bool {
+    pub fn is_like(&self, here: &StoredVersion) -> bool {
         let keeps_etag = || match parse_etag(&self.etag) {
             S3ETag::Md5(_) => self.size <= PART_MAX_BYTES,
             _ => self.parts().is_some(),
@@ -59,17 +59,17 @@ impl StoredVersion {
     }
 
     /// Whether a version here can be a copy of it, by their times. No copy has a time in the future.
-    pub(crate) fn is_as_old_as(&self, here: &StoredVersion, now_ms: u64) -> bool {
+    pub fn is_as_old_as(&self, here: &StoredVersion, now_ms: u64) -> bool {
         self.modified_ms <= here.modified_ms || self.modified_ms > now_ms
     }
 
     /// Whether it takes the place of another version here. Times decide only about what was written here.
-    pub(crate) fn replaces(&self, here: &StoredVersion) -> bool {
+    pub fn replaces(&self, here: &StoredVersion) -> bool {
         here.is_imported || self.modified_ms > here.modified_ms
     }
 
     /// The time that it gets after a version of `after_ms`.
-    pub(super) fn time_here(&self, after_ms: u64, now_ms: u64) -> u64 {
+    pub(crate) fn time_here(&self, after_ms: u64, now_ms: u64) -> u64 {
         // With a time of 1970 every lifecycle rule would remove it.
         let own = if self.modified_ms == 0 { now_ms } else { self.modified_ms.min(now_ms) };
         own.max(after_ms + 1)
@@ -78,9 +78,9 @@ impl StoredVersion {
 
 /// A key and its versions, the newest first.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct StoredKey {
-    pub(super) key: String,
-    pub(super) versions: Vec<StoredVersion>,
+pub(crate) struct StoredKey {
+    pub(crate) key: String,
+    pub(crate) versions: Vec<StoredVersion>,
 }
 
 /// Pages in a row that may be empty. Amazon sends some while it passes over delete markers.
@@ -92,7 +92,7 @@ type Markers = Vec<(&'static str, String)>;
 type Entry = (String, bool, StoredVersion);
 
 /// A listing that is fetched as it is read. Memory: a page, and the versions of one key.
-pub(super) struct Listing {
+pub(crate) struct Listing {
     side: Arc<S3Bucket>,
     prefix: String,
     versions: bool,
@@ -115,7 +115,7 @@ pub(super) struct Listing {
 
 impl Listing {
     /// Everything below `prefix`; with all `versions`, or the current ones alone.
-    pub(super) fn new(side: &Arc<S3Bucket>, prefix: &str, versions: bool) -> Listing {
+    pub(crate) fn new(side: &Arc<S3Bucket>, prefix: &str, versions: bool) -> Listing {
         Listing {
             side: Arc::clone(side),
             prefix: prefix.to_owned(),
@@ -133,39 +133,39 @@ impl Listing {
     }
 
     /// All versions that are in Cairn, and which of them were imported.
-    pub(super) fn of_target(side: &Arc<S3Bucket>, prefix: &str) -> Listing {
+    pub(crate) fn of_target(side: &Arc<S3Bucket>, prefix: &str) -> Listing {
         Listing { headers: vec![origin::header(0, "")], ..Listing::new(side, prefix, true) }
     }
 
     /// The same for a store that may call a page the last which is not.
-    pub(super) fn doubting_its_end(self) -> Listing {
+    pub(crate) fn doubting_its_end(self) -> Listing {
         Listing { highest: Some(String::new()), ..self }
     }
 
     /// The same, beginning after a key.
-    pub(super) fn after(self, key: &str) -> Listing {
+    pub(crate) fn after(self, key: &str) -> Listing {
         Listing { next: Some(self.behind(key)), ..self }
     }
 
     /// The same, ending with a key.
-    pub(super) fn until(self, key: &str) -> Listing {
+    pub(crate) fn until(self, key: &str) -> Listing {
         Listing { until: Some(key.to_owned()), ..self }
     }
 
     /// There is nothing more to list.
-    pub(super) fn end(&mut self) {
+    pub(crate) fn end(&mut self) {
         (self.next, self.keys) = (None, VecDeque::new());
     }
 
     /// The versions of the key that is its prefix.
-    pub(super) async fn find(mut self, key: &str) -> Result<Vec<StoredVersion>, S3Failure> {
+    pub(crate) async fn find(mut self, key: &str) -> Result<Vec<StoredVersion>, S3Failure> {
         // Most keys have few versions, and some have many others that begin with them.
         self.next = Some(vec![("max-keys", "10".to_owned())]);
         Ok(self.next().await?.filter(|found| found.key == key).map(|found| found.versions).unwrap_or_default())
     }
 
     /// The next key. One whose versions continue in the next page is held back until they arrive.
-    pub(super) async fn next(&mut self) -> Result<Option<StoredKey>, S3Failure> {
+    pub(crate) async fn next(&mut self) -> Result<Option<StoredKey>, S3Failure> {
         while self.keys.len() < 2 && self.next.is_some() {
             self.page().await?;
         }

@@ -33,19 +33,19 @@ const KEPT_HEADERS: [&str; 6] = [
 ];
 
 /// How long it is, in bytes.
-pub(crate) fn length_of(headers: &HeaderMap) -> Result<u64, S3Failure> {
+pub fn length_of(headers: &HeaderMap) -> Result<u64, S3Failure> {
     let length = headers.get(http::header::CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse().ok());
     length.ok_or_else(|| S3Failure::wrong("the old store does not say how long the object is"))
 }
 
 /// Its ETag without quotes; empty: there is none.
-pub(crate) fn etag_of(headers: &HeaderMap) -> &str {
+pub fn etag_of(headers: &HeaderMap) -> &str {
     let etag = headers.get(http::header::ETAG).and_then(|etag| etag.to_str().ok());
     etag.unwrap_or_default().trim_start_matches("W/").trim_matches('"')
 }
 
 /// An ETag of another store. One that is neither an MD5 nor made of those of parts becomes one that is as different.
-pub(crate) fn parse_etag(text: &str) -> S3ETag {
+pub fn parse_etag(text: &str) -> S3ETag {
     let text = text.trim().trim_start_matches("W/").trim_matches('"');
     let md5 = |digits: &str| hex::decode(digits).ok().and_then(|bytes| <[u8; 16]>::try_from(bytes).ok());
     let parts = text.split_once('-').and_then(|(digits, parts)| Some((md5(digits)?, parts.parse().ok()?)));
@@ -64,12 +64,12 @@ pub(super) fn is_packed_on_the_way(headers: &HeaderMap) -> bool {
 }
 
 /// Whether it has tags.
-pub(crate) fn is_tagged(headers: &HeaderMap) -> bool {
+pub fn is_tagged(headers: &HeaderMap) -> bool {
     headers.get("x-amz-tagging-count").is_some_and(|count| count != "0")
 }
 
 /// The sizes of parts with which an object of so many bytes has so many parts, the most likely first; at least one. `None`: it had no parts.
-pub(crate) fn part_sizes(length: u64, parts: Option<u64>) -> Vec<u64> {
+pub fn part_sizes(length: u64, parts: Option<u64>) -> Vec<u64> {
     let count = parts.unwrap_or_else(|| length.div_ceil(PART_BYTES).min(PARTS_MAX)).max(1);
     let least = length.div_ceil(count).max(1);
     if count == 1 {
@@ -90,7 +90,7 @@ pub(crate) fn part_sizes(length: u64, parts: Option<u64>) -> Vec<u64> {
 }
 
 /// `Content-MD5` of an object whose ETag is its MD5: not where it is encrypted with keys of its own.
-pub(crate) fn md5_of(headers: &HeaderMap) -> Option<String> {
+pub fn md5_of(headers: &HeaderMap) -> Option<String> {
     let text = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
     let encrypted = text("x-amz-server-side-encryption").is_some_and(|kind| kind != "AES256")
         || text("x-amz-server-side-encryption-customer-algorithm").is_some();
@@ -99,7 +99,7 @@ pub(crate) fn md5_of(headers: &HeaderMap) -> Option<String> {
 }
 
 /// The attributes of an object in a response. Expired locks are dropped: they cannot be set.
-pub(crate) fn kept(answer: &HeaderMap, now_ms: u64) -> Headers {
+pub fn kept(answer: &HeaderMap, now_ms: u64) -> Headers {
     let mut headers = Headers::new();
     for (name, value) in answer {
         let name = name.as_str();

@@ -4,7 +4,7 @@ use md5::{Digest as _, Md5};
 
 /// Where an object is cut.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Cut {
+pub(crate) enum Cut {
     /// Into these parts, which the source can be asked for.
     AsItWas(u64),
     /// After so many bytes each, into so many parts. The last ones may be shorter, or empty.
@@ -12,14 +12,14 @@ pub(super) enum Cut {
 }
 
 impl Cut {
-    pub(super) fn count(self) -> u64 {
+    pub(crate) fn count(self) -> u64 {
         let (Cut::AsItWas(count) | Cut::Every { count, .. }) = self;
         count
     }
 }
 
 /// Computes the ETag that an object has if it is cut after so many bytes each.
-pub(super) struct CutETag {
+pub(crate) struct CutETag {
     /// Size of a part.
     bytes: u64,
     part: Md5,
@@ -28,11 +28,11 @@ pub(super) struct CutETag {
 }
 
 impl CutETag {
-    pub(super) fn new(bytes: u64) -> CutETag {
+    pub(crate) fn new(bytes: u64) -> CutETag {
         CutETag { bytes, part: Md5::new(), in_part: 0, parts: Vec::new() }
     }
 
-    pub(super) fn update(&mut self, mut piece: &[u8]) {
+    pub(crate) fn update(&mut self, mut piece: &[u8]) {
         while !piece.is_empty() {
             let room = usize::try_from(self.bytes - self.in_part).unwrap_or(usize::MAX);
             let (now, later) = piece.split_at(room.min(piece.len()));
@@ -50,7 +50,7 @@ impl CutETag {
         self.in_part = 0;
     }
 
-    pub(super) fn finish(mut self) -> String {
+    pub(crate) fn finish(mut self) -> String {
         if self.in_part > 0 {
             self.end_part();
         }
@@ -59,7 +59,7 @@ impl CutETag {
 }
 
 /// The ETag of an object whose parts have these digests.
-pub(super) fn etag_of_parts(parts: &[[u8; 16]]) -> String {
+pub(crate) fn etag_of_parts(parts: &[[u8; 16]]) -> String {
     format!("{}-{}", hex::encode(Md5::digest(parts.concat())), parts.len())
 }
 

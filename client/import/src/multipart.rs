@@ -43,7 +43,7 @@ struct Upload {
 
 impl Importer {
     /// `false`: it was here before it was complete.
-    pub(super) async fn copy_parts(&self, transfer: &Transfer<'_>) -> Result<bool, S3Failure> {
+    pub(crate) async fn copy_parts(&self, transfer: &Transfer<'_>) -> Result<bool, S3Failure> {
         let Transfer { key, version, .. } = transfer;
         let about = self.source.ask("HEAD", key, &version.query(), &[]).await?.into_parts().0.headers;
         transfer.check(&about)?;
@@ -194,7 +194,7 @@ impl Importer {
     }
 
     /// Reads a part again, where the ETag does not tell whether it came whole.
-    pub(super) async fn verify_part(
+    pub(crate) async fn verify_part(
         &self,
         transfer: &Transfer<'_>,
         cut: Cut,

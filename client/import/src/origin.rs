@@ -7,24 +7,24 @@ use cairn_common::wire::command::Origin;
 use http::HeaderValue;
 
 /// Its name.
-pub(crate) const HEADER: &str = "x-amz-cairn-origin";
+pub const HEADER: &str = "x-amz-cairn-origin";
 /// Whom a listing of versions that is asked for with this header names as the owner of those that were imported.
-pub(crate) const OWNER: &str = "cairn-import";
+pub const OWNER: &str = "cairn-import";
 
 /// `etag`: without quotes; empty for a delete marker.
-pub(super) fn header(modified_ms: u64, etag: &str) -> (String, String) {
+pub(crate) fn header(modified_ms: u64, etag: &str) -> (String, String) {
     (HEADER.to_owned(), format!("{modified_ms} {etag}").trim_end().to_owned())
 }
 
-/// Reverse of [`header`].
-pub(crate) fn parse(value: &HeaderValue, is_fetched: bool) -> Option<Origin> {
+/// Reads its value. `None`: it is malformed.
+pub fn parse(value: &HeaderValue, is_fetched: bool) -> Option<Origin> {
     let text = value.to_str().ok()?;
     let (time, etag) = text.split_once(' ').map_or((text, None), |(time, etag)| (time, Some(parse_etag(etag))));
     Some(Origin { modified_ms: time.parse().ok()?, etag, is_fetched })
 }
 
 /// The answer of Cairn to a change with an origin. `false`: it was made before, or the key has something later by now.
-pub(super) fn unless_overtaken<T>(answer: Result<T, S3Failure>) -> Result<bool, S3Failure> {
+pub(crate) fn unless_overtaken<T>(answer: Result<T, S3Failure>) -> Result<bool, S3Failure> {
     match answer {
         Err(failure) if failure.code == "PreconditionFailed" => Ok(false),
         answer => answer.map(|_| true),
