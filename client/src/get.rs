@@ -95,6 +95,11 @@ impl FileReader {
     pub fn manifest(&self) -> Option<&ManifestHead> {
         self.head.as_ref()
     }
+
+    /// The same, with each piece passed through `change`.
+    pub(crate) fn map_pieces(self, mut change: impl FnMut(Bytes) -> Bytes + Send + 'static) -> FileReader {
+        FileReader { pieces: self.pieces.map(move |piece| piece.map(&mut change)).boxed(), ..self }
+    }
 }
 
 impl futures::Stream for FileReader {

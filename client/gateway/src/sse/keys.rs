@@ -4,19 +4,17 @@
 //! cluster's, a named or the customer's: so it never matters how many objects there are, and a customer's key that is wrong does not open it.
 
 use super::Keyring;
-use super::stream::Keystream;
+use cairn_client::DataKey;
 use cairn_common::auth::Secret;
 use cairn_common::encryption::{Encryption, KeyHolder, KeyName, SEALED_BYTES, StreamSalt};
 use cairn_common::seam::Random;
 
 /// What keys are sealed for; authenticated with them.
 const SEALED: &str = "cairn 2026 seals the key of one file";
-/// What the key of a stream is derived for.
-const STREAM: &str = "cairn 2026 encrypts one stream of a file";
 const SALT_BYTES: usize = 16;
 
 /// The key of one object.
-pub(crate) struct ObjectKey(Secret);
+pub(crate) struct ObjectKey(pub(crate) DataKey);
 
 /// A key that a client sends with its requests. It is never stored.
 pub(crate) struct CustomerKey {
@@ -68,13 +66,13 @@ pub(crate) enum KeyError {
 impl ObjectKey {
     /// A new key.
     pub(super) fn random(random: &dyn Random) -> ObjectKey {
-        ObjectKey(Secret::random(random))
+        ObjectKey(DataKey(Secret::random(random)))
     }
 
     /// What is kept of the key, sealed under that of `holder`, with a new salt for a stream.
     pub(super) fn seal(&self, random: &dyn Random, holder: KeyHolder, under: &Secret) -> Encryption {
         let StreamSalt(own) = salt(random);
-        let sealed = under.derive(SEALED, &own).seal(random, SEALED.as_bytes(), self.0.expose());
+        let sealed = under.derive(SEALED, &own).seal(random, SEALED.as_bytes(), self.0.0.expose());
         let sealed_key = [own.as_slice(), &sealed].concat();
         assert_eq!(sealed_key.len(), SEALED_BYTES);
         Encryption { holder, sealed_key, salt: salt(random) }
@@ -103,12 +101,7 @@ impl ObjectKey {
     fn open(encryption: &Encryption, under: &Secret) -> Option<ObjectKey> {
         let (own, sealed) = encryption.sealed_key.split_first_chunk::<SALT_BYTES>()?;
         let key = under.derive(SEALED, own).open(SEALED.as_bytes(), sealed).ok()?;
-        Some(ObjectKey(Secret::new(key.try_into().ok()?)))
-    }
-
-    /// What one stream of the object is encrypted with.
-    pub(super) fn stream(&self, salt: StreamSalt) -> Keystream {
-        Keystream::new(&self.0.derive(STREAM, &salt.0))
+        Some(ObjectKey(DataKey(Secret::new(key.try_into().ok()?))))
     }
 }
 
@@ -126,7 +119,7 @@ mod tests {
 
     fn bytes(key: &ObjectKey, salt: StreamSalt) -> [u8; 40] {
         let mut bytes = [0; 40];
-        key.stream(salt).apply(0, &mut bytes);
+        key.0.encryptor(salt, 0).seal(&mut bytes);
         bytes
     }
 

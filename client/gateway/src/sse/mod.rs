@@ -1,7 +1,7 @@
 //! Encryption at rest: what a client asks to be encrypted leaves a gateway encrypted, and is decrypted only in one.
 //!
 //! Every object has a random key, sealed under the cluster's, a named one's ([`crate::named_keys`]) or a customer's ([`keys`]). Its bytes, or those of each of its
-//! parts, are one stream under a key of their own ([`stream`]): encryption keeps their length, so ranges, parts, copies and
+//! parts, are one stream under a key of their own ([`cairn_client::DataKey`]): encryption keeps their length, so ranges, parts, copies and
 //! quotas are what they are of plain objects, and any byte can be decrypted separately. Checksums and MD5 are of the plain bytes; the hashes
 //! in manifests are of the encrypted ones, which is what is checked before anything is decrypted (P3).
 //! docs/decisions/0020-encryption.md says why it is not an authenticated cipher for each segment.
@@ -9,15 +9,13 @@
 mod keyring;
 mod keys;
 mod read;
-mod stream;
 
 pub(crate) use keyring::Keyring;
 pub(crate) use keys::{CustomerKey, KeyError, ObjectKey};
 pub(crate) use read::{OpenError, OpenOutcome, check, open};
-pub(crate) use stream::Keystream;
 
 use cairn_client::{Encryptor, PutError};
-use cairn_common::encryption::{BEGUN_PLAIN_REFUSAL, Encryption, GatewayKey, KeyHolder, StreamSalt};
+use cairn_common::encryption::{BEGUN_PLAIN_REFUSAL, Encryption, GatewayKey, KeyHolder};
 use cairn_common::name::{BucketName, FilePath};
 use cairn_common::wire::command::Refusal;
 use cairn_common::wire::master::MasterError;
@@ -62,13 +60,13 @@ impl NewObjectKey {
 
     /// Encrypts an object of one stream.
     pub(crate) fn sealer(&self) -> Box<dyn Encryptor> {
-        Box::new(StreamSealer::new(&self.key, self.encryption.salt))
+        self.key.0.encryptor(self.encryption.salt, 0)
     }
 }
 
 /// Encrypts one part of an upload that has a key: a stream of its own, whatever was sent under its number before.
 pub(crate) fn part_sealer(keyring: &Keyring, key: Option<&ObjectKey>) -> Option<Box<dyn Encryptor>> {
-    key.map(|key| Box::new(StreamSealer::new(key, keys::salt(keyring.random()))) as _)
+    key.map(|key| key.0.encryptor(keys::salt(keyring.random()), 0))
 }
 
 /// What an upload is answered that was begun plain, and whose bucket encrypts by now.
@@ -87,28 +85,4 @@ pub(crate) fn must_encrypt(keyring: &Keyring, path: &FilePath, problem: &PutErro
         keyring.forget(&path.bucket);
     }
     refused
-}
-
-/// One stream on its way into the store.
-struct StreamSealer {
-    salt: StreamSalt,
-    keystream: Keystream,
-    at: u64,
-}
-
-impl StreamSealer {
-    fn new(key: &ObjectKey, salt: StreamSalt) -> StreamSealer {
-        StreamSealer { salt, keystream: key.stream(salt), at: 0 }
-    }
-}
-
-impl Encryptor for StreamSealer {
-    fn seal(&mut self, bytes: &mut [u8]) {
-        self.keystream.apply(self.at, bytes);
-        self.at += bytes.len() as u64;
-    }
-
-    fn salt(&self) -> StreamSalt {
-        self.salt
-    }
 }
