@@ -9,6 +9,8 @@ use cairn_common::file::{Attributes, Checksum, Condition};
 use cairn_common::ids::UploadId;
 use cairn_common::name::{BucketName, FilePath};
 use cairn_common::version::VersionId;
+use cairn_common::wire::Extensible;
+use cairn_common::wire::appended::{AppendAt, AppendedChange, AppendedInfo, ChangeAppended, GetAppended};
 use cairn_common::wire::command::{Command, CommandOutput, CommitPart, Committed, CompleteMultipart, MultipartRef};
 use cairn_common::wire::master::{MasterError, PartInfo, PartsPage, UploadsPage, call};
 use std::collections::BTreeMap;
@@ -56,6 +58,40 @@ impl Client {
         body: impl ByteSource,
         options: PutOptions,
     ) -> Result<PartInfo, PutError> {
+        self.store_part((upload, number), body, options, Command::CommitPart).await
+    }
+
+    /// Appends to an upload of [`Client::begin_resumable`] that has `offset` bytes in [`APPENDED_PARTS_MAX`](cairn_common::limits::APPENDED_PARTS_MAX) parts or
+    /// more: makes its last part longer if that is `number`, or else begins the next. Returns that whole part. Otherwise as [`Client::put_part`].
+    pub async fn append_part(
+        &self,
+        upload: &MultipartRef,
+        (number, offset): (u32, u64),
+        body: impl ByteSource,
+        options: PutOptions,
+    ) -> Result<PartInfo, PutError> {
+        let command = |part| Command::AppendPart(part, Extensible(AppendAt { offset }));
+        self.store_part((upload, number), body, options, command).await
+    }
+
+    /// Changes an upload of [`Client::begin_resumable`]. Durable when it returns; dropped before, it may or may not have happened.
+    pub async fn change_appended(&self, upload: &MultipartRef, change: AppendedChange) -> Result<(), Error> {
+        self.write(Command::ChangeAppended(Extensible(ChangeAppended { upload: upload.clone(), change }))).await?;
+        Ok(())
+    }
+
+    /// What [`Client::parts`] does not say of such an upload. Masters of 0.2.0 refuse it. Cancel-safe.
+    pub async fn appended(&self, upload: &MultipartRef) -> Result<AppendedInfo, Error> {
+        Ok(self.call(call::Appended(Extensible(GetAppended { upload: upload.clone() }))).await?)
+    }
+
+    async fn store_part(
+        &self,
+        (upload, number): (&MultipartRef, u32),
+        body: impl ByteSource,
+        options: PutOptions,
+        command: impl Fn(Box<CommitPart>) -> Command,
+    ) -> Result<PartInfo, PutError> {
         let PutOptions { chunking, length, inspector, progress, sealer, .. } = options;
         let salt = sealer.as_ref().map(|sealer| sealer.salt());
         let bucket = &upload.path.bucket;
@@ -70,7 +106,7 @@ impl Client {
         let (root, length, checksums) = (stored.root, stored.length, stored.checksums.clone());
         let commit = |content| {
             let (upload, checksums) = (upload.clone(), checksums.clone());
-            Command::CommitPart(Box::new(CommitPart { upload, number, content, root, length, md5, checksums, salt }))
+            command(Box::new(CommitPart { upload, number, content, root, length, md5, checksums, salt }))
         };
         match self.commit_stored(bucket, stored, commit).await? {
             CommandOutput::Part { md5, length, stamp } => Ok(PartInfo { number, stamp, length, md5, checksums }),

@@ -40,8 +40,11 @@ pub const PARTS_MAX: u32 = 10_000;
 pub const PART_MIN_BYTES: u64 = 5 << 20;
 /// Largest part of a multipart upload and largest single S3 PUT.
 pub const PART_MAX_BYTES: u64 = 5 << 30;
-/// Parts of an appendable upload. All of them are released in one step when it expires.
+/// Appends to an upload that each become a part. Later ones make its last part longer.
 pub const APPENDED_PARTS_MAX: u32 = 1_000;
+/// Parts after those. A plain upload has one; an encrypted one begins another after each append that failed. Each kind is released in one
+/// step when the upload expires.
+pub const GROWING_PARTS_MAX: u32 = 500;
 /// Length of an upload that is appended to: parts of 2 GiB take half of its parts, and leave the others to broken connections.
 pub const APPENDED_MAX_BYTES: u64 = 1 << 40;
 /// Keys in one list page, one batch delete, one atomic rename or batch.

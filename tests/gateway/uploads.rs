@@ -184,7 +184,10 @@ async fn the_protocol_is_spoken_as_it_is_written() {
     let gateway = TestGateway::with_bucket().await;
     let options = send(&gateway, request("OPTIONS", "/v1/uploads/bucket")).await;
     assert_eq!((options.status, options.header("tus-version")), (204, "1.0.0"));
-    assert_eq!(options.header("tus-extension"), "creation,expiration,checksum,termination,creation-with-upload");
+    assert_eq!(
+        options.header("tus-extension"),
+        "creation,expiration,checksum,termination,creation-with-upload,creation-defer-length"
+    );
     let old = request("POST", "/v1/uploads/bucket/key").with("tus-resumable", "0.2.2").with("upload-length", "1");
     let old = send(&gateway, old).await;
     assert_eq!((old.status, old.header("tus-version")), (412, "1.0.0"));
@@ -241,4 +244,59 @@ async fn metadata_is_heard_again_as_it_was_sent_until_the_end_and_after_it() {
     // An address that an earlier release gave has none in it.
     let (_, id) = at.split_once("upload=").unwrap();
     assert_eq!(send(&gateway, tus("HEAD", &format!("/v1/uploads/bucket/key?upload={id}"))).await.status, 200);
+}
+
+async fn begin_deferred(gateway: &TestGateway) -> String {
+    let made = send(gateway, tus("POST", "/v1/uploads/bucket/key").with("upload-defer-length", "1")).await;
+    assert_eq!((made.status, made.find("upload-length")), (201, None), "{}", made.text());
+    made.header("location").to_owned()
+}
+
+#[tokio::test]
+async fn a_deferred_length_comes_with_the_last_bytes_or_after_them() {
+    let gateway = TestGateway::with_bucket().await;
+    for (first, last) in [("abc", "de"), ("abc", ""), ("", "")] {
+        let (at, whole) = (begin_deferred(&gateway).await, format!("{first}{last}"));
+        assert_eq!(send(&gateway, patch(&at, 0, first.as_bytes())).await.status, 204);
+        assert_eq!(send(&gateway, tus("HEAD", &at)).await.header("upload-defer-length"), "1");
+        let too_long = patch(&at, first.len(), b"123").with("upload-length", (first.len() + 2).to_string());
+        assert_eq!(send(&gateway, too_long).await.status, 413);
+        let end = patch(&at, first.len(), last.as_bytes()).with("upload-length", whole.len().to_string());
+        assert!(send(&gateway, end).await.find("etag").is_some());
+        assert_eq!(read(&gateway).await.text(), whole);
+    }
+    let at = begin_deferred(&gateway).await;
+    send(&gateway, patch(&at, 0, b"abc")).await;
+    for (length, status) in [("2", 400), ("5", 204), ("5", 204), ("6", 400)] {
+        assert_eq!(send(&gateway, patch(&at, 3, b"").with("upload-length", length)).await.status, status, "{length}");
+    }
+}
+
+#[tokio::test]
+async fn an_upload_takes_more_pieces_than_it_has_parts() {
+    let (body, piece) = (noise(1_030 * 7), 7);
+    for encrypts in [None, Some(cairn_common::encryption::GatewayKey::Cluster)] {
+        let gateway = TestGateway::with_bucket().await;
+        let change = cairn_common::bucket::BucketChange { encrypts: Some(encrypts.clone()), ..Default::default() };
+        gateway.admin.set_bucket(&crate::support::bucket("bucket"), change).await.unwrap();
+        let at = begin(&gateway, body.len()).await;
+        for (number, bytes) in body.chunks(piece).enumerate() {
+            if number == 1_010 {
+                let damaged = patch(&at, number * piece, b"damaged").with("upload-checksum", "crc32 AAAAAA==");
+                assert_eq!(send(&gateway, damaged).await.status, 460);
+                assert_eq!(send(&gateway, patch(&at, (number - 1) * piece, bytes)).await.status, 409);
+            }
+            let answer = send(&gateway, patch(&at, number * piece, bytes)).await;
+            assert_eq!(answer.status, 204, "{number}: {}", answer.text());
+        }
+        assert!(read(&gateway).await.body == body);
+        assert_eq!(
+            request("GET", FILE).with("range", "bytes=7050-7099").send(gateway.api).await.body,
+            body[7050..7100]
+        );
+        // After the append that failed, an encrypted upload has begun another stream.
+        let parts = if encrypts.is_some() { 1_002 } else { 1_001 };
+        let tag = gateway.stored("key").await.unwrap().tags.s3;
+        assert!(matches!(tag, cairn_common::file::S3ETag::Multipart(_, count) if count == parts), "{tag:?}");
+    }
 }

@@ -4,6 +4,7 @@
 //! only ever appended, only an [`Extensible`] value takes a new field, and a frame whose format byte is unknown is refused.
 
 pub mod abandoned;
+pub mod appended;
 pub mod backup_search;
 pub mod bounded;
 pub mod bucket_setting;

@@ -63,7 +63,7 @@ pub use room::{
     HeldByBucket, held_by_buckets, history_to_give_up, holds_back, kept_history, released, released_before,
 };
 pub use session::{SessionInfo, oldest_window, session, sessions_by_tenant, sessions_due, window_end};
-pub use upload::{StagingInfo, parts, staging, upload_attributes, uploads};
+pub use upload::{StagingInfo, appended, parts, staging, upload_attributes, uploads};
 pub use versions::versions;
 pub use website::{displaced, hidden_websites, website};
 

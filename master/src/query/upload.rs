@@ -3,14 +3,17 @@
 use super::common_prefix::CommonPrefixes;
 use super::names::{Names, Shown};
 use super::{QueryError, bucket};
-use crate::store::key::{BucketKey, MultipartKey, PartKey, PartRow, RowKey, StagingKey, VersionAttributes, decode_row};
+use crate::store::key::{
+    AppendStateKey, BucketKey, MultipartKey, PartKey, PartRow, RowKey, StagingKey, VersionAttributes, decode_row,
+};
 use crate::store::{KeyRange, MetaView, ScanDirection, StoreError, Table, successor};
 use cairn_common::chunk::Chunking;
 use cairn_common::ids::{BucketId, Stamp, UploadId};
 use cairn_common::limits::{LIST_MAX_KEYS, PARTS_MAX, SEGMENT_ENTRIES};
 use cairn_common::name::{BucketName, FilePath, Key};
 use cairn_common::wire::DecodeError;
-use cairn_common::wire::command::Refusal;
+use cairn_common::wire::appended::AppendedInfo;
+use cairn_common::wire::command::{MultipartRef, Refusal};
 use cairn_common::wire::master::{Caller, PartInfo, PartsPage, UploadInfo, UploadsPage};
 
 /// A staged upload.
@@ -49,6 +52,19 @@ pub fn upload_attributes(
     let Some(bucket) = view.row(&BucketKey(&path.bucket))? else { return Ok(None) };
     let key = MultipartKey { bucket: bucket.id, key: path.key.as_str().to_owned(), upload };
     Ok(view.row(&key)?.map(|row| row.attributes))
+}
+
+/// An open upload that is appended to.
+pub fn appended(view: &dyn MetaView, named: &MultipartRef) -> Result<AppendedInfo, QueryError> {
+    let (bucket, upload) = (bucket::find(view, &named.path.bucket)?.id, named.upload);
+    let row = view.row(&MultipartKey { bucket, key: named.path.key.as_str().to_owned(), upload })?;
+    let length = row.and_then(|row| row.length).ok_or(Refusal::NoSuchUpload(upload))?;
+    let state = view.row(&AppendStateKey(upload))?.unwrap_or_default().0;
+    let growing = state.growing.map(|part| view.row(&PartKey { upload, number: part.number })).transpose()?;
+    Ok(AppendedInfo {
+        length: Some(length).filter(|_| !state.is_length_deferred),
+        salt: growing.flatten().and_then(|part| part.salt),
+    })
 }
 
 /// Parts of a multipart upload with numbers above `after`, at most `limit` (0: all).

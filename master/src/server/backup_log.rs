@@ -66,6 +66,8 @@ fn is_change(command: &Command) -> bool {
         | Command::RenameFile { .. }
         | Command::BeginMultipart { .. }
         | Command::CommitPart(_)
+        | Command::AppendPart(..)
+        | Command::ChangeAppended(_)
         | Command::CopyPart { .. }
         | Command::CompleteMultipart(_)
         | Command::AbortMultipart { .. }

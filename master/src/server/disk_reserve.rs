@@ -209,6 +209,8 @@ fn brings(command: &Command) -> bool {
         | Command::AppendSegment { .. }
         | Command::BeginMultipart { .. }
         | Command::CommitPart(_)
+        | Command::AppendPart(..)
+        | Command::ChangeAppended(_)
         | Command::CopyPart { .. }
         | Command::CompleteMultipart(_)
         | Command::CreateKey(_)

@@ -227,6 +227,8 @@ fn dispatch(tx: &mut Tx<'_>, command: &Command) -> ApplyResult<CommandOutput> {
             multipart::begin(tx, path, attributes, checksum, *length, condition)
         }
         Command::CommitPart(part) => multipart::commit_part(tx, part),
+        Command::AppendPart(part, at) => multipart::append_part(tx, part, at.offset),
+        Command::ChangeAppended(change) => multipart::change_appended(tx, &change.upload, change.change),
         Command::CopyPart { upload, number, from, from_version, from_condition, range } => {
             let source = multipart::Source { path: from, version: *from_version, condition: from_condition };
             multipart::copy_part(tx, upload, *number, &source, *range)

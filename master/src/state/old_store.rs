@@ -212,6 +212,8 @@ pub(crate) fn named(command: &Command) -> Option<(&BucketName, Vec<&Key>)> {
         | Command::AbortStaging { .. }
         | Command::BeginMultipart { .. }
         | Command::CommitPart(_)
+        | Command::AppendPart(..)
+        | Command::ChangeAppended(_)
         | Command::CopyPart { .. }
         | Command::AbortMultipart { .. }
         | Command::RunReleaseQueue

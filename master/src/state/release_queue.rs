@@ -18,7 +18,9 @@ use crate::store::key::{
 use crate::store::{KeyRange, StoreError, successor};
 use cairn_common::backup::pieces;
 use cairn_common::ids::{ManifestId, Stamp};
-use cairn_common::limits::{APPENDED_PARTS_MAX, READ_GRACE_MS, RELEASE_ROWS_MAX, SEGMENT_ENTRIES, STAGED_UPLOAD_MS};
+use cairn_common::limits::{
+    APPENDED_PARTS_MAX, GROWING_PARTS_MAX, READ_GRACE_MS, RELEASE_ROWS_MAX, SEGMENT_ENTRIES, STAGED_UPLOAD_MS,
+};
 use cairn_common::manifest::{Entry, Extent};
 use cairn_common::wire::command::CommandOutput;
 
@@ -40,6 +42,7 @@ const LOOK_AHEAD: usize = 64;
 const _: () = assert!(STEP_ROWS_MAX <= RELEASE_ROWS_MAX);
 // An upload that is appended to: for each part its row, its manifest and that one's place in this queue; then its own rows.
 const _: () = assert!(3 * APPENDED_PARTS_MAX as usize + 8 <= STEP_ROWS_MAX);
+const _: () = assert!(GROWING_PARTS_MAX <= APPENDED_PARTS_MAX);
 
 pub(super) fn release(tx: &mut Tx<'_>) -> ApplyResult<CommandOutput> {
     inline_total::count_on(tx)?;
@@ -123,6 +126,7 @@ fn step(tx: &mut Tx<'_>, key: &DueKey, left: Stamp, holds: &[HeldStamp]) -> Resu
             tx.delete(key);
         }
         Due::Window(session, window) => window::remove(tx, WindowKey { session, window }),
+        Due::Appended(upload) if multipart::release_growing_parts(tx, upload)? => return Ok(StepProgress::More),
         Due::Appended(upload) => {
             multipart::end_appended(tx, upload)?;
             tx.delete(key);

@@ -28,6 +28,7 @@ use cairn_common::policy::{Action, ObjectOwnership};
 use cairn_common::version::{LockChange, VersionId, VersionSelector};
 use cairn_common::wire::Extensible;
 use cairn_common::wire::abandoned::AbandonChunks;
+use cairn_common::wire::appended::{AppendedChange, ChangeAppended, GetAppended};
 use cairn_common::wire::bucket_setting::{GetSetting, SetSetting};
 use cairn_common::wire::command::TakeIn;
 use cairn_common::wire::command::{
@@ -89,6 +90,7 @@ fn needs(request: &MasterRequest) -> Needs {
         | R::List(_)
         | R::ListVersions(_)
         | R::Parts { .. }
+        | R::Appended(_)
         | R::Uploads { .. }
         | R::FileParts { .. }
         | R::Policy { .. }
@@ -192,6 +194,8 @@ fn command_needs(command: &Command) -> Needs {
         | C::BeginStaging { .. }
         | C::BeginMultipart { .. }
         | C::CommitPart(_)
+        | C::AppendPart(..)
+        | C::ChangeAppended(_)
         | C::CopyPart { .. }
         | C::CompleteMultipart(_)
         | C::AbortMultipart { .. } => Needs::Files,
@@ -328,7 +332,9 @@ fn commands(session: SessionId) -> Vec<Command> {
             length: None,
             condition: Box::default(),
         },
-        Command::CommitPart(Box::new(part)),
+        Command::CommitPart(Box::new(part.clone())),
+        Command::AppendPart(Box::new(part), Extensible::default()),
+        Command::ChangeAppended(Extensible(ChangeAppended { upload: upload(), change: AppendedChange::DeferLength })),
         Command::CopyPart {
             upload: upload(),
             number: 1,
@@ -508,6 +514,7 @@ fn requests(session: SessionId) -> Vec<MasterRequest> {
         MasterRequest::HeartbeatsPage(Extensible::default()),
         MasterRequest::CertificateNamesPage(Extensible::default()),
         MasterRequest::Time,
+        MasterRequest::Appended(Extensible(GetAppended { upload: MultipartRef { path: path(), upload: UploadId(1) } })),
         MasterRequest::Abandon(Extensible(AbandonChunks { node: THERE, token: forged_write_token(), chunks: vec![] })),
         MasterRequest::Unattested(Extensible::default()),
         MasterRequest::Damage(Extensible::default()),
@@ -542,13 +549,13 @@ fn forged_write_token() -> WriteToken {
 /// That nothing was forgotten: numbers of variants on the wire have no gaps.
 fn check_complete(requests: &[MasterRequest]) {
     let kinds: BTreeSet<u8> = requests.iter().map(|request| encode(request)[1]).collect();
-    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..81).collect::<Vec<u8>>());
+    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..82).collect::<Vec<u8>>());
     let commands = requests.iter().filter_map(|request| match request {
         MasterRequest::Write { command, .. } => Some(encode(command)[1]),
         _ => None,
     });
     let kinds: BTreeSet<u8> = commands.collect();
-    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..72).collect::<Vec<u8>>());
+    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..74).collect::<Vec<u8>>());
 }
 
 /// Somebody, and what of all this somebody may do.

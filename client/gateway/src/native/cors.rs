@@ -14,7 +14,7 @@ use http::{HeaderMap, HeaderValue, StatusCode, header};
 /// The API's own headers, without which scripts could neither read a receipt nor resume an upload.
 const EXPOSED: &str = "ETag, Location, Content-Location, Content-Range, Content-Disposition, Accept-Ranges, Link, Repr-Digest, \
                        Retry-After, X-Commit, X-Version, X-Replicas-Durable, X-Request-Id, Tus-Resumable, Tus-Version, Tus-Extension, \
-                       Tus-Max-Size, Upload-Offset, Upload-Length, Upload-Metadata, Upload-Expires";
+                       Tus-Max-Size, Upload-Offset, Upload-Length, Upload-Defer-Length, Upload-Metadata, Upload-Expires";
 
 /// The headers that let a script see the answer to a request; `None`: it is of no script, or no rule is for it.
 pub(super) async fn headers(context: &GatewayContext, parts: &Parts) -> Outcome<Option<HeaderMap>> {

@@ -564,6 +564,11 @@ pub enum Command {
     ReleaseAbandoned(Extensible<AbandonedChunks>),
     /// Purges the files that are still the versions that were listed. Answer: [`CommandOutput::Purged`].
     PurgeUnchanged(Extensible<PurgeUnchanged>),
+    /// Appends to an upload that has its [`APPENDED_PARTS_MAX`](crate::limits::APPENDED_PARTS_MAX) parts: makes its last part longer, or begins the next. Answer:
+    /// [`CommandOutput::Part`], of the whole part.
+    AppendPart(Box<CommitPart>, Extensible<super::appended::AppendAt>),
+    /// Changes an upload that is appended to. Answer: [`CommandOutput::Nothing`].
+    ChangeAppended(Extensible<super::appended::ChangeAppended>),
 }
 
 impl Command {
@@ -574,7 +579,11 @@ impl Command {
         match self {
             Command::SetLevel { level } => *level,
             Command::SetBucketSetting(set) => set.level(),
-            Command::TakeIn(_) | Command::ReleaseAbandoned(_) | Command::PurgeUnchanged(_) => 4,
+            Command::TakeIn(_)
+            | Command::ReleaseAbandoned(_)
+            | Command::PurgeUnchanged(_)
+            | Command::AppendPart(..)
+            | Command::ChangeAppended(_) => 4,
             Command::SetLost { .. } | Command::DrainVolume { .. } => 2,
             Command::ChangeSecret(_)
             | Command::TakeBack(_)

@@ -26,6 +26,7 @@ use crate::policy::Action;
 use crate::version::{VersionId, VersionSelector};
 use crate::wire::Extensible;
 use crate::wire::abandoned::AbandonChunks;
+use crate::wire::appended::{AppendedInfo, GetAppended};
 use crate::wire::bucket_setting::GetSetting;
 use crate::wire::command::{CertificateName, Command, CommandOutput, Grant, SessionSequence};
 use crate::wire::damage::{DamagePage, FindDamage};
@@ -628,4 +629,7 @@ requests! {
 
     /// A writer names chunks that it will not commit. Masters of 0.2.0 refuse it as one that they cannot read.
     Abandon(Extensible<AbandonChunks>) -> CommandOutput { R::Done(output) => output }
+
+    /// An upload that is appended to. Masters of 0.2.0 refuse it as one that they cannot read.
+    Appended(Extensible<GetAppended>) -> AppendedInfo { R::Appended(info) => info.0 }
 }

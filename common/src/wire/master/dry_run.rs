@@ -121,6 +121,7 @@ impl MasterRequest {
             | MasterRequest::Report(_)
             | MasterRequest::ClusterStatus
             | MasterRequest::Time
+            | MasterRequest::Appended(_)
             | MasterRequest::Damage(_)
             | MasterRequest::Unattested(_)
             | MasterRequest::HeartbeatsPage(_)

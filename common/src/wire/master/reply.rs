@@ -201,6 +201,8 @@ pub enum MasterReply {
     HeartbeatsPage(Vec<(NodeId, (u64, super::Heartbeat))>, Extensible<super::NodeCursor>),
     /// The names that nodes want certificates for, and where the next page begins.
     CertificateNamesPage(Vec<(NodeId, Vec<CertificateName>)>, Extensible<super::NodeCursor>),
+    /// An upload that is appended to.
+    Appended(Extensible<crate::wire::appended::AppendedInfo>),
 }
 
 /// How far the history of a bucket goes back.

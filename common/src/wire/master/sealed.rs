@@ -59,6 +59,7 @@ impl MasterReply {
             | MasterReply::Status(_)
             | MasterReply::ClusterStatus(..)
             | MasterReply::Time(_)
+            | MasterReply::Appended(_)
             | MasterReply::Damage(_)
             | MasterReply::Unattested(_)
             | MasterReply::Certificate { .. }

@@ -288,6 +288,7 @@ pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Requireme
             };
             Demand { instead, ..Demand::file(path, &[Action::ListMultipartUploadParts]) }
         }
+        MasterRequest::Appended(get) => Demand::write(&get.upload.path, None),
         MasterRequest::Policy { bucket } => {
             let status = stated.filter(|action| *action == Action::GetBucketPolicyStatus);
             Demand::configure(bucket, &[status.unwrap_or(Action::GetBucketPolicy)])
@@ -487,7 +488,8 @@ fn need_of_command(command: &Command, stated: Option<Action>) -> Requirement<'_>
             let write = Demand::write(path, Some(attributes));
             [write].into_iter().chain(Demand::test_current(path, condition)).collect()
         }
-        Command::CommitPart(part) => vec![Demand::write(&part.upload.path, None)],
+        Command::CommitPart(part) | Command::AppendPart(part, _) => vec![Demand::write(&part.upload.path, None)],
+        Command::ChangeAppended(change) => vec![Demand::write(&change.upload.path, None)],
         Command::CopyPart { upload, from, from_version, .. } => {
             vec![Demand::read(from, *from_version), Demand::write(&upload.path, None)]
         }

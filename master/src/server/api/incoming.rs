@@ -74,6 +74,7 @@ impl MasterServer {
         let command = match question.request {
             MasterRequest::Write { command, .. } => command,
             MasterRequest::Parts { path, upload, .. } => return self.of_upload(path, *upload, Way::Part),
+            MasterRequest::Appended(get) => return self.of_upload(&get.upload.path, get.upload.upload, Way::Part),
             _ => return Ok(None),
         };
         if let Some((path, attributes)) = Payload::of(command).attributes {
@@ -92,7 +93,10 @@ impl MasterServer {
                 let system = self.of_source(from, VersionSelector::Current, grounds)?;
                 Ok(Some(Incoming { bucket: &from.bucket, system, way: Way::Carried(to) }))
             }
-            Command::CommitPart(part) => self.of_upload(&part.upload.path, part.upload.upload, Way::Part),
+            Command::CommitPart(part) | Command::AppendPart(part, _) => {
+                self.of_upload(&part.upload.path, part.upload.upload, Way::Part)
+            }
+            Command::ChangeAppended(change) => self.of_upload(&change.upload.path, change.upload.upload, Way::Part),
             Command::CopyPart { upload, .. } => self.of_upload(&upload.path, upload.upload, Way::Part),
             Command::CompleteMultipart(complete) => {
                 let upload = &complete.upload;

@@ -215,6 +215,9 @@ impl MasterServer {
             | MasterRequest::ListVersions(_)
             | MasterRequest::Uploads { .. }
             | MasterRequest::Parts { .. } => self.listing(request, body).await,
+            MasterRequest::Appended(get) => {
+                Ok(MasterReply::Appended(Extensible(self.read(|view| query::appended(view, &get.upload))?)))
+            }
             MasterRequest::Encryption { bucket } => self.encryption(bucket.as_ref()),
             MasterRequest::Cors { bucket } => {
                 Ok(MasterReply::Cors(self.read(|view| query::setting_or_default(view, &bucket))?))

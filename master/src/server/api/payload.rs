@@ -34,7 +34,7 @@ impl<'a> Payload<'a> {
                 ImportedChange::Complete(_) | ImportedChange::Delete { .. } => none,
             },
             Command::BeginMultipart { path, attributes, .. } => Payload::of_version(path, attributes),
-            Command::CommitPart(part) => {
+            Command::CommitPart(part) | Command::AppendPart(part, _) => {
                 Payload { receipts: receipts(&part.content), is_encrypted: part.salt.is_some(), ..none }
             }
             Command::AppendSegment { receipts, .. } => Payload { receipts, ..none },
@@ -69,6 +69,7 @@ impl<'a> Payload<'a> {
             | Command::AbortStaging { .. }
             | Command::CompleteMultipart(_)
             | Command::AbortMultipart { .. }
+            | Command::ChangeAppended(_)
             | Command::RunReleaseQueue
             | Command::AddNode { .. }
             | Command::Boot { .. }

@@ -79,6 +79,7 @@ fn version_in(reply: &mut MasterReply) -> Option<(&mut FileInfo, Option<&mut Opt
         | MasterReply::Status(_)
         | MasterReply::ClusterStatus(..)
         | MasterReply::Time(_)
+        | MasterReply::Appended(_)
         | MasterReply::Damage(_)
         | MasterReply::Unattested(_)
         | MasterReply::Certificate { .. }

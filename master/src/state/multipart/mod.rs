@@ -3,12 +3,15 @@
 //! Parts hold references from the moment they are made, so an upload may stay open for years and costs no lease. How an upload
 //! ended is remembered for a day, for the client whose answer was lost.
 //!
-//! An upload may be one that is appended to: its length is known, its parts come in order and are never replaced. Then the sum of
+//! An upload may be one that is appended to: its length is known or declared later ([`appended`]), its parts come in order and are never replaced. Then the sum of
 //! the parts is where the next byte belongs, even with concurrent clients: one of two appends at the same offset is refused.
 
+mod appended;
 mod complete;
+mod growing;
 mod part;
 
+pub(super) use appended::{append_part, change_appended};
 pub(super) use complete::complete;
 pub(super) use part::{Source, commit_part, copy_part};
 
@@ -16,17 +19,19 @@ use super::bucket::{self, UsageChange, signed};
 use super::tx::{Abort, ApplyResult, Tx};
 use super::{acl, body, lock};
 use crate::store::key::{
-    AppendedKey, AppendedRow, BucketRow, Due, DueKey, FinishedKey, FinishedRow, MultipartKey, MultipartRow, PartKey,
-    PartRow,
+    AppendStateKey, AppendedKey, AppendedRow, BucketRow, Due, DueKey, FinishedKey, FinishedRow, MultipartKey,
+    MultipartRow, PartKey, PartRow,
 };
 use crate::store::{KeyRange, StoreError};
 use cairn_common::file::{Attributes, Condition};
-use cairn_common::ids::UploadId;
+use cairn_common::ids::{BucketId, UploadId};
 use cairn_common::limits::{
-    APPENDED_MAX_BYTES, APPENDED_UPLOAD_MS, ATTRIBUTES_MAX_BYTES, PARTS_MAX, TEXT_MAX_BYTES, UPLOAD_RESULT_MS,
+    APPENDED_MAX_BYTES, APPENDED_PARTS_MAX, APPENDED_UPLOAD_MS, ATTRIBUTES_MAX_BYTES, PARTS_MAX, TEXT_MAX_BYTES,
+    UPLOAD_RESULT_MS,
 };
 use cairn_common::manifest::ManifestError;
 use cairn_common::name::FilePath;
+use cairn_common::wire::Extensible;
 use cairn_common::wire::command::{CommandOutput, Committed, MultipartRef, Refusal};
 
 pub(super) fn begin(
@@ -82,16 +87,32 @@ pub(super) fn end_appended(tx: &mut Tx<'_>, upload: UploadId) -> Result<(), Stor
     give_up(tx, &MultipartKey { bucket, key, upload })
 }
 
+/// The first step for an upload that has expired: releases its growing parts, if it has any.
+pub(super) fn release_growing_parts(tx: &mut Tx<'_>, upload: UploadId) -> Result<bool, StoreError> {
+    let Some(Extensible(mut state)) = tx.get(&AppendStateKey(upload))? else { return Ok(false) };
+    if state.growing.take().is_none() {
+        return Ok(false);
+    }
+    tx.put(&AppendStateKey(upload), &Extensible(state));
+    let bucket = tx.expect(&AppendedKey(upload))?.bucket;
+    release_parts(tx, (bucket, upload), APPENDED_PARTS_MAX).map(|()| true)
+}
+
 /// Releases the parts of an open upload and ends it.
 fn give_up(tx: &mut Tx<'_>, key: &MultipartKey) -> Result<(), StoreError> {
+    release_parts(tx, (key.bucket, key.upload), 0)?;
+    finish(tx, key, None)
+}
+
+/// Releases the parts with numbers above `after`.
+fn release_parts(tx: &mut Tx<'_>, (bucket, upload): (BucketId, UploadId), after: u32) -> Result<(), StoreError> {
     let mut pending_bytes = 0;
-    for (part_key, part) in parts(tx, key.upload)? {
+    for (part_key, part) in parts(tx, upload)?.into_iter().filter(|(key, _)| key.number > after) {
         tx.delete(&part_key);
         body::drop_ref(tx, part.body, part.length)?;
         pending_bytes -= signed(part.length);
     }
-    bucket::count(tx, key.bucket, UsageChange { pending_bytes, ..UsageChange::default() })?;
-    finish(tx, key, None)
+    bucket::count(tx, bucket, UsageChange { pending_bytes, ..UsageChange::default() })
 }
 
 /// Aborts an upload that may have ended meanwhile.
@@ -129,6 +150,10 @@ fn finished(tx: &Tx<'_>, key: &MultipartKey) -> Result<Option<FinishedRow>, Stor
 fn finish(tx: &mut Tx<'_>, key: &MultipartKey, committed: Option<Committed>) -> Result<(), StoreError> {
     tx.delete(key);
     tx.delete(&AppendedKey(key.upload));
+    // A deletion enters the digest even of a row that is not there, and earlier releases made none.
+    if tx.get(&AppendStateKey(key.upload))?.is_some() {
+        tx.delete(&AppendStateKey(key.upload));
+    }
     let row = FinishedRow { bucket: key.bucket, key: key.key.clone(), committed };
     tx.put(&FinishedKey(key.upload), &row);
     let due = tx.stamp().plus_ms(UPLOAD_RESULT_MS);

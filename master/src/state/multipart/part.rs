@@ -20,15 +20,7 @@ use std::collections::BTreeMap;
 
 pub(in crate::state) fn commit_part(tx: &mut Tx<'_>, part: &CommitPart) -> ApplyResult<CommandOutput> {
     let (bucket, begun) = check_place(tx, &part.upload, part.number)?;
-    if begun.encrypted != part.salt.is_some() {
-        return Err(Refusal::Invalid("a part is encrypted if its upload is, and only then".to_owned()).into());
-    }
-    check_length(part.length)?;
-    let NewContent::Chunks(chunks) = &part.content else {
-        // A file is inline as a whole or not at all: manifests refer to chunks only.
-        return Err(Refusal::Unsupported("parts are kept in chunks".to_owned()).into());
-    };
-    let stored = staging::close(tx, &bucket, chunks, part.root, part.length)?;
+    let stored = store(tx, (&bucket, begun.encrypted), part)?;
     let row = PartRow {
         body: stored.body,
         composite: false,
@@ -41,6 +33,23 @@ pub(in crate::state) fn commit_part(tx: &mut Tx<'_>, part: &CommitPart) -> Apply
         salt: part.salt,
     };
     put(tx, (&bucket, begun.length), &part.upload, part.number, row)
+}
+
+/// Makes a manifest of the chunks of a part, held once.
+pub(super) fn store(
+    tx: &mut Tx<'_>,
+    (bucket, is_encrypted): (&BucketRow, bool),
+    part: &CommitPart,
+) -> ApplyResult<StoredBody> {
+    if is_encrypted != part.salt.is_some() {
+        return Err(Refusal::Invalid("a part is encrypted if its upload is, and only then".to_owned()).into());
+    }
+    check_length(part.length)?;
+    let NewContent::Chunks(chunks) = &part.content else {
+        // A file is inline as a whole or not at all: manifests refer to chunks only.
+        return Err(Refusal::Unsupported("parts are kept in chunks".to_owned()).into());
+    };
+    staging::close(tx, bucket, chunks, part.root, part.length)
 }
 
 /// Whose bytes a part is made of.

@@ -1,11 +1,13 @@
 //! Uploads that are appended to: parts in order, of any size, never replaced; the whole length; their end in time.
 
 use super::*;
-use crate::store::key::{AppendedKey, CurrentKey, MultipartKey, PartKey};
+use crate::store::key::{AppendStateKey, AppendedKey, CurrentKey, MultipartKey, PartKey};
 use cairn_common::file::ETagCondition;
 use cairn_common::limits::{
-    APPENDED_MAX_BYTES, APPENDED_PARTS_MAX, APPENDED_UPLOAD_MS, READ_GRACE_MS, RELEASE_ROWS_MAX,
+    APPENDED_MAX_BYTES, APPENDED_PARTS_MAX, APPENDED_UPLOAD_MS, GROWING_PARTS_MAX, READ_GRACE_MS, RELEASE_ROWS_MAX,
 };
+use cairn_common::wire::Extensible;
+use cairn_common::wire::appended::{AppendAt, AppendedChange, ChangeAppended};
 use cairn_common::wire::command::{CommitPart, CompleteMultipart, MultipartRef};
 use std::collections::BTreeMap;
 
@@ -181,4 +183,98 @@ fn the_length_of_an_upload_is_bounded() {
     };
     assert!(world.run(begin(APPENDED_MAX_BYTES)).is_ok());
     assert!(world.run(begin(APPENDED_MAX_BYTES + 1)).is_err());
+}
+
+/// An upload in which each further append makes a part longer.
+fn with_all_plain_parts(world: &mut World) -> (MultipartRef, u64) {
+    let upload = begin(world, "k", APPENDED_MAX_BYTES);
+    change(world, &upload, AppendedChange::DeferLength).unwrap();
+    world.checked = false;
+    for number in 1..=APPENDED_PARTS_MAX {
+        append(world, &upload, number).unwrap();
+    }
+    world.checked = true;
+    (upload, u64::from(APPENDED_PARTS_MAX) * CHUNK)
+}
+
+fn change(world: &mut World, upload: &MultipartRef, change: AppendedChange) -> CommandResult {
+    world.run(Command::ChangeAppended(Extensible(ChangeAppended { upload: upload.clone(), change })))
+}
+
+fn grow(world: &mut World, upload: &MultipartRef, (number, offset): (u32, u64), chunks: &[u64]) -> CommandResult {
+    let entries: Vec<_> = chunks.iter().map(|chunk| Entry::chunk(address(*chunk), CHUNK as u32)).collect();
+    let part = CommitPart {
+        upload: upload.clone(),
+        number,
+        content: NewContent::Chunks(world.chunks(None, &entries)),
+        root: RootHasher::of(&entries),
+        length: CHUNK * chunks.len() as u64,
+        md5: [7; 16],
+        checksums: BTreeMap::new(),
+        salt: None,
+    };
+    world.run(Command::AppendPart(Box::new(part), Extensible(AppendAt { offset })))
+}
+
+#[test]
+fn a_part_grows_across_segments_and_keeps_the_count_of_repeated_chunks() {
+    let mut world = World::new();
+    let (upload, mut offset) = with_all_plain_parts(&mut world);
+    let (number, mut all) = (APPENDED_PARTS_MAX + 1, Vec::new());
+    // Out of the manifest's own row, to the exact end of a segment, and over the end of the next.
+    for count in [1, 7, 1, 1015, 3, 1000, 1000] {
+        let chunks: Vec<u64> = (all.len()..all.len() + count).map(|place| 5000 + place as u64 / 7 % 3).collect();
+        grow(&mut world, &upload, (number, offset), &chunks).unwrap();
+        assert_eq!(grow(&mut world, &upload, (number, offset), &[1]), Err(Refusal::InvalidPartOrder(number)));
+        offset += CHUNK * count as u64;
+        all.extend(chunks.iter().map(|chunk| Entry::chunk(address(*chunk), CHUNK as u32)));
+        let part = world.view().row(&PartKey { upload: upload.upload, number }).unwrap().unwrap();
+        assert_eq!(part.root, RootHasher::of(&all));
+    }
+    assert!(grow(&mut world, &upload, (number, offset), &[]).is_err());
+    assert!(grow(&mut world, &upload, (number + 2, offset), &[1]).is_err());
+    change(&mut world, &upload, AppendedChange::DeclareLength(offset + CHUNK)).unwrap();
+    assert!(grow(&mut world, &upload, (number, offset), &[1, 2]).is_err());
+    world.run(Command::AbortMultipart { upload: upload.clone() }).unwrap();
+    assert!(world.view().row(&AppendStateKey(upload.upload)).unwrap().is_none());
+    world.wait_ms(READ_GRACE_MS + 1000);
+    world.release();
+    assert_eq!((world.references(5000), world.usage()), (0, Usage::default()));
+}
+
+#[test]
+fn a_stream_is_reserved_once_at_an_offset_and_the_most_parts_expire_in_bounded_entries() {
+    let mut world = World::new();
+    let (upload, mut offset) = with_all_plain_parts(&mut world);
+    assert!(change(&mut world, &upload, AppendedChange::ReserveStream(offset - 1)).is_err());
+    change(&mut world, &upload, AppendedChange::ReserveStream(offset)).unwrap();
+    assert!(change(&mut world, &upload, AppendedChange::ReserveStream(offset)).is_err());
+    world.checked = false;
+    let last = APPENDED_PARTS_MAX + GROWING_PARTS_MAX;
+    for number in APPENDED_PARTS_MAX + 1..=last {
+        grow(&mut world, &upload, (number, offset), &[u64::from(number)]).unwrap();
+        offset += CHUNK;
+    }
+    world.checked = true;
+    assert_eq!(grow(&mut world, &upload, (last + 1, offset), &[1]), Err(Refusal::InvalidPartOrder(last + 1)));
+    change(&mut world, &upload, AppendedChange::ReserveStream(offset)).unwrap();
+    world.wait_ms(APPENDED_UPLOAD_MS + 1000);
+    world.release();
+    assert!(!is_open(&world, &upload));
+}
+
+#[test]
+fn a_deferred_length_is_declared_once_and_not_below_what_is_there() {
+    let mut world = World::new();
+    let upload = begin(&mut world, "k", APPENDED_MAX_BYTES);
+    change(&mut world, &upload, AppendedChange::DeferLength).unwrap();
+    append(&mut world, &upload, 1).unwrap();
+    assert!(complete(&mut world, &upload, 1).is_err());
+    for (length, is_taken) in
+        [(CHUNK - 1, false), (APPENDED_MAX_BYTES + 1, false), (CHUNK, true), (CHUNK, true), (CHUNK + 1, false)]
+    {
+        assert_eq!(change(&mut world, &upload, AppendedChange::DeclareLength(length)).is_ok(), is_taken, "{length}");
+    }
+    assert!(change(&mut world, &upload, AppendedChange::DeferLength).is_err());
+    complete(&mut world, &upload, 1).unwrap();
 }

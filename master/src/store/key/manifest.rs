@@ -16,7 +16,7 @@ pub const EMBEDDED_ENTRIES_MAX: usize = 8;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ManifestKey(pub ManifestId);
 
-/// A closed manifest. Never changed; removed before its segments are, so that a reader finds all of it or none.
+/// A closed manifest. Never changed once it can be read (until then that of a growing part gets longer); removed before its segments are, so that a reader finds all of it or none.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ManifestRow {
     /// Hash over its entries.

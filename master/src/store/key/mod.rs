@@ -55,8 +55,8 @@ pub use session::{AnswerKey, ProgressKey, ProgressRow, SessionKey, SessionRow, W
 pub use setting::SettingKey;
 pub(crate) use setting::setting_rows;
 pub use upload::{
-    AppendedKey, AppendedRow, FinishedKey, FinishedRow, MultipartKey, MultipartRow, PartKey, PartRow, StagingKey,
-    StagingRow,
+    AppendState, AppendStateKey, AppendedKey, AppendedRow, FinishedKey, FinishedRow, GrowingPart, MultipartKey,
+    MultipartRow, PartKey, PartRow, StagingKey, StagingRow,
 };
 pub use webhook::{DeliveryKey, DeliveryRow, WebhookKey};
 
@@ -183,6 +183,7 @@ pub(crate) enum SystemKind {
     ChangedName = 52,
     ImportJob = 53,
     InlineTotal = 54,
+    AppendState = 55,
 }
 
 /// First byte of the keys of [`Table::Sessions`]. Numbers are never reused.

@@ -9,6 +9,7 @@ use cairn_common::encryption::StreamSalt;
 use cairn_common::file::{Checksum, Condition};
 use cairn_common::ids::{BucketId, ManifestId, Stamp, TenantId, UploadId};
 use cairn_common::manifest::{Root, RootHasher};
+use cairn_common::wire::Extensible;
 use cairn_common::wire::command::Committed;
 use cairn_common::wire::master::Caller;
 use serde::{Deserialize, Serialize};
@@ -236,4 +237,39 @@ impl RowKey for AppendedKey {
     }
 }
 
-postcard_records!(StagingRow, MultipartRow, PartRow, FinishedRow, AppendedRow);
+/// An open upload that is appended to, whose length was deferred or whose last part grows: its id.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct AppendStateKey(pub UploadId);
+
+/// What its [`MultipartRow`] has no place for.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct AppendState {
+    /// Whether the length in that row is only a bound.
+    pub is_length_deferred: bool,
+    /// The last part, if it can grow.
+    pub growing: Option<GrowingPart>,
+    /// The last offset at which that part's stream was reserved, in bytes of the upload.
+    pub reserved: Option<u64>,
+}
+
+/// A part that appends make longer. Nothing else holds its manifest.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct GrowingPart {
+    /// Its number.
+    pub number: u32,
+    /// The root over the full segments of its manifest.
+    pub hasher: RootHasher,
+}
+
+impl RowKey for AppendStateKey {
+    const TABLE: Table = Table::System;
+    type Row = Extensible<AppendState>;
+
+    fn encode(&self) -> KeyBytes {
+        KeyWriter::system(SystemKind::AppendState).u64(self.0.0).finish()
+    }
+}
+
+postcard_records!(StagingRow, MultipartRow, PartRow, FinishedRow, AppendedRow, Extensible<AppendState>);

@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 
 /// The version that is spoken.
 const VERSION: &str = "1.0.0";
-const EXTENSIONS: &str = "creation,expiration,checksum,termination,creation-with-upload";
+const EXTENSIONS: &str = "creation,expiration,checksum,termination,creation-with-upload,creation-defer-length";
 const CHECKSUMS: &str = "md5,sha1,sha256,crc32,crc32c";
 /// The media type of what is appended.
 const OCTETS: &str = "application/offset+octet-stream";
@@ -25,6 +25,7 @@ pub(crate) const RESUMABLE: HeaderName = HeaderName::from_static("tus-resumable"
 const TUS_VERSION: HeaderName = HeaderName::from_static("tus-version");
 const OFFSET: HeaderName = HeaderName::from_static("upload-offset");
 const LENGTH: HeaderName = HeaderName::from_static("upload-length");
+const DEFER_LENGTH: HeaderName = HeaderName::from_static("upload-defer-length");
 const METADATA: HeaderName = HeaderName::from_static("upload-metadata");
 const EXPIRES: HeaderName = HeaderName::from_static("upload-expires");
 const CHECKSUM: HeaderName = HeaderName::from_static("upload-checksum");
@@ -65,12 +66,19 @@ pub(crate) fn check_version(headers: &HeaderMap) -> Outcome<()> {
         .with(TUS_VERSION, VERSION))
 }
 
-/// `Upload-Length`: of a new upload, which must say how long it will be.
-pub(crate) fn length(headers: &HeaderMap) -> Outcome<u64> {
-    let length = number(headers, &LENGTH)?.ok_or_else(|| {
-        bad_request("Send Upload-Length: uploads of a length that is not known yet are not taken here.")
-    })?;
-    if length <= APPENDED_MAX_BYTES {
+/// The length of a new upload; `None`: it is deferred.
+pub(crate) fn length_of_new(headers: &HeaderMap) -> Outcome<Option<u64>> {
+    match (length(headers)?, headers.get(DEFER_LENGTH)) {
+        (Some(length), _) => Ok(Some(length)),
+        (None, Some(defers)) if defers == "1" => Ok(None),
+        (None, _) => Err(bad_request("Send Upload-Length, or Upload-Defer-Length: 1 if it is not known yet.")),
+    }
+}
+
+/// `Upload-Length`, if it is sent.
+pub(crate) fn length(headers: &HeaderMap) -> Outcome<Option<u64>> {
+    let length = number(headers, &LENGTH)?;
+    if length.is_none_or(|length| length <= APPENDED_MAX_BYTES) {
         return Ok(length);
     }
     let detail = format!("A resumable upload has at most {APPENDED_MAX_BYTES} bytes (Tus-Max-Size).");
@@ -180,8 +188,8 @@ pub(crate) struct UploadProgress<'a> {
     pub(crate) upload: UploadId,
     /// Bytes that are durable.
     pub(crate) offset: u64,
-    /// Bytes of the whole.
-    pub(crate) length: u64,
+    /// Bytes of the whole; `None`: they are declared later.
+    pub(crate) length: Option<u64>,
     /// What it came with, if it is still open.
     pub(crate) attributes: Option<&'a Attributes>,
 }
@@ -190,7 +198,10 @@ pub(crate) struct UploadProgress<'a> {
 pub(crate) fn of_progress(progress: &UploadProgress<'_>) -> HeaderMap {
     let mut headers = HeaderMap::new();
     headers.insert(OFFSET, HeaderValue::from(progress.offset));
-    headers.insert(LENGTH, HeaderValue::from(progress.length));
+    match progress.length {
+        Some(length) => headers.insert(LENGTH, HeaderValue::from(length)),
+        None => headers.insert(DEFER_LENGTH, HeaderValue::from(1)),
+    };
     headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
     if let Some(attributes) = progress.attributes {
         let kind = attributes.content_type.iter().map(|kind| ("filetype", kind));
@@ -222,7 +233,7 @@ mod tests {
         assert_eq!(attributes.content_type.as_deref(), Some("text/plain"));
         assert_eq!(attributes.user["name"], "Zoë");
         let upload = UploadId(Stamp::from_ms(1_795_000_000_000).0);
-        let progress = UploadProgress { upload, offset: 3, length: 9, attributes: Some(&attributes) };
+        let progress = UploadProgress { upload, offset: 3, length: Some(9), attributes: Some(&attributes) };
         let shown = of_progress(&progress);
         assert_eq!(metadata(&shown).unwrap(), metadata(&given).unwrap());
         assert_eq!((&shown["upload-offset"], &shown["upload-length"]), (&HeaderValue::from(3), &HeaderValue::from(9)));

@@ -5,15 +5,17 @@
 //! take parts in order, each once. The last byte makes the file, on the conditions that the upload was begun with: the masters keep
 //! them, so they apply whichever request completes the upload.
 //!
-//! ([`headers`]: what is said; [`append`]: how bytes become parts.)
+//! ([`headers`]: what is said; [`append`]: how bytes become parts; [`state`]: what the masters are told.)
 
 mod append;
 mod headers;
+mod state;
 
 pub(crate) use headers::{mark, meant};
 
 use self::append::{AppendBody, AppendMode, BodyEnd};
 use self::headers::UploadProgress;
+use self::state::UploadState;
 use super::Call;
 use super::auth::may;
 use super::files;
@@ -23,19 +25,19 @@ use super::resource::{location, upload_location};
 use crate::conditions::ConditionHeaders;
 use crate::context::content_length;
 use crate::shares::Sharer;
-use crate::sse::{self, BEGUN_PLAIN, EncryptionRequest, Keyring, NewObjectKey, ObjectKey};
+use crate::sse::{EncryptionRequest, Keyring, NewObjectKey, ObjectKey};
 use crate::upload::{BodyInspector, ExpectedDigests, IncomingBody, UploadBody};
 use axum::response::{IntoResponse as _, Response};
 use cairn_client::{Client, PutError, PutOptions};
 use cairn_common::chunk::Chunking;
-use cairn_common::encryption::Encryption;
-use cairn_common::file::{Attributes, Condition};
+use cairn_common::file::Condition;
 use cairn_common::ids::UploadId;
-use cairn_common::limits::APPENDED_PARTS_MAX;
+use cairn_common::limits::APPENDED_MAX_BYTES;
 use cairn_common::name::{BucketName, FilePath, Key};
 use cairn_common::policy::Action;
+use cairn_common::wire::appended::AppendedChange;
 use cairn_common::wire::command::{Committed, MultipartRef, Refusal};
-use cairn_common::wire::master::{MasterError, PartsPage};
+use cairn_common::wire::master::MasterError;
 use http::{HeaderMap, HeaderValue, StatusCode, header};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -49,10 +51,11 @@ pub(crate) fn options() -> Response {
 /// Begins an upload. Without a key in the address, its metadata names it: `key`, or `filename` as browsers send it.
 pub(crate) async fn create(call: Call, body: IncomingBody, bucket: BucketName, key: Option<Key>) -> Outcome<Response> {
     headers::check_version(&call.headers)?;
-    let length = headers::length(&call.headers)?;
+    let length = headers::length_of_new(&call.headers)?;
+    let bound = length.unwrap_or(APPENDED_MAX_BYTES);
     let has_bytes = headers::check_type(&call.headers).is_ok();
     match content_length(&call.headers) {
-        Some(sent) if has_bytes && sent > length => return Err(too_long(length)),
+        Some(sent) if has_bytes && sent > bound => return Err(too_long(bound)),
         Some(1..) if !has_bytes => {
             return Err(bad_request("An upload is begun without a body; append to it with PATCH."));
         }
@@ -80,29 +83,27 @@ pub(crate) async fn create(call: Call, body: IncomingBody, bucket: BucketName, k
         files::refuse_early(&call, &path, &condition).await?;
     }
     let client = call.client.with_system_attributes(representation::system_attributes(&call.headers)?);
-    let upload = client.begin_resumable(&path, attributes.clone(), length, condition).await?;
+    let upload = client.begin_resumable(&path, attributes.clone(), bound, condition).await?;
     let mut made = headers::of_progress(&UploadProgress { upload, offset: 0, length, attributes: Some(&attributes) });
-    if length == 0 {
-        // There is nothing to append: clients take such an upload for done.
-        let named = MultipartRef { path: path.clone(), upload };
-        let key = ObjectKey::of(&call.features.keyring, attributes.encryption.as_ref(), None).await?;
-        let options =
-            PutOptions { sealer: sse::part_sealer(&call.features.keyring, key.as_ref()), ..PutOptions::default() };
-        let part = call.client.put_part(&named, 1, &b""[..], options).await?;
-        let parts = vec![(1, hex::encode(part.md5))];
-        let committed = call.client.complete_multipart(&named, parts, Condition::default(), BTreeMap::new()).await?;
-        made.extend(representation::of_commit(&committed, None));
-    } else if has_bytes {
-        let named = MultipartRef { path: path.clone(), upload };
-        let state = UploadState::of(&call.client, &named).await?;
-        match store_apart(&call, body, named.clone(), state).await {
-            Ok(appended) => made.extend(appended.into_parts().0.headers),
-            Err(problem) => {
-                // Its client never learns its address. If this fails too, it expires.
-                let _ = call.client.abort_multipart(&named).await;
-                return Err(problem);
-            }
+    let named = MultipartRef { path: path.clone(), upload };
+    let first_steps = async {
+        if length.is_none() {
+            call.client.change_appended(&named, AppendedChange::DeferLength).await?;
         }
+        if length == Some(0) {
+            // There is nothing to append: clients take such an upload for done.
+            let mut state = UploadState::of(&call.client, &named).await?;
+            made.extend(representation::of_commit(&state.complete(&call.client, &call.features.keyring).await?, None));
+        } else if has_bytes {
+            let state = UploadState::of(&call.client, &named).await?;
+            made.extend(store_apart(&call, body, state).await?.into_parts().0.headers);
+        }
+        Outcome::Ok(())
+    };
+    if let Err(problem) = first_steps.await {
+        // Its client never learns its address. If this fails too, it expires.
+        let _ = call.client.abort_multipart(&named).await;
+        return Err(problem);
     }
     let sent = headers::carried(&call.headers);
     headers::show_metadata(&mut made, sent);
@@ -122,18 +123,18 @@ pub(crate) async fn head(call: Call, path: FilePath, upload: UploadId) -> Outcom
     let named = MultipartRef { path, upload };
     let sent = call.query.get("metadata");
     let (mut found, committed) = match UploadState::of(&call.client, &named).await {
-        Ok(state) if state.offset < state.length => {
-            let mut open = state.headers(upload);
+        Ok(state) if !state.is_whole() => {
+            let mut open = state.headers();
             headers::show_metadata(&mut open, sent);
             return Ok((StatusCode::OK, open).into_response());
         }
-        Ok(state) => {
-            let committed = state.complete(&call.client, &named).await?;
-            (state.headers(upload), committed)
+        Ok(mut state) => {
+            let committed = state.complete(&call.client, &call.features.keyring).await?;
+            (state.headers(), committed)
         }
         Err(problem) => {
             let committed = finished(&call.client, &named).await?.ok_or(problem)?;
-            let (offset, length) = (committed.length, committed.length);
+            let (offset, length) = (committed.length, Some(committed.length));
             (headers::of_progress(&UploadProgress { upload, offset, length, attributes: None }), committed)
         }
     };
@@ -149,15 +150,22 @@ pub(crate) async fn append(call: Call, body: IncomingBody, path: FilePath, uploa
     let named = MultipartRef { path, upload };
     let offset = headers::offset(&call.headers)?;
     no_conditions(&call.headers)?;
-    let state = UploadState::of(&call.client, &named).await?;
+    let mut state = UploadState::of(&call.client, &named).await?;
     if offset != state.offset {
         return Err(elsewhere(state.offset));
     }
-    store_apart(&call, body, named, state).await
+    if let Some(length) = headers::length(&call.headers)? {
+        // Before it is declared: that cannot be taken back.
+        if length >= offset && content_length(&call.headers).is_some_and(|sent| sent > length - offset) {
+            return Err(too_long(length - offset));
+        }
+        state.declare(&call.client, length).await?;
+    }
+    store_apart(&call, body, state).await
 }
 
 /// Appends the body of a request to an upload that is in `state`.
-async fn store_apart(call: &Call, body: IncomingBody, named: MultipartRef, state: UploadState) -> Outcome<Response> {
+async fn store_apart(call: &Call, body: IncomingBody, state: UploadState) -> Outcome<Response> {
     let checksum = headers::checksum(&call.headers)?;
     let room = state.room();
     if content_length(&call.headers).is_some_and(|length| length > room) {
@@ -173,7 +181,7 @@ async fn store_apart(call: &Call, body: IncomingBody, named: MultipartRef, state
     let (client, keyring) = (call.client.clone(), Arc::clone(&call.features.keyring));
     let storing = async move {
         let _place = place;
-        store((&client, &keyring, key.as_ref()), &named, state, arriving, checksum).await
+        store((&client, &keyring, key.as_ref()), state, arriving, checksum).await
     };
     let storing = tokio::spawn(storing.in_current_span());
     let stopped = |error| {
@@ -192,51 +200,6 @@ pub(crate) async fn delete(call: Call, path: FilePath, upload: UploadId) -> Outc
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
-/// An open upload.
-struct UploadState {
-    length: u64,
-    offset: u64,
-    attributes: Attributes,
-    encryption: Option<Encryption>,
-    /// Numbers and tags of its parts.
-    parts: Vec<(u32, String)>,
-}
-
-impl UploadState {
-    /// Bytes that it still takes.
-    fn room(&self) -> u64 {
-        self.length.saturating_sub(self.offset)
-    }
-
-    async fn of(client: &Client, named: &MultipartRef) -> Outcome<UploadState> {
-        let PartsPage { parts, appended, encryption, .. } = client.parts(named, 0, 0).await?;
-        // An upload of S3 is none of these: its parts come in any order.
-        let (length, attributes) = appended.ok_or(MasterError::Refused(Refusal::NoSuchUpload(named.upload)))?;
-        let offset = parts.iter().map(|part| part.length).sum();
-        let parts = parts.iter().map(|part| (part.number, hex::encode(part.md5))).collect();
-        Ok(UploadState { length, offset, attributes, encryption, parts })
-    }
-
-    fn headers(&self, upload: UploadId) -> HeaderMap {
-        let attributes = Some(&self.attributes).filter(|_| self.offset < self.length);
-        headers::of_progress(&UploadProgress { upload, offset: self.offset, length: self.length, attributes })
-    }
-
-    /// Makes the file, on the conditions that the upload was begun with.
-    async fn complete(&self, client: &Client, named: &MultipartRef) -> Outcome<Committed> {
-        let complete = client.complete_multipart(named, self.parts.clone(), Condition::default(), BTreeMap::new());
-        complete.await.map_err(|problem| match problem {
-            cairn_client::Error::Master(error) if sse::was_begun_plain(&error) => Problem::new(
-                StatusCode::CONFLICT,
-                "begun-plain",
-                "The upload is not encrypted",
-                format!("{BEGUN_PLAIN}."),
-            ),
-            problem => problem.into(),
-        })
-    }
-}
-
 /// What an upload became that ended less than a day ago. (The parts of an open one are named for its end: none of them would be
 /// an error.)
 async fn finished(client: &Client, named: &MultipartRef) -> Outcome<Option<Committed>> {
@@ -249,7 +212,6 @@ async fn finished(client: &Client, named: &MultipartRef) -> Outcome<Option<Commi
 
 async fn store(
     (client, keyring, key): (&Client, &Keyring, Option<&ObjectKey>),
-    named: &MultipartRef,
     mut state: UploadState,
     mut arriving: AppendBody,
     checksum: Option<ExpectedDigests>,
@@ -257,39 +219,24 @@ async fn store(
     let md5 = checksum.as_ref().is_some_and(|expected| expected.md5.is_some());
     let mut inspector = checksum.map(|expected| BodyInspector::new(expected, Arc::default()));
     // A body that is to match something is looked at even if it is empty.
-    while arriving.more().await || inspector.is_some() {
-        let number = state.parts.len() as u32 + 1;
-        if number > APPENDED_PARTS_MAX {
-            let detail = format!("An upload is sent with at most {APPENDED_PARTS_MAX} requests; send more with each.");
-            return Err(Problem::new(
-                StatusCode::CONFLICT,
-                "too-many-parts",
-                "The upload is in too many pieces",
-                detail,
-            ));
-        }
+    while arriving.more().await || (inspector.is_some() && !state.grows()) {
         let room = state.room();
-        let options = PutOptions {
-            chunking: Some(Chunking::FIXED),
-            md5,
-            inspector: inspector.take().map(|inspector| Box::new(inspector) as _),
-            sealer: sse::part_sealer(keyring, key),
-            ..PutOptions::default()
-        };
-        let stored = client.put_part(named, number, arriving.part(state.length), options).await;
-        let part = stored.map_err(|problem| refused(problem, arriving.end(), room))?;
-        state.offset += part.length;
-        state.parts.push((number, hex::encode(part.md5)));
+        let (number, options) = state.next_part((client, keyring), key).await?;
+        let inspector = inspector.take().map(|inspector| Box::new(inspector) as _);
+        let options = PutOptions { chunking: Some(Chunking::FIXED), md5, inspector, ..options };
+        let body = arriving.part(state.length.unwrap_or(0));
+        let stored = state.put(client, (number, options), body).await;
+        stored.map_err(|problem| refused(problem, arriving.end(), room))?;
     }
     if let Some(BodyEnd::Broken(broken)) = arriving.end() {
         return Err(broken.clone().into());
     }
-    let shown = state.headers(named.upload);
-    if state.offset < state.length {
+    let shown = state.headers();
+    if !state.is_whole() {
         return Ok((StatusCode::NO_CONTENT, shown).into_response());
     }
-    let committed = state.complete(client, named).await?;
-    Ok((StatusCode::NO_CONTENT, done(shown, &named.path, &committed)).into_response())
+    let committed = state.complete(client, keyring).await?;
+    Ok((StatusCode::NO_CONTENT, done(shown, &state.named.path, &committed)).into_response())
 }
 
 /// Conditions belong to the upload, not to a request of it: the one that happens to end it may be any of several.
@@ -348,7 +295,7 @@ pub(crate) fn fuzz_header(value: &HeaderValue) {
         (headers::offset(&given), headers::length(&given), headers::checksum(&given), headers::check_version(&given));
     if let Ok(attributes) = headers::metadata(&given).and_then(|found| headers::attributes(&found)) {
         let progress =
-            UploadProgress { upload: UploadId(1 << 40), offset: 0, length: 1, attributes: Some(&attributes) };
+            UploadProgress { upload: UploadId(1 << 40), offset: 0, length: Some(1), attributes: Some(&attributes) };
         assert!(headers::metadata(&headers::of_progress(&progress)).is_ok(), "what was kept cannot be shown");
     }
 }
