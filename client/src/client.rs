@@ -3,6 +3,7 @@
 use crate::budget::MemoryBudget;
 use crate::cluster::{ChunkserverConnections, ClusterView};
 use crate::dedup_probe::DedupProbe;
+use crate::encryption::KeyGateway;
 use crate::error::ConnectError;
 use crate::health::NodeHealth;
 use crate::md5::Md5Engine;
@@ -56,6 +57,8 @@ pub struct Client {
     origin: Option<Box<Origin>>,
     /// Whether changes are only dry runs.
     dry_run: bool,
+    /// Where the keys of encrypted files come from; `None`: such files are refused.
+    pub(crate) key_gateway: Option<Arc<KeyGateway>>,
 }
 
 impl std::fmt::Debug for Client {
@@ -77,6 +80,8 @@ pub(crate) struct Asker {
     details: Option<NotedDetails>,
     /// Who is told of files that were made private.
     made_private: Option<Arc<dyn Fn(FilePath) + Send + Sync>>,
+    /// The gateway that passes the requests on, in place of the client's own way to the masters.
+    pub(crate) through: Option<Arc<KeyGateway>>,
 }
 
 /// Owners and storage classes of the last page that a client has listed ([`Client::noting_details`]).
@@ -236,7 +241,15 @@ impl Client {
         });
         inner.tell_masters();
         tokio::spawn(keep_fresh(Arc::downgrade(&inner), inner.stop.clone()));
-        Ok(Client { inner, asker: Asker::default(), at: None, back_to: None, origin: None, dry_run: false })
+        Ok(Client {
+            inner,
+            asker: Asker::default(),
+            at: None,
+            back_to: None,
+            origin: None,
+            dry_run: false,
+            key_gateway: None,
+        })
     }
 
     /// The same client acting on behalf of `actor`. Only gateways may.
@@ -425,7 +438,15 @@ impl ClientInner {
     async fn send(&self, asker: &Asker, request: MasterRequest) -> Result<MasterReply, MasterError> {
         let is_command = matches!(request, MasterRequest::Write { .. });
         let call = MasterCall { actor: Some(Actor::Context(asker.context.clone())), request };
-        let (reply, by_acl) = self.master.call(&self.caller, call).await?.without_acl_note()?;
+        let answer = match &asker.through {
+            None => self.master.call(&self.caller, call).await,
+            Some(gateway) => {
+                let answer = Box::pin(gateway.relay(self)).await?.call(&self.caller, call).await;
+                gateway.note(&answer);
+                answer
+            }
+        };
+        let (reply, by_acl) = answer?.without_acl_note()?;
         if let Some(noted) = asker.by_acl.as_ref().filter(|_| by_acl) {
             noted.store(true, Ordering::Relaxed);
         }

@@ -114,7 +114,20 @@ impl Client {
     /// Opens a version of a file, the current one if none is named. `Ok`: reads from then on see this version, even if it is replaced or removed
     /// meanwhile, for at least the read grace (one hour).
     pub async fn get(&self, path: &FilePath, options: GetOptions) -> Result<GetOutcome, GetError> {
-        let GetOptions { range, version, condition, sealed } = options;
+        if options.sealed {
+            return self.open(path, options).await;
+        }
+        match self.open(path, options.clone()).await? {
+            GetOutcome::File(reader) if reader.info.attributes.encryption.is_some() => {
+                Box::pin(self.decrypt(reader, path, options)).await
+            }
+            plain => Ok(plain),
+        }
+    }
+
+    /// The same, with the bytes as they are stored.
+    pub(crate) async fn open(&self, path: &FilePath, options: GetOptions) -> Result<GetOutcome, GetError> {
+        let GetOptions { range, version, condition, sealed: _ } = options;
         let version = self.wanted(version);
         let request = call::Open { path: path.clone(), version, condition, range };
         let (opened, system) = self.call_apart(request).await?;
@@ -126,9 +139,6 @@ impl Client {
             ReadOutcome::Here(opened) => opened,
         };
         let apart = keep_apart(&mut info, system);
-        if info.attributes.encryption.is_some() && !sealed {
-            return Err(GetError::Encrypted { path: path.clone() });
-        }
         let path = Arc::new(path.clone());
         let (head, pieces) = match content {
             FileContent::Unsatisfiable => return Err(GetError::Unsatisfiable { length: info.length }),

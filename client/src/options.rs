@@ -120,7 +120,7 @@ pub struct GetOptions {
     /// The condition on that version.
     pub condition: Condition,
     /// Whether the bytes of an encrypted version are wanted as they are stored: for callers that can decrypt them. Without it such a
-    /// version is [`GetError::Encrypted`](crate::GetError::Encrypted).
+    /// version is [`GetError::Encrypted`](crate::GetError::Encrypted), unless the client [decrypts](crate::Client::with_encryption).
     pub sealed: bool,
 }
 

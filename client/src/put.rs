@@ -14,7 +14,8 @@ use crate::source::ByteSource;
 use ::md5::{Digest as _, Md5};
 use bytes::Bytes;
 use cairn_common::chunk::{ChunkAddress, Chunking};
-use cairn_common::file::{Attributes, Checksum, S3ETag};
+use cairn_common::encryption::Encryption;
+use cairn_common::file::{Checksum, S3ETag};
 use cairn_common::ids::{Domain, UploadId};
 use cairn_common::limits::{CHUNK_MAX_BYTES, INLINE_ALWAYS_BYTES, INLINE_MAX_BYTES, SEGMENT_ENTRIES};
 use cairn_common::manifest::{Entry, Root, RootHasher};
@@ -23,7 +24,9 @@ use cairn_common::wire::command::{
     ChunkReceipts, Command, CommandOutput, CommitFile, Committed, NewChunks, NewContent, Refusal,
 };
 use cairn_common::wire::master::{BucketInfo, MasterError};
+use cairn_common::wire::relay::KeyCall;
 use futures::StreamExt as _;
+use futures::future::BoxFuture;
 use futures::stream::FuturesOrdered;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -31,6 +34,8 @@ use std::sync::atomic::Ordering;
 
 /// How often invalid receipts are renewed before an upload fails.
 const RECEIPT_RENEWALS: usize = 3;
+/// How an inline object counts as cut.
+const INLINE: Chunking = Chunking::Fixed { bytes: INLINE_MAX_BYTES as u32 };
 
 impl Client {
     /// Stores `body` at `path`. `Ok`: every later reader sees it, each chunk is durable on a write quorum of chunkservers and
@@ -45,29 +50,55 @@ impl Client {
         if self.is_dry_run() {
             return self.put_nothing(path, options).await;
         }
-        let PutOptions { attributes, condition, chunking, length, md5, inspector, progress, sealer, posted } = options;
+        let PutOptions { mut attributes, condition, chunking, length, md5, inspector, progress, sealer, posted } =
+            options;
         let reading = BodyOptions { replaces: Some(path), chunking, length, md5, inspector, progress, sealer };
-        let stored = self.store(&path.bucket, body, reading).await?;
-        let attributes = Attributes {
-            checksums: attributes.checksums.into_iter().chain(stored.checksums.clone()).collect(),
-            ..attributes
-        };
-        let tag = stored.md5.map_or(S3ETag::Root, S3ETag::Md5);
-        let (path, root, length) = (path.clone(), stored.root, stored.length);
-        let commit = |content| {
-            let (path, attributes, condition) = (path.clone(), attributes.clone(), condition.clone());
-            Command::CommitFile(Box::new(CommitFile {
-                path,
-                content,
-                root,
-                length,
-                tag,
-                attributes,
-                condition,
-                posted,
-            }))
-        };
-        Ok(self.commit_stored(&path.bucket, stored, commit).await?.try_into()?)
+        let mut stored = self.store(&path.bucket, body, reading).await?;
+        loop {
+            attributes.checksums.extend(stored.checksums.clone());
+            attributes.encryption = stored.encryption.clone().or(attributes.encryption);
+            let (tag, root, length) = (stored.md5.map_or(S3ETag::Root, S3ETag::Md5), stored.root, stored.length);
+            let commit = |content| {
+                let (path, attributes, condition) = (path.clone(), attributes.clone(), condition.clone());
+                Command::CommitFile(Box::new(CommitFile {
+                    path,
+                    content,
+                    root,
+                    length,
+                    tag,
+                    attributes,
+                    condition,
+                    posted,
+                }))
+            };
+            // A small file is committed without a look at its bucket, so it is only the refusal that tells of encryption.
+            let small = match &stored.content {
+                StoredContent::Inline(bytes) if self.encrypts() && attributes.encryption.is_none() => {
+                    Some((bytes.clone(), stored.checksums.clone()))
+                }
+                _ => None,
+            };
+            let relayed = stored.encryption.is_some().then(|| self.through_key_gateway());
+            let committed = relayed.as_ref().unwrap_or(self).commit_stored(&path.bucket, stored, commit).await;
+            stored = match (committed, small) {
+                (Err(PutError::Master(MasterError::Refused(Refusal::MustEncrypt(_)))), Some((bytes, checksums))) => {
+                    let (mut sealer, encryption) = self.new_key(path).await?;
+                    let (digests, mut bytes) = ((Some(Md5::digest(&bytes).into()), checksums), bytes.to_vec());
+                    sealer.seal(&mut bytes);
+                    StoredBody { encryption: Some(encryption), ..store_inline(bytes.into(), INLINE, digests, None) }
+                }
+                (committed, _) => return Ok(committed?.try_into()?),
+            };
+        }
+    }
+
+    /// What encrypts a file for a bucket that has just been found to encrypt. Boxed: most uploads never come here.
+    fn new_key<'a>(&'a self, path: &'a FilePath) -> BoxFuture<'a, Result<NewKey, MasterError>> {
+        Box::pin(async move {
+            let key = self.file_key(KeyCall::New(path.clone())).await?;
+            let (key, encryption) = key.ok_or_else(|| Refusal::MustEncrypt(path.bucket.clone()))?;
+            Ok((key.encryptor(encryption.salt, 0), encryption))
+        })
     }
 
     /// The dry run of [`Client::put`]: a commit without chunks, of which the masters evaluate everything else.
@@ -99,7 +130,6 @@ impl Client {
         if self.is_dry_run() {
             return Err(MasterError::BadRequest("there is no dry run of a part".to_owned()).into());
         }
-        let inline = Chunking::Fixed { bytes: INLINE_MAX_BYTES as u32 };
         let mut intake = BodyReader::new(&mut body, stated);
         // Enough of the body to know whether it is small.
         let head = intake.at_most(INLINE_MAX_BYTES as usize + 1).await?;
@@ -109,17 +139,20 @@ impl Client {
             if let Some(sealer) = &mut sealer {
                 sealer.seal(&mut head);
             }
-            return Ok(store_inline(head.freeze(), inline, digests, progress.as_deref()));
+            return Ok(store_inline(head.freeze(), INLINE, digests, progress.as_deref()));
         }
+        let info = self.bucket(bucket).await?;
+        let mut encryption = None;
+        // The commit would refuse it too, but only after all chunks were stored unencrypted.
+        if let Some(path) = replaces.filter(|_| info.settings.encrypts.is_some() && sealer.is_none()) {
+            (sealer, encryption) = Some(self.new_key(path).await?).unzip();
+        }
+        // Nothing else shows later whether an encrypted file has certain plain bytes.
+        let md5 = md5 || encryption.is_some();
         let chunking = match sealer {
             Some(_) => Chunking::FIXED,
             None => chunking.unwrap_or(Chunking::CONTENT),
         };
-        let info = self.bucket(bucket).await?;
-        // The commit would refuse it too, but only after all chunks were stored unencrypted.
-        if info.settings.encrypts.is_some() && sealer.is_none() && !is_part {
-            return Err(MasterError::Refused(Refusal::MustEncrypt(bucket.clone())).into());
-        }
         self.inner.directory.choose_route(&self.view()).await;
         let mut upload = Upload {
             client: self,
@@ -157,7 +190,7 @@ impl Client {
             upload.took(written?, progress.as_deref()).await?;
         }
         let (md5, checksums) = cutter.digest().await?;
-        Ok(upload.finish(md5, checksums))
+        Ok(StoredBody { encryption, ..upload.finish(md5, checksums) })
     }
 
     /// Whether a body of this length goes to the masters.
@@ -246,7 +279,7 @@ fn store_inline(
         progress.advanced(bytes.len() as u64);
     }
     let (root, length) = (RootHasher::of(&entries), bytes.len() as u64);
-    StoredBody { content: StoredContent::Inline(bytes), chunking, root, length, md5, checksums }
+    StoredBody { content: StoredContent::Inline(bytes), chunking, root, length, md5, checksums, encryption: None }
 }
 
 /// Writes a chunk, or its pieces if it does not pass a proxy. A function and not a closure: that its future may be sent to another thread can be seen.
@@ -276,6 +309,9 @@ async fn write_cut(
     Ok(written)
 }
 
+/// What encrypts a new file, and what the masters keep of its key.
+type NewKey = (Box<dyn Encryptor>, Encryption);
+
 /// How a body is to be read.
 pub(crate) struct BodyOptions<'a> {
     /// The file that it is to become a version of. `None`: it is a part of an upload. The body of a part is never inline, since manifests
@@ -297,6 +333,8 @@ pub(crate) struct StoredBody {
     pub(crate) length: u64,
     pub(crate) md5: Option<[u8; 16]>,
     pub(crate) checksums: BTreeMap<String, Checksum>,
+    /// If this client has encrypted it, under a key from a gateway.
+    encryption: Option<Encryption>,
 }
 
 enum StoredContent {
@@ -374,7 +412,7 @@ impl Upload<'_> {
         let root = self.root.finish(&entries);
         let length = self.root.length() + entries.iter().map(|entry| entry.length).sum::<u64>();
         let content = StoredContent::Chunks { staging: self.staging, entries, written: self.segment };
-        StoredBody { content, chunking: self.chunking, root, length, md5, checksums }
+        StoredBody { content, chunking: self.chunking, root, length, md5, checksums, encryption: None }
     }
 }
 

@@ -5,14 +5,19 @@ use crate::error::{Error, PutError};
 use crate::options::PutOptions;
 use crate::put::BodyOptions;
 use crate::source::ByteSource;
+use cairn_common::encryption::StreamSalt;
 use cairn_common::file::{Attributes, Checksum, Condition};
 use cairn_common::ids::UploadId;
 use cairn_common::name::{BucketName, FilePath};
+use cairn_common::seam::{OsRandom, Random as _};
 use cairn_common::version::VersionId;
 use cairn_common::wire::Extensible;
 use cairn_common::wire::appended::{AppendAt, AppendedChange, AppendedInfo, ChangeAppended, GetAppended};
-use cairn_common::wire::command::{Command, CommandOutput, CommitPart, Committed, CompleteMultipart, MultipartRef};
+use cairn_common::wire::command::{
+    Command, CommandOutput, CommitPart, Committed, CompleteMultipart, MultipartRef, Refusal,
+};
 use cairn_common::wire::master::{MasterError, PartInfo, PartsPage, UploadsPage, call};
+use cairn_common::wire::relay::KeyCall;
 use std::collections::BTreeMap;
 
 impl Client {
@@ -45,8 +50,18 @@ impl Client {
         checksum: Option<(String, bool)>,
         (length, condition): (Option<u64>, Condition),
     ) -> Result<UploadId, Error> {
-        let (path, condition) = (path.clone(), Box::new(condition));
-        Ok(self.write(Command::BeginMultipart { path, attributes, checksum, length, condition }).await?.try_into()?)
+        let begin = |attributes| {
+            let (path, checksum, condition) = (path.clone(), checksum.clone(), Box::new(condition.clone()));
+            Command::BeginMultipart { path, attributes, checksum, length, condition }
+        };
+        let begun = match self.write(begin(attributes.clone())).await {
+            Err(refused @ MasterError::Refused(Refusal::MustEncrypt(_))) => {
+                let (_, encryption) = Box::pin(self.file_key(KeyCall::New(path.clone()))).await?.ok_or(refused)?;
+                self.through_key_gateway().write(begin(Attributes { encryption: Some(encryption), ..attributes })).await
+            }
+            begun => begun,
+        };
+        Ok(begun?.try_into()?)
     }
 
     /// Stores a part, or replaces the one of that number. Durable when it returns. Of `options`, those that concern the body
@@ -56,9 +71,20 @@ impl Client {
         upload: &MultipartRef,
         number: u32,
         body: impl ByteSource,
-        options: PutOptions,
+        mut options: PutOptions,
     ) -> Result<PartInfo, PutError> {
-        self.store_part((upload, number), body, options, Command::CommitPart).await
+        let mut relayed = None;
+        if self.encrypts()
+            && options.sealer.is_none()
+            && self.bucket(&upload.path.bucket).await?.settings.encrypts.is_some()
+        {
+            let key = Box::pin(self.file_key(KeyCall::OfUpload(upload.clone()))).await?;
+            let mut salt = StreamSalt([0; 16]);
+            OsRandom.fill(&mut salt.0);
+            options.sealer = key.map(|(key, _)| key.encryptor(salt, 0));
+            relayed = Some(self.through_key_gateway());
+        }
+        relayed.as_ref().unwrap_or(self).store_part((upload, number), body, options, Command::CommitPart).await
     }
 
     /// Appends to an upload of [`Client::begin_resumable`] that has `offset` bytes in [`APPENDED_PARTS_MAX`](cairn_common::limits::APPENDED_PARTS_MAX) parts or

@@ -1,8 +1,8 @@
 //! Encryption metadata that the masters store for a version: never a usable key.
 //!
 //! Each version has a random key of its own, sealed under a key of the cluster or of a customer. The bytes are made of one
-//! *stream*, or of one for each part; what a stream is encrypted with follows from that key and the stream's salt. Gateways encrypt and
-//! decrypt; masters and chunkservers see no bytes of the plain file. docs/decisions/0020-encryption.md says how and why.
+//! *stream*, or of one for each part; what a stream is encrypted with follows from that key and the stream's salt. Gateways, and clients that got
+//! that one key from them, encrypt and decrypt; masters and chunkservers see no bytes of the plain file. docs/decisions/0020-encryption.md says how and why.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;

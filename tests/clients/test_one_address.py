@@ -1,5 +1,6 @@
 """The command line through one address: nginx at its defaults, below a path, in front of two gateways; Caddy; a company's proxy."""
 
+import io
 import json
 import os
 import urllib.request
@@ -104,13 +105,24 @@ def test_a_key_has_its_own_rights_and_policies_see_its_address(laptop, behind, t
         app.relayed("cat", "guarded/a", code=code)
 
 
-def test_the_limit_of_the_proxy_is_named_where_it_stops_an_encrypted_file(laptop, tmp_path):
+def test_encrypted_files_of_any_size_pass_the_limit_and_are_those_of_s3(laptop, behind, tmp_path):
     laptop.run("mb", "sealed")
     laptop.run("bucket", "set", "sealed", "--encrypt", "true")
-    laptop.run("pipe", "cairn://sealed/small", stdin=b"secret")
-    assert laptop.run("cat", "sealed/small").stdout == b"secret"
-    (tmp_path / "large").write_bytes(bytes(2 << 20))
-    assert b"client_max_body_size" in laptop.run("put", tmp_path / "large", "cairn://sealed/", code=7).stderr
+    (tmp_path / "up/empty").mkdir(parents=True)
+    files = {"none": b"", "small": b"secret", "large": os.urandom(5 << 20)}
+    for name, data in files.items():
+        (tmp_path / "up" / name).write_bytes(data)
+    for done in (4, 0):
+        summary = json.loads(laptop.relayed("--json", "sync", tmp_path / "up", "cairn://sealed").stdout.splitlines()[-1])
+        assert summary["done"] == done
+    laptop.relayed("pipe", "cairn://box/plain", stdin=files["large"])
+    laptop.relayed("cp", "cairn://box/plain", "cairn://sealed/copy")
+    for name, data in {**files, "copy": files["large"]}.items():
+        stored = behind.boto3().get_object(Bucket="sealed", Key=name)
+        assert (stored["ServerSideEncryption"], stored["Body"].read()) == ("AES256", data)
+    behind.boto3().upload_fileobj(io.BytesIO(files["large"] * 4), "sealed", "parts")
+    laptop.relayed("get", "cairn://sealed/parts", tmp_path / "parts")
+    assert (tmp_path / "parts").read_bytes() == files["large"] * 4
 
 
 def store_and_read(laptop, bucket):

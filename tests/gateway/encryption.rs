@@ -60,3 +60,38 @@ async fn an_upload_that_was_begun_plain_is_to_be_begun_again() {
     assert_eq!((last.status, last.problem().as_str()), (409, "begun-plain"));
     assert_eq!(gateway.stored("key").await, None);
 }
+
+#[tokio::test]
+async fn the_key_of_a_file_is_given_to_its_readers_and_committed_only_by_whom_it_was_made_for() {
+    use crate::support::{ACCESS, SECRET, TestKey};
+    use cairn_client::{Client, ClientConfig, DirectMode, GetOptions, PutOptions};
+    use cairn_common::name::FilePath;
+    use cairn_common::wire::master::MasterError;
+    use cairn_common::wire::relay::{self, FileKey, KeyCall};
+    use cairn_common::wire::{decode, encode};
+
+    let gateway = TestGateway::with_bucket().await;
+    encrypt(&gateway, "bucket").await;
+    let (url, path) = (format!("http://{}", gateway.api), FilePath::new("bucket", "key").unwrap());
+    let config =
+        ClientConfig { access_key: Some((ACCESS.to_owned(), SECRET.to_owned())), ..ClientConfig::new([""; 0]) };
+    let relayed = Client::connect_through(&url, DirectMode::Never, config.clone()).await.unwrap();
+    let encrypting = relayed.with_encryption(config, Some(url));
+    encrypting.put(&path, &b"secret"[..], PutOptions::default()).await.unwrap();
+    assert_eq!(native(&gateway, Request::new("GET", "/v1/objects/bucket/key")).await.body, b"secret");
+
+    let writer = gateway.add_key(TestKey::new("AKWRITER").grant("bucket=write")).await;
+    let ask = Request::new("POST", relay::KEY).body(encode(&KeyCall::OfVersion(path.clone(), Default::default())));
+    let answer: Result<Option<FileKey>, MasterError> = decode(&gateway.api_as(&writer, ask).await.body).unwrap();
+    assert_eq!(answer.err(), Some(MasterError::Denied));
+
+    // Its sealed key under another name, as with bytes from a stolen disk.
+    let stored = relayed.get(&path, GetOptions { sealed: true, ..GetOptions::default() }).await.unwrap();
+    let attributes = stored.into_file().unwrap().info().attributes.clone();
+    let elsewhere = FilePath::new("bucket", "stolen").unwrap();
+    for client in [&encrypting, &gateway.admin] {
+        let options = PutOptions { attributes: attributes.clone(), ..PutOptions::default() };
+        let refused = client.put(&elsewhere, &b"cipher"[..], options).await.unwrap_err();
+        assert!(refused.to_string().contains("only gateways encrypt"), "{refused}");
+    }
+}

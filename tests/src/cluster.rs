@@ -360,6 +360,11 @@ impl Cluster {
 
     /// A client of the library, with the administrator's key.
     pub async fn client(&self) -> Result<Client> {
+        Ok(Client::connect(self.client_config()?).await?)
+    }
+
+    /// Its settings.
+    pub fn client_config(&self) -> Result<ClientConfig> {
         let masters = self.processes()?.into_iter().filter(|process| !process.name.starts_with("chunkserver"));
         let masters: Vec<String> = masters.filter_map(|process| process.addresses.get("node").cloned()).collect();
         let mut config = ClientConfig::new(masters);
@@ -367,7 +372,7 @@ impl Cluster {
         if self.plan.tls {
             config.tls = TlsTrust::File(self.authority(&self.plan.names()[0]));
         }
-        Ok(Client::connect(config).await?)
+        Ok(config)
     }
 
     /// The certificates that a process of a cluster with TLS trusts, in a file.

@@ -163,3 +163,39 @@ fn what_goes_wrong_can_be_told_apart() {
     .unwrap();
     cluster.wipe().unwrap();
 }
+
+#[test]
+fn a_store_and_the_gateways_read_what_the_other_has_encrypted() {
+    let cluster = one_node();
+    cluster.cli_json(&["mb", "plain", "sealed"]).unwrap();
+    cluster.cli_json(&["bucket", "set", "sealed", "--encrypt", "true"]).unwrap();
+    block_on(async {
+        let store = Store::connect(cluster.client_config()?).await?;
+        for length in [0, 100, 10_000, 3_000_000] {
+            let body = Bytes::from(TestBody { seed: length, length }.bytes());
+            store.put("sealed/put", body.clone()).await?;
+            store.put("plain/source", body.clone()).await?;
+            store.copy("plain/source", "sealed/copy").await?;
+            let file = cluster.folder().join("file");
+            std::fs::write(&file, &body)?;
+            // The command line knows the masters, and so lets the gateway encrypt and decrypt.
+            cluster.cli_json(&["put", file.to_str().unwrap(), "cairn://sealed/by-gateway"])?;
+            for key in ["put", "copy", "by-gateway"] {
+                assert!(cluster.fetch_from("sealed", key)? == body, "{key} {length}");
+                assert!(store.get(format!("sealed/{key}")).bytes().await? == body, "{key} {length}");
+            }
+        }
+        assert!(
+            store.get("sealed/put").range(1_048_570..1_048_590).bytes().await?
+                == store.get("plain/source").range(1_048_570..1_048_590).bytes().await?
+        );
+        let as_stored = cairn_client::GetOptions { sealed: true, ..Default::default() };
+        let path = cairn_common::name::FilePath::new("sealed", "put")?;
+        let first = store.client().get(&path, as_stored).await?.into_file()?.try_next().await?.unwrap();
+        assert!(!store.get("plain/source").bytes().await?.starts_with(&first[..32]));
+        store.close().await;
+        Ok(())
+    })
+    .unwrap();
+    cluster.wipe().unwrap();
+}

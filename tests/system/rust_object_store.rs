@@ -177,6 +177,11 @@ fn the_suite_of_the_crate_passes_without_a_gateway() {
     block_on(async {
         let client = Store::from(cluster.client().await?);
         common_suite(&client.object_store("abc")?).await;
+        let sealed = Store::connect(cluster.client_config()?).await?;
+        cluster.cli_json(&["mb", "sealed"])?;
+        cluster.cli_json(&["bucket", "set", "sealed", "--encrypt", "true"])?;
+        common_suite(&sealed.object_store("sealed")?).await;
+        sealed.close().await;
         let kept = client.object_store("kept")?;
         suite::get_opts(&kept).await;
         suite::put_opts(&kept, true).await;

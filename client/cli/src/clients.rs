@@ -126,7 +126,9 @@ pub(crate) async fn connect(settings: &ConnectionSettings, direct: Direct) -> Re
     config.find = true;
     config.parallel = PARALLEL;
     if let Some(endpoint) = settings.one_address() {
-        return connect_through(endpoint, direct, config).await;
+        // Bodies that a gateway encrypts would have to pass the proxy whole.
+        let client = connect_through(endpoint, direct, config.clone()).await?;
+        return Ok(client.with_encryption(config, Some(endpoint.to_owned())));
     }
     match Client::connect(config).await {
         Ok(client) => Ok(client),

@@ -1,11 +1,10 @@
 //! The addresses of a cluster that the settings do not name, asked of the servers that they do.
 
-use crate::gateway_client::{read_short, transport};
+use crate::gateway_client::transport;
 use crate::profile::ConnectionSettings;
-use bytes::Bytes;
-use cairn_client::keeps_secrets;
-use cairn_common::addresses::{Addresses, PATH};
-use cairn_common::seam::{Clock as _, HttpTransport, SystemClock, Transport as _};
+use cairn_client::{addresses_of, keeps_secrets};
+use cairn_common::addresses::Addresses;
+use cairn_common::seam::{Clock as _, HttpTransport, SystemClock};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use std::time::Duration;
@@ -40,7 +39,5 @@ pub(crate) async fn completed(mut settings: ConnectionSettings) -> ConnectionSet
 }
 
 async fn ask(transport: &HttpTransport, url: String) -> Option<(String, Addresses)> {
-    let answer = transport.http(&url, http::Request::get(PATH).body(Bytes::new()).ok()?).await.ok()?;
-    let text = read_short(Some(answer).filter(|answer| answer.status().is_success())?).await;
-    Some((url, serde_json::from_slice(&text).ok()?))
+    addresses_of(transport, &url).await.map(|addresses| (url, addresses))
 }

@@ -286,11 +286,11 @@ impl ObjectStore for BucketStore {
         Ok(ListResult { common_prefixes: folders.into_iter().collect(), objects, extensions: Default::default() })
     }
 
-    /// By reference: no data moves, whatever the size.
+    /// By reference: no data moves, unless it has to be encrypted.
     async fn copy_opts(&self, from: &Path, to: &Path, options: CopyOptions) -> Result<()> {
         let (from, to, creates) = (self.file(from)?, self.file(to)?, options.mode == CopyMode::Create);
         let condition = if creates { only_new() } else { Condition::default() };
-        match self.client.copy(&from, Condition::default(), &to, condition, None).await {
+        match self.client.copy_encrypting(&from, &to, condition).await {
             Ok(_) => Ok(()),
             Err(error) => Err(exists_if(creates, &to, refused(&from, error))),
         }

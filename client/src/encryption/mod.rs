@@ -1,7 +1,10 @@
 //! The cipher of encrypted files, which gateways and clients share (docs/decisions/0020-encryption.md).
 
+mod keys;
 mod read;
 mod stream;
+
+pub(crate) use keys::KeyGateway;
 
 use crate::options::Encryptor;
 use cairn_common::auth::Secret;

@@ -1,4 +1,4 @@
-//! The masters, through a relay.
+//! The masters and the keys of files, through a relay.
 
 use super::{Relay, RelayError};
 use async_trait::async_trait;
@@ -8,6 +8,21 @@ use std::time::Duration;
 
 /// Beyond what a master may take: the gateway may have to find the leader, and chunks may fill the line.
 const MARGIN: Duration = Duration::from_secs(30);
+
+impl Relay {
+    /// Asks for the key of a file. Repeating it is harmless.
+    pub(crate) async fn key(&self, call: &relay::KeyCall) -> Result<Option<relay::FileKey>, MasterError> {
+        self.post(http::Request::post(relay::KEY), encode(call).into(), MARGIN).await.unwrap_or_else(|error| {
+            Err(match error {
+                RelayError::Denied => MasterError::Denied,
+                RelayError::TooLarge(reason) => MasterError::BadRequest(reason),
+                RelayError::Unavailable(reason) | RelayError::Lost(reason) | RelayError::Broken(reason) => {
+                    MasterError::Unavailable(reason)
+                }
+            })
+        })
+    }
+}
 
 #[async_trait]
 impl Master for Relay {

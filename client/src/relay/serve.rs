@@ -15,17 +15,19 @@ use std::sync::Arc;
 
 impl Client {
     /// For gateways: sends the call of a client, whose key was checked, to the masters, once. Dropping the future leaves it open whether
-    /// they act.
+    /// they act. `encryption_checked`: what the call says of encryption may be believed.
     pub async fn relay_to_master(
         &self,
         call: MasterCall,
         client: Arc<ServedRequest>,
+        encryption_checked: bool,
     ) -> Result<MasterReply, MasterError> {
         let mut context = CallContext::from(call.actor);
         if context.subject != Subject::Caller {
             return Err(MasterError::Denied);
         }
         context.subject = Subject::Relayed(client);
+        context.options.encryption_checked = encryption_checked;
         self.inner.send_as_it_is(MasterCall { actor: Some(Actor::Context(context)), request: call.request }).await
     }
 

@@ -1,5 +1,6 @@
 //! One error for everything that a store does, by what can be done about it.
 
+use crate::copying::CopyError;
 use crate::error::{ConnectError, Error, GetError, PutError};
 use crate::settings::SettingsError;
 use cairn_common::error::ErrorKind;
@@ -179,6 +180,15 @@ impl About for PutError {
         match self {
             PutError::Master(error) => StoreError::of_master(&error, path.to_string()),
             error => StoreError::new(error.kind(), path.to_string(), error.to_string()),
+        }
+    }
+}
+
+impl About for CopyError {
+    fn about(self, path: impl ToString) -> StoreError {
+        match self {
+            CopyError::Get(error) => error.about(path),
+            CopyError::Put(error) => error.about(path),
         }
     }
 }

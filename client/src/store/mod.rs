@@ -95,17 +95,19 @@ impl Store {
             let settings = choose(ConfigFile::of_user()?)?;
             let endpoint = settings.one_address().map(str::to_owned);
             let config = if endpoint.is_some() { settings.client_config_anywhere() } else { settings.client_config() };
-            config.map(|config| (endpoint, config))
+            config.map(|config| (endpoint, settings.endpoint, config))
         };
-        match Pool::new(1).run(read).await? {
-            (Some(endpoint), config) => Ok(Client::connect_through(&endpoint, DirectMode::Auto, config).await?.into()),
-            (None, config) => Store::connect(config).await,
-        }
+        let (one_address, endpoint, config) = Pool::new(1).run(read).await?;
+        let client = match one_address {
+            Some(address) => Client::connect_through(&address, DirectMode::Auto, config.clone()).await?,
+            None => Client::connect(config.clone()).await?,
+        };
+        Ok(client.with_encryption(config, endpoint).into())
     }
 
     /// The cluster that `config` names. Otherwise as [`Store::from_env`].
     pub async fn connect(config: ClientConfig) -> Result<Store, StoreError> {
-        Ok(Client::connect(config).await?.into())
+        Ok(Client::connect(config.clone()).await?.with_encryption(config, None).into())
     }
 
     /// The underlying client: for versions, history, snapshots, atomic changes of several files, and administration.
@@ -189,12 +191,11 @@ impl Store {
         }
     }
 
-    /// Copies a file, with its content type and metadata, and replaces the destination. Moves no data, whatever the size. The bucket may
+    /// Copies a file, with its content type and metadata, and replaces the destination. Moves no data, unless it has to be encrypted. The bucket may
     /// be another one. Durable as [`Store::put`]; dropped before it ends, it may or may not have happened.
     pub async fn copy(&self, from: impl AsRef<str>, to: impl AsRef<str>) -> Result<PutResult, StoreError> {
         let (from, to) = (file(from.as_ref())?, file(to.as_ref())?);
-        let any = Condition::default;
-        Ok(self.client.copy(&from, any(), &to, any(), None).await.or_path(&from)?.into())
+        Ok(self.client.copy_encrypting(&from, &to, Condition::default()).await.or_path(&from)?.into())
     }
 
     /// Renames a file within its bucket, atomically, and replaces the destination. Durable as [`Store::put`]; dropped before it

@@ -4,9 +4,13 @@
 //! upgrade, no stream, and no need to reach the same gateway twice. Bodies are encoded as in frames (docs/decisions/0037-one-address.md).
 
 use super::chunk::{ChunkError, ChunkSlice, ChunkStat, GetChunk, StatChunk};
+use super::command::MultipartRef;
 use crate::auth::{Receipt, WriteToken};
 use crate::chunk::ChunkAddress;
+use crate::encryption::Encryption;
 use crate::ids::NodeId;
+use crate::name::FilePath;
+use crate::version::VersionSelector;
 use serde::{Deserialize, Serialize};
 
 /// What all paths of the relay begin with.
@@ -18,6 +22,8 @@ pub const NODE: &str = "/v1/relay/node";
 /// Takes a [`QuorumWrite`] in the header of tokens and the chunk as its body, and answers with a [`QuorumOutcome`]. Without a body the nodes
 /// are asked for the chunk. The body is the chunk alone, so that one of 1 MiB fits a proxy's limit of 1 MiB.
 pub const WRITE: &str = "/v1/relay/write";
+/// Takes a [`KeyCall`], and answers with a `Result` of an optional [`FileKey`] and [`MasterError`](super::master::MasterError).
+pub const KEY: &str = "/v1/relay/key";
 /// The media type of answers. Whatever has another one is not from a relay.
 pub const MEDIA_TYPE: &str = "application/vnd.cairn.relay";
 
@@ -58,3 +64,24 @@ pub struct QuorumWrite {
 
 /// The receipts of a quorum, or what each node said instead.
 pub type QuorumOutcome = Result<Vec<Receipt>, Vec<(NodeId, ChunkError)>>;
+
+/// A client asks for the key of one file, to encrypt or decrypt that itself. Variants are only ever appended.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum KeyCall {
+    /// A new one, for a file that the client may store; none if the bucket does not encrypt. Only this client can commit a file with it,
+    /// and only at this path.
+    New(FilePath),
+    /// That of an upload which the client has begun with a new key; none if the upload is not encrypted.
+    OfUpload(MultipartRef),
+    /// That of a version which the client may read; none if it is not encrypted, or under a customer's key.
+    OfVersion(FilePath, VersionSelector),
+}
+
+/// The key of one file.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct FileKey {
+    /// In the clear.
+    pub key: [u8; 32],
+    /// As the masters keep it.
+    pub encryption: Encryption,
+}

@@ -73,18 +73,24 @@ pub(super) async fn copy(
     from: &FilePath,
     to: &FilePath,
 ) -> Result<CopyOutcome, Failure> {
-    let committed = if way.stays() {
-        way.source.copy(from, Condition::default(), to, way.condition(), None).await.map_err(PutError::from)
-    } else if session.dry_run {
-        return would_store(session, way, from, to).await;
-    } else {
-        let (info, body) = opened(session, way, from).await?;
-        let (condition, length) = (way.condition(), Some(info.length));
-        let options = PutOptions { attributes: info.file.attributes, condition, length, ..PutOptions::default() };
-        way.target
-            .with_system_attributes(info.system)
-            .put(to, StreamSource(body.map_err(|failure| failure.message)), options)
-            .await
+    let by_reference = match way.stays() {
+        true => {
+            Some(way.source.copy(from, Condition::default(), to, way.condition(), None).await.map_err(PutError::from))
+        }
+        false => None,
+    };
+    let committed = match by_reference
+        .filter(|copied| !(way.target.encrypts() && copied.as_ref().is_err_and(must_encrypt)))
+    {
+        Some(copied) => copied,
+        None if session.dry_run => return would_store(session, way, from, to).await,
+        None => {
+            let (info, body) = opened(session, way, from).await?;
+            let (condition, length) = (way.condition(), Some(info.length));
+            let options = PutOptions { attributes: info.file.attributes, condition, length, ..PutOptions::default() };
+            let body = StreamSource(body.map_err(|failure| failure.message));
+            way.target.with_system_attributes(info.system).put(to, body, options).await
+        }
     };
     match committed {
         Err(error) if must_encrypt(&error) => match session.through_gateway(way.profiles.1.as_deref()).await? {

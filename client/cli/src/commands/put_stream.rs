@@ -66,7 +66,7 @@ async fn gateway_for(
     client: &Client,
     to: &Remote,
 ) -> Result<Option<Arc<GatewayClient>>, Failure> {
-    if client.bucket(&to.bucket).await.at(to)?.settings.encrypts.is_some() {
+    if !client.encrypts() && client.bucket(&to.bucket).await.at(to)?.settings.encrypts.is_some() {
         return Ok(session.through_gateway(to.profile.as_deref()).await?.map(Arc::new));
     }
     match session.clients.flags().direct {

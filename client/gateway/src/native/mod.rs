@@ -14,6 +14,7 @@ mod copy_move;
 mod cors;
 mod digest;
 mod events;
+mod file_keys;
 mod files;
 mod forms;
 mod json;

@@ -2,6 +2,7 @@
 //!
 //! It is Cairn's own protocol, like that of the node port, and so no part of the OpenAPI document.
 
+use super::file_keys;
 use super::json::read_bytes_as_they_are;
 use super::problem::{Outcome, bad_request, not_found};
 use super::routes::not_allowed;
@@ -16,7 +17,7 @@ use axum::response::{IntoResponse as _, Response};
 use cairn_common::limits::FRAME_MAX_BYTES;
 use cairn_common::listen::Peer;
 use cairn_common::net::token_from_header;
-use cairn_common::wire::master::{MasterError, RequestContext};
+use cairn_common::wire::master::{MasterCall, MasterError, RequestContext};
 use cairn_common::wire::{decode, encode, relay};
 use http::request::Parts;
 use http::{Method, header};
@@ -42,9 +43,12 @@ pub(super) async fn answer(
             let _place = if is_short { None } else { Some(long.acquire(Sharer::Key(access.clone())).await) };
             // What a master knows of a client that connects to it.
             let facts = of_connection(parts.extensions.get::<Peer>().copied());
-            let served = RequestContext { access: Some(access), action: None, owner: None, facts };
-            encode(&match decode(&read_bytes_as_they_are(FRAME_MAX_BYTES, body).await?) {
-                Ok(call) => client.relay_to_master(call, Arc::new(served.into())).await,
+            let served = RequestContext { access: Some(access.clone()), action: None, owner: None, facts };
+            encode(&match decode::<MasterCall>(&read_bytes_as_they_are(FRAME_MAX_BYTES, body).await?) {
+                Ok(call) => {
+                    let encryption_checked = file_keys::is_checked(&features.keyring, &access, &call.request).await?;
+                    client.relay_to_master(call, Arc::new(served.into()), encryption_checked).await
+                }
                 // As a master says it of a call from a later release.
                 Err(error) => Err(MasterError::BadRequest(error.to_string())),
             })
@@ -53,6 +57,12 @@ pub(super) async fn answer(
             log.set_operation("RelayNode");
             let call = decode(&read_bytes_as_they_are(JSON_MAX_BYTES, body).await?);
             encode(&client.relay_to_node(call.map_err(|error| bad_request(format!("{error}.")))?).await)
+        }
+        relay::KEY => {
+            log.set_operation("RelayKey");
+            let call = decode(&read_bytes_as_they_are(JSON_MAX_BYTES, body).await?);
+            let call = call.map_err(|error| bad_request(format!("{error}.")))?;
+            encode(&file_keys::answer(features, (identity, &access), call).await?)
         }
         relay::WRITE => {
             log.set_operation("RelayWrite");

@@ -1,4 +1,4 @@
-//! Encryption at rest: what a client asks to be encrypted leaves a gateway encrypted, and is decrypted only in one.
+//! Encryption at rest: what a client asks to be encrypted leaves a gateway encrypted, and only gateways can open its key.
 //!
 //! Every object has a random key, sealed under the cluster's, a named one's ([`crate::named_keys`]) or a customer's ([`keys`]). Its bytes, or those of each of its
 //! parts, are one stream under a key of their own ([`cairn_client::DataKey`]): encryption keeps their length, so ranges, parts, copies and

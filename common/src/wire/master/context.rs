@@ -69,6 +69,9 @@ pub struct CallOptions {
     /// The system attributes that go with the attributes of a command. The masters authorize them like the headers that stand for them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub system: Option<Box<SystemAttributes>>,
+    /// The gateway that relays a command has checked what that says of encryption. It counts for no call that is not relayed.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub encryption_checked: bool,
 }
 
 impl CallContext {

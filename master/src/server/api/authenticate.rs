@@ -43,7 +43,10 @@ impl MasterServer {
         caller: &Caller,
         call: &mut CallContext,
     ) -> Result<Option<(Caller, Arc<ServedRequest>)>, MasterError> {
-        let Subject::Relayed(served) = &call.subject else { return Ok(None) };
+        let Subject::Relayed(served) = &call.subject else {
+            call.options.encryption_checked = false;
+            return Ok(None);
+        };
         let served = Arc::clone(served);
         // The gateway may just have joined, or been removed.
         self.barrier().await?;

@@ -181,7 +181,7 @@ impl MasterServer {
         }
         let judgement = self.authorize(caller, call, context, request).ok()?;
         let may = self.check_owner(caller, place.session).is_ok()
-            && self.check_encryption(caller, &Payload::of(command)).is_ok();
+            && self.check_encryption(caller, call, &Payload::of(command)).is_ok();
         may.then_some(judgement)
     }
 

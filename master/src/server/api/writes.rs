@@ -16,7 +16,7 @@ use cairn_common::policy::Principal;
 use cairn_common::wire;
 use cairn_common::wire::chunk::ChunkService as _;
 use cairn_common::wire::command::{ChunkReceipts, Command, CommandOutput, Refusal, SessionSequence, TakeIn};
-use cairn_common::wire::master::{Caller, MasterError};
+use cairn_common::wire::master::{CallContext, Caller, MasterError};
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
@@ -53,7 +53,7 @@ impl MasterServer {
             command = back.to_command();
         }
         let payload = Payload::of(&command);
-        self.check_encryption(request.caller, &payload)?;
+        self.check_encryption(request.caller, request.call, &payload)?;
         self.check_copies(request, &payload)?;
         self.check_receipts(request, payload.receipts)?;
         let _committing = self.committing(payload.receipts);
@@ -90,10 +90,15 @@ impl MasterServer {
         self.execute_in(&Request { authorization, ..*request }, session, command).await
     }
 
-    /// Only gateways say that bytes are encrypted. Claimed of plaintext, that would get it past a bucket that encrypts; claimed of stolen
+    /// Only gateways say that bytes are encrypted, or confirm it of a command that they relay. Claimed of plaintext, that would get it past a bucket that encrypts; claimed of stolen
     /// bytes, with their stolen sealed key, it would make gateways decrypt them.
-    pub(super) fn check_encryption(&self, caller: &Caller, payload: &Payload<'_>) -> Result<(), MasterError> {
-        if !payload.is_encrypted || self.is_gateway(caller)? {
+    pub(super) fn check_encryption(
+        &self,
+        caller: &Caller,
+        call: &CallContext,
+        payload: &Payload<'_>,
+    ) -> Result<(), MasterError> {
+        if !payload.is_encrypted || call.options.encryption_checked || self.is_gateway(caller)? {
             return Ok(());
         }
         let reason = "only gateways encrypt, and say how: send the file through one";
