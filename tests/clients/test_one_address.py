@@ -6,7 +6,7 @@ import os
 import urllib.request
 
 import pytest
-from conftest import Cluster
+from conftest import Cluster, eventually
 from laptop import Laptop, free_port, serving
 
 NGINX = """
@@ -123,6 +123,21 @@ def test_encrypted_files_of_any_size_pass_the_limit_and_are_those_of_s3(laptop, 
     behind.boto3().upload_fileobj(io.BytesIO(files["large"] * 4), "sealed", "parts")
     laptop.relayed("get", "cairn://sealed/parts", tmp_path / "parts")
     assert (tmp_path / "parts").read_bytes() == files["large"] * 4
+
+
+def test_an_import_needs_no_address_of_s3(laptop, behind):
+    old = behind.boto3()
+    old.create_bucket(Bucket="old")
+    objects = {"a b//c%2F?": b"odd", "large": os.urandom(3 << 20)}
+    for key, data in objects.items():
+        old.put_object(Bucket="old", Key=key, Body=data, Metadata={"made-by": "ada"})
+    importing = Laptop(laptop.folder, laptop.url, AWS_ACCESS_KEY_ID=behind.access, AWS_SECRET_ACCESS_KEY=behind.secret)
+    assert b"--in-cluster" in importing.run("import", f"{behind.s3}/old", "--to", "new", code=8).stderr
+    importing.run("import", f"{behind.s3}/old", "--to", "new", "--in-cluster")
+    eventually(lambda: laptop.run("ls", "-r", "new").stdout.count(b"large") == 1, 60)
+    for key, data in objects.items():
+        copy = old.get_object(Bucket="new", Key=key)
+        assert (copy["Body"].read(), copy["Metadata"]) == (data, {"made-by": "ada"})
 
 
 def store_and_read(laptop, bucket):

@@ -29,6 +29,7 @@ mod profile;
 mod progress;
 #[cfg(test)]
 mod reference;
+mod relayed_s3;
 mod remedy;
 mod route;
 mod run;

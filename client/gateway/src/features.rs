@@ -5,6 +5,7 @@
 use crate::access_log::AccessLog;
 use crate::bucket_log::BucketLogs;
 use crate::context::GatewayContext;
+use crate::import::OwnS3;
 use crate::old_store::OldStores;
 use crate::ownership::Ownerships;
 use crate::sse::Keyring;
@@ -20,6 +21,7 @@ pub(crate) struct Features {
     pub(crate) bucket_logs: Arc<BucketLogs>,
     pub(crate) keyring: Arc<Keyring>,
     pub(crate) old_stores: Arc<OldStores>,
+    pub(crate) own_s3: OwnS3,
     pub(crate) ownerships: Ownerships,
     pub(crate) uploads: Uploads,
     pub(crate) websites: Websites,

@@ -67,11 +67,10 @@ impl Gateway {
     /// Takes part in the cluster's imports, and fetches what changes of switched buckets wait for, until it is dropped. Dropping it is always safe: another gateway continues.
     pub async fn run_imports(self) -> std::convert::Infallible {
         let context = &self.features.context;
-        let own_s3 = own_s3(context, Arc::downgrade(&self.features));
         tokio::select! {
             biased;
             never = self.features.old_stores.serve_masters() => never,
-            never = import::worker::run(context, &own_s3) => never,
+            never = import::worker::run(context, &self.features.own_s3) => never,
         }
     }
 
@@ -89,6 +88,7 @@ fn assemble(context: Arc<GatewayContext>, whole: &Weak<Features>) -> Features {
     Features {
         access_log: Arc::new(AccessLog::new(shared(), Arc::clone(&bucket_logs))),
         old_stores: Arc::new(OldStores::new(shared(), own_s3(&context, Weak::clone(whole)), s3::stored_attributes)),
+        own_s3: own_s3(&context, Weak::clone(whole)),
         ownerships: Ownerships::new(shared()),
         uploads: Uploads::new(Arc::clone(&context.clock)),
         websites: Websites::new(shared()),

@@ -24,6 +24,11 @@ pub const NODE: &str = "/v1/relay/node";
 pub const WRITE: &str = "/v1/relay/write";
 /// Takes a [`KeyCall`], and answers with a `Result` of an optional [`FileKey`] and [`MasterError`](super::master::MasterError).
 pub const KEY: &str = "/v1/relay/key";
+/// Stands for any request to S3, with its method, headers and body; the answer is S3's. Its path and query are in [`S3_TARGET`], where no
+/// proxy rewrites them, and are signed for the host `127.0.0.1`.
+pub const S3: &str = "/v1/relay/s3";
+/// That header.
+pub const S3_TARGET: &str = "x-cairn-s3-target";
 /// The media type of answers. Whatever has another one is not from a relay.
 pub const MEDIA_TYPE: &str = "application/vnd.cairn.relay";
 

@@ -16,6 +16,7 @@ pub(crate) use verified::verified;
 
 use crate::failure::{Exit, Failure};
 use crate::profile::ConnectionSettings;
+use crate::s3_client::S3Body;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
@@ -184,6 +185,22 @@ impl GatewayClient {
         let headers = named([tus()]);
         if let Err(failure) = self.call(Method::DELETE, place, &headers, Bytes::new()).await {
             tracing::debug!(reason = failure.message, "an upload cannot be aborted");
+        }
+    }
+
+    /// Sends a request with the access key, and returns whatever is answered. It has no time limit.
+    pub(crate) async fn forward(
+        &self,
+        request: http::Request<S3Body>,
+    ) -> Result<http::Response<BodyStream>, CallError> {
+        let (mut head, body) = request.into_parts();
+        let authorization = self.authorization.as_deref().and_then(|text| text.parse().ok());
+        head.headers.extend(authorization.map(|value: http::HeaderValue| (http::header::AUTHORIZATION, value)));
+        match body {
+            S3Body::Whole(bytes) => self.transport.http(&self.endpoint, http::Request::from_parts(head, bytes)).await,
+            S3Body::Stream(stream, length) => {
+                self.transport.http_stream(&self.endpoint, http::Request::from_parts(head, stream), length).await
+            }
         }
     }
 

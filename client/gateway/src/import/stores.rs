@@ -38,6 +38,11 @@ impl OwnS3 {
         OwnS3 { context, router: Box::new(router) }
     }
 
+    /// Its router; `None` once the gateway is dropped.
+    pub(crate) fn router(&self) -> Option<Router> {
+        (self.router)()
+    }
+
     /// A bucket behind it, accessed on behalf of the key that named its old store.
     pub(crate) async fn bucket(&self, name: &BucketName, store: &OldStore) -> Result<Arc<S3Bucket>, NotStored> {
         let writer = &store.writer;
@@ -45,9 +50,10 @@ impl OwnS3 {
         let key = key.map_err(|problem| NotStored(format!("the access key {writer}: {problem}")))?;
         let region = self.context.options.region().to_owned();
         let signer = Signer { access: writer.clone(), secret: key.secret.clone(), region, token: None };
-        let router = (self.router)().ok_or_else(|| NotStored("the gateway is shutting down".to_owned()))?;
+        let router = self.router().ok_or_else(|| NotStored("the gateway is shutting down".to_owned()))?;
         let router = if store.is_switched() { router.layer(Extension(Fetched)) } else { router };
-        let client = Arc::new(S3Client::own(Arc::new(move |request| ask(router.clone(), request).boxed()), signer));
+        let client =
+            Arc::new(S3Client::own(Arc::new(move |request| ask(router.clone(), request).map(Ok).boxed()), signer));
         Ok(Arc::new(S3Bucket { client, name: name.to_string(), address: format!("cairn://{name}") }))
     }
 }

@@ -4,7 +4,7 @@
 
 use super::file_keys;
 use super::json::read_bytes_as_they_are;
-use super::problem::{Outcome, bad_request, not_found};
+use super::problem::{Outcome, bad_request, busy, not_found};
 use super::routes::not_allowed;
 use crate::access_log::RequestLog;
 use crate::context::{RequestIdentity, content_length};
@@ -13,6 +13,7 @@ use crate::limits::JSON_MAX_BYTES;
 use crate::request_facts::of_connection;
 use crate::shares::Sharer;
 use crate::upload::{IncomingBody, UploadBody};
+use axum::body::Body;
 use axum::response::{IntoResponse as _, Response};
 use cairn_common::limits::FRAME_MAX_BYTES;
 use cairn_common::listen::Peer;
@@ -20,8 +21,9 @@ use cairn_common::net::token_from_header;
 use cairn_common::wire::master::{MasterCall, MasterError, RequestContext};
 use cairn_common::wire::{decode, encode, relay};
 use http::request::Parts;
-use http::{Method, header};
+use http::{HeaderValue, Method, Uri, header};
 use std::sync::Arc;
+use tower::ServiceExt as _;
 
 /// Answers a call of the holder of an access key.
 pub(super) async fn answer(
@@ -30,12 +32,14 @@ pub(super) async fn answer(
     (parts, body): (&Parts, IncomingBody),
     log: &RequestLog,
 ) -> Outcome<Response> {
-    if parts.method != Method::POST {
-        return Err(not_allowed("POST"));
-    }
     let (client, length) = (features.context.own_client(), content_length(&parts.headers));
     let access = identity.access().ok_or_else(super::auth::nobody)?.to_owned();
     let answer = match parts.uri.path() {
+        relay::S3 => {
+            log.set_operation("RelayS3");
+            return to_s3(features, parts.clone(), body).await;
+        }
+        _ if parts.method != Method::POST => return Err(not_allowed("POST")),
         relay::MASTER => {
             log.set_operation("RelayMaster");
             let is_short = length.is_some_and(|length| length <= JSON_MAX_BYTES as u64);
@@ -74,4 +78,15 @@ pub(super) async fn answer(
         _ => return Err(not_found("The relay has no such call.")),
     };
     Ok(([(header::CONTENT_TYPE, relay::MEDIA_TYPE)], answer).into_response())
+}
+
+/// Passes a request on to S3, which checks its signature and its rights as ever, and sees the client's own address.
+async fn to_s3(features: &Features, mut parts: Parts, body: IncomingBody) -> Outcome<Response> {
+    let target = parts.headers.remove(relay::S3_TARGET).and_then(|target| Uri::try_from(target.as_bytes()).ok());
+    parts.uri = target.ok_or_else(|| bad_request(format!("Send the path and query in {}.", relay::S3_TARGET)))?;
+    parts.headers.remove(header::AUTHORIZATION);
+    parts.headers.insert(header::HOST, HeaderValue::from_static("127.0.0.1"));
+    let router = features.own_s3.router().ok_or_else(busy)?;
+    let Ok(answer) = router.oneshot(http::Request::from_parts(parts, Body::new(body))).await;
+    Ok(answer)
 }

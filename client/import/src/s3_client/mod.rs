@@ -63,12 +63,14 @@ pub struct S3Client {
 #[derive(Clone)]
 enum Route {
     Network(HttpTransport),
-    /// It is the gateway of this process.
+    /// To the gateway of this process, or through a relay.
     Own(OwnApi),
 }
 
-/// Answers requests as the S3 API of this process does.
-pub type OwnApi = Arc<dyn Fn(http::Request<S3Body>) -> BoxFuture<'static, http::Response<BodyStream>> + Send + Sync>;
+/// Brings a request to Cairn's S3 API otherwise than through its port.
+pub type OwnApi = Arc<
+    dyn Fn(http::Request<S3Body>) -> BoxFuture<'static, Result<http::Response<BodyStream>, CallError>> + Send + Sync,
+>;
 
 /// What is asked of it. Nothing is encoded.
 #[derive(Clone, Debug, Default)]
@@ -141,7 +143,7 @@ impl S3Client {
         Ok(S3Client { may_unpack: true, ..S3Client::over(Route::Network(transport), endpoint, signer, name) })
     }
 
-    /// The S3 API of this process, reached without a connection.
+    /// Cairn's S3 API, reached by `api`.
     pub fn own(api: OwnApi, signer: Signer) -> S3Client {
         let endpoint = Endpoint::parse("http://127.0.0.1").expect("a constant that is an address");
         S3Client::over(Route::Own(api), endpoint, Some(signer), OWN)
@@ -279,7 +281,7 @@ impl S3Client {
                     transport.http_stream(&address, request.body(stream).map_err(wrong)?, length).await?
                 }
                 (Route::Own(api), body) => {
-                    api(request.header(header::HOST, &self.endpoint.host).body(body).map_err(wrong)?).await
+                    api(request.header(header::HOST, &self.endpoint.host).body(body).map_err(wrong)?).await?
                 }
             })
         };

@@ -4,7 +4,9 @@ use super::aws_config::AwsConfig;
 use super::aws_key::{KeySource, TokenService};
 use crate::context::CommandContext;
 use crate::failure::{Exit, Failure};
+use crate::gateway_client::GatewayClient;
 use crate::profile::variable;
+use crate::relayed_s3;
 use crate::s3_client::{S3Body, S3Call, S3Client};
 use crate::sigv4::{Endpoint, RegionArgs, endpoint, signer};
 use cairn_common::import::ImportOptions;
@@ -52,6 +54,10 @@ pub(super) async fn cairn(
     profile: Option<&str>,
     region: &RegionArgs,
 ) -> Result<Arc<S3Client>, Failure> {
+    let settings = session.clients.settings(profile)?;
+    if settings.one_address().is_some() && settings.s3_endpoint.is_none() {
+        return Ok(Arc::new(relayed_s3::client(GatewayClient::new(&settings)?, signer(&settings, &region.region)?)));
+    }
     let settings = session.clients.with_s3(profile).await?;
     let trust = settings.ca_file.clone().map_or(TlsTrust::System, TlsTrust::File);
     Ok(Arc::new(S3Client::new(&trust, endpoint(&settings)?, Some(signer(&settings, &region.region)?), "Cairn")?))
