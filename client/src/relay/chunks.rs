@@ -89,7 +89,8 @@ pub(crate) struct RelayedChunkserver {
 
 impl RelayedChunkserver {
     async fn call(&self, call: NodeCall) -> Result<NodeReply, ChunkError> {
-        self.relay.post(http::Request::post(relay::NODE), encode(&call).into(), PATIENCE).await?
+        let body = self.relay.post_for_bytes(http::Request::post(relay::NODE), encode(&call).into(), PATIENCE).await?;
+        relay::read_node_answer(body).map_err(|error| self.relay.unreadable(&error))?
     }
 }
 

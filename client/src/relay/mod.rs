@@ -15,8 +15,8 @@ use crate::settings::variable;
 use bytes::{Bytes, BytesMut};
 use cairn_common::limits::FRAME_MAX_BYTES;
 use cairn_common::seam::{CallError, Clock, HttpTransport, TlsTrust, Transport as _};
-use cairn_common::wire::decode;
 use cairn_common::wire::relay::MEDIA_TYPE;
+use cairn_common::wire::{DecodeError, decode};
 use futures::StreamExt as _;
 use http::{HeaderValue, StatusCode, header, request};
 use serde::de::DeserializeOwned;
@@ -148,6 +148,19 @@ impl Relay {
         body: Bytes,
         patience: Duration,
     ) -> Result<T, RelayError> {
+        decode(&self.post_for_bytes(head, body, patience).await?).map_err(|error| self.unreadable(&error))
+    }
+
+    fn unreadable(&self, error: &DecodeError) -> RelayError {
+        RelayError::Lost(format!("the answer of {} cannot be read: {error}", self.url))
+    }
+
+    async fn post_for_bytes(
+        &self,
+        head: request::Builder,
+        body: Bytes,
+        patience: Duration,
+    ) -> Result<Bytes, RelayError> {
         let (url, length) = (&self.url, body.len());
         let request = head.method(http::Method::POST).header(header::AUTHORIZATION, &self.authorization).body(body);
         let request = request.map_err(|error| RelayError::Unavailable(error.to_string()))?;
@@ -173,14 +186,16 @@ impl Relay {
                 return Err(RelayError::Unavailable(reason));
             }
         }
-        let (mut body, mut bytes) = (answer.into_body(), BytesMut::new());
+        let stated = headers.get(header::CONTENT_LENGTH).and_then(|stated| stated.to_str().ok()?.parse().ok());
+        let mut bytes = BytesMut::with_capacity(stated.unwrap_or(0).min(FRAME_MAX_BYTES));
+        let mut body = answer.into_body();
         while let Some(piece) = self.within(STALL, body.next()).await? {
             bytes.extend_from_slice(&piece.map_err(|error| RelayError::Lost(error.to_string()))?);
             if bytes.len() > FRAME_MAX_BYTES {
                 return Err(RelayError::Lost(format!("the answer of {url} is too long")));
             }
         }
-        decode(&bytes).map_err(|error| RelayError::Lost(format!("the answer of {url} cannot be read: {error}")))
+        Ok(bytes.freeze())
     }
 
     async fn within<T>(&self, patience: Duration, step: impl Future<Output = T>) -> Result<T, RelayError> {

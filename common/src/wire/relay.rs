@@ -5,19 +5,21 @@
 
 use super::chunk::{ChunkError, ChunkSlice, ChunkStat, GetChunk, StatChunk};
 use super::command::MultipartRef;
+use super::{DecodeError, decode, encode};
 use crate::auth::{Receipt, WriteToken};
 use crate::chunk::ChunkAddress;
 use crate::encryption::Encryption;
 use crate::ids::NodeId;
 use crate::name::FilePath;
 use crate::version::VersionSelector;
+use bytes::{Buf as _, Bytes};
 use serde::{Deserialize, Serialize};
 
 /// What all paths of the relay begin with.
 pub const PREFIX: &str = "/v1/relay/";
 /// Takes a [`MasterCall`](super::master::MasterCall), and answers with its result.
 pub const MASTER: &str = "/v1/relay/master";
-/// Takes a [`NodeCall`], and answers with a `Result` of [`NodeReply`] and [`ChunkError`].
+/// Takes a [`NodeCall`], and answers with [`node_answer`].
 pub const NODE: &str = "/v1/relay/node";
 /// Takes a [`QuorumWrite`] in the header of tokens and the chunk as its body, and answers with a [`QuorumOutcome`]. Without a body the nodes
 /// are asked for the chunk. The body is the chunk alone, so that one of 1 MiB fits a proxy's limit of 1 MiB.
@@ -52,6 +54,26 @@ pub enum NodeReply {
     Stat(ChunkStat),
     /// To `ReportBad`.
     Noted,
+}
+
+/// The body that answers a [`NodeCall`], in two pieces: the length of the encoded result in 4 bytes, big endian, and that result; then the
+/// data of its slice, which is left out of it so that neither side copies it.
+pub fn node_answer(mut result: Result<NodeReply, ChunkError>) -> [Bytes; 2] {
+    let data =
+        if let Ok(NodeReply::Slice(slice)) = &mut result { std::mem::take(&mut slice.data) } else { Bytes::new() };
+    let encoded = encode(&result);
+    let length = u32::try_from(encoded.len()).expect("it has hashes of one chunk at most");
+    [[&length.to_be_bytes(), encoded.as_slice()].concat().into(), data]
+}
+
+/// Reverse of [`node_answer`].
+pub fn read_node_answer(mut body: Bytes) -> Result<Result<NodeReply, ChunkError>, DecodeError> {
+    let length = body.try_get_u32().map_err(|_| DecodeError::Malformed)? as usize;
+    let mut result = decode(body.get(..length).ok_or(DecodeError::Malformed)?)?;
+    if let Ok(NodeReply::Slice(slice)) = &mut result {
+        slice.data = body.slice(length..);
+    }
+    Ok(result)
 }
 
 /// A chunk that the relay is to bring to a write quorum, so that its bytes leave the client once.

@@ -15,6 +15,7 @@ use crate::shares::Sharer;
 use crate::upload::{IncomingBody, UploadBody};
 use axum::body::Body;
 use axum::response::{IntoResponse as _, Response};
+use bytes::Bytes;
 use cairn_common::limits::FRAME_MAX_BYTES;
 use cairn_common::listen::Peer;
 use cairn_common::net::token_from_header;
@@ -22,6 +23,7 @@ use cairn_common::wire::master::{MasterCall, MasterError, RequestContext};
 use cairn_common::wire::{decode, encode, relay};
 use http::request::Parts;
 use http::{HeaderValue, Method, Uri, header};
+use std::convert::Infallible;
 use std::sync::Arc;
 use tower::ServiceExt as _;
 
@@ -60,7 +62,11 @@ pub(super) async fn answer(
         relay::NODE => {
             log.set_operation("RelayNode");
             let call = decode(&read_bytes_as_they_are(JSON_MAX_BYTES, body).await?);
-            encode(&client.relay_to_node(call.map_err(|error| bad_request(format!("{error}.")))?).await)
+            let result = client.relay_to_node(call.map_err(|error| bad_request(format!("{error}.")))?).await;
+            let pieces = relay::node_answer(result);
+            let length = [(header::CONTENT_LENGTH, pieces.iter().map(Bytes::len).sum::<usize>())];
+            let body = Body::from_stream(futures::stream::iter(pieces.map(Ok::<_, Infallible>)));
+            return Ok(([(header::CONTENT_TYPE, relay::MEDIA_TYPE)], length, body).into_response());
         }
         relay::KEY => {
             log.set_operation("RelayKey");
