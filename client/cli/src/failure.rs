@@ -103,6 +103,9 @@ impl Failure {
     /// A failure of something on this machine.
     pub(crate) fn local(path: &Path, doing: &str, error: &io::Error) -> Failure {
         let (exit, advice) = match error.kind() {
+            _ if error.get_ref().is_some_and(|cause| cause.is::<crate::spelling::OtherSpelling>()) => {
+                (Exit::Conflict, "nothing was replaced; give it another name: cairn get ADDRESS NAME")
+            }
             io::ErrorKind::NotFound => (Exit::NotFound, "check the path"),
             io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
                 (Exit::NoSpace, "free some space on this machine")

@@ -36,6 +36,7 @@ mod run;
 mod s3_client;
 mod sigv4;
 mod sink;
+mod spelling;
 mod stdin;
 mod targets;
 mod time_spec;

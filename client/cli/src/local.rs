@@ -7,6 +7,7 @@ use crate::attributes::LocalAttributes;
 use crate::early_sync::EarlySync;
 use crate::failure::{Exit, Failure};
 use crate::sink::is_sink;
+use crate::spelling::{self, OtherSpelling};
 use bytes::Bytes;
 use cairn_common::seam::{OsRandom, Pool, Random as _};
 use futures::{Stream, StreamExt as _};
@@ -122,13 +123,16 @@ impl Partial {
         let synced = self.early.finish().and_then(|()| self.file.sync_all());
         self.is_found &= synced.is_ok();
         synced?;
-        if let Err(error) = std::fs::rename(&self.temporary, &self.target) {
-            // An empty directory is replaced.
-            if error.kind() != io::ErrorKind::IsADirectory || remove_empty(&self.target).is_err() {
-                return Err(error);
-            }
-            std::fs::rename(&self.temporary, &self.target)?;
-        }
+        spelling::create(&self.target, || {
+            std::fs::rename(&self.temporary, &self.target).or_else(|error| {
+                // An empty directory is replaced.
+                let is_folder = self.target.symlink_metadata().is_ok_and(|found| found.is_dir());
+                if !is_folder || remove_empty(&self.target).is_err() {
+                    return Err(error);
+                }
+                std::fs::rename(&self.temporary, &self.target)
+            })
+        })?;
         self.finished = true;
         File::open(folder_of(&self.target))?.sync_all()
     }
@@ -233,6 +237,10 @@ pub(crate) async fn write_file(
 pub(crate) fn prepare(root: &Path, relative: &Path) -> Result<PathBuf, Failure> {
     make_folders(root, relative.parent().unwrap_or(Path::new("")))?;
     let path = root.join(relative);
+    // Before its bytes are fetched. It is checked again when it gets its name.
+    if spelling::is_other_spelling(&path) {
+        return Err(Failure::local(&path, "write the file", &io::Error::other(OtherSpelling)));
+    }
     // A link is replaced, and what it leads to is left alone.
     if !path.is_symlink() && is_sink(&path) {
         let failure =
@@ -256,7 +264,8 @@ pub(crate) fn make_folders(root: &Path, relative: &Path) -> Result<(), Failure> 
 }
 
 fn make_folder(path: &Path, is_root: bool) -> Result<(), Failure> {
-    let made = if is_root { std::fs::create_dir_all(path) } else { std::fs::create_dir(path) };
+    let made =
+        if is_root { std::fs::create_dir_all(path) } else { spelling::create(path, || std::fs::create_dir(path)) };
     match made {
         Ok(()) if is_root => return Ok(()),
         Ok(()) => {

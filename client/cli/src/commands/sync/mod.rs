@@ -25,6 +25,7 @@ use crate::download_paths::{DownloadPath, relative_path};
 use crate::failure::{AtPath as _, Exit, Failure};
 use crate::merge::{self, FileLocation, Pair, TreeEntry, TreeFile, pairs};
 use crate::plaintext_checksum::PlaintextCheck;
+use crate::spelling;
 use crate::transfer::{ItemOutcome, Tally, each};
 use crate::walk::Links;
 use attributes::Synced;
@@ -125,8 +126,12 @@ pub(crate) async fn run(session: &CommandContext, args: SyncArgs) -> Result<Tall
     }
     let is_file = |seen| future::ready(matches!(seen, Ok(TreeEntry::File(side)) if !side.is_mark()));
     let may_remove = args.yes || source.files(session, links, &filter).any(is_file).await;
-    let later = tally.later > 0;
-    tally.add(delete::run(session, both(), &destination, may_remove).await?);
+    let removed = delete::run(session, both(), &destination, may_remove).await?;
+    spelling::forget();
+    // A file system that respells names, as HFS+ does, lists a new file as one that the source lacks.
+    let is_suspect = matches!(destination, Tree::Local(_)) && tally.done > 0 && tally.failed == 0 && removed.done > 0;
+    let later = tally.later > 0 || (is_suspect && !session.dry_run);
+    tally.add(removed);
     if !args.yes {
         source.must_be_there().await?;
     }
@@ -333,13 +338,14 @@ impl SyncRun<'_> {
     }
 }
 
-/// Whether a file is where a directory must be, or the reverse. An empty directory also waits for one of its name that is not empty: that is
+/// Whether a file is where a directory must be, or the reverse, or either has another spelling. An empty directory also waits for one of its name that is not empty: that is
 /// removed with its last file.
 fn is_blocked(root: &Path, relative: &Path, is_folder: bool) -> bool {
     let at = |relative: &Path| std::fs::symlink_metadata(root.join(relative));
     let mut above = relative.ancestors().skip(1).filter(|folder| !folder.as_os_str().is_empty());
     at(relative).is_ok_and(|found| is_folder || found.is_dir())
         || above.any(|folder| at(folder).is_ok_and(|found| found.is_file()))
+        || relative.ancestors().any(|part| part.file_name().is_some() && spelling::is_other_spelling(&root.join(part)))
 }
 
 /// Refused at the start; nothing leads here.
