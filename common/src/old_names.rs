@@ -21,6 +21,7 @@ pub(crate) mod backup {
     #[deprecated(note = "use BackupHeader")]
     pub type Header = crate::backup::BackupHeader;
     #[deprecated(note = "use BackupReader")]
+    #[cfg(target_os = "linux")]
     pub type Reader = crate::backup::BackupReader;
     #[deprecated(note = "use BackupWriter")]
     pub type Writer = crate::backup::BackupWriter;
@@ -81,8 +82,10 @@ pub(crate) mod policy {
 }
 
 pub(crate) mod seam {
+    #[cfg(target_os = "linux")]
     #[deprecated(note = "use DiskErrorKind")]
     pub type DiskTrouble = crate::seam::DiskErrorKind;
+    #[cfg(target_os = "linux")]
     #[deprecated(note = "use DurabilityWarning")]
     pub type Doubt = crate::seam::DurabilityWarning;
     #[deprecated(note = "use PoolMode")]

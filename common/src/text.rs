@@ -12,8 +12,13 @@ const TEXT_MAX_BYTES: u64 = 16 << 20;
 
 /// Reads a text file. An error says what is wrong with it, and in which line.
 pub fn read_text(path: &Path) -> io::Result<String> {
+    read_text_from(File::open(path)?)
+}
+
+/// The same of any source, such as standard input.
+pub fn read_text_from(source: impl io::Read) -> io::Result<String> {
     let mut bytes = Vec::new();
-    File::open(path)?.take(TEXT_MAX_BYTES + 1).read_to_end(&mut bytes)?;
+    source.take(TEXT_MAX_BYTES + 1).read_to_end(&mut bytes)?;
     decode_text(bytes)
 }
 

@@ -61,7 +61,10 @@ fn every_rust_file_is_compiled() {
     let sources = sources();
     let read = |path: PathBuf| std::fs::read_to_string(path).unwrap_or_default();
     let declares = |text: &str, name: &str| {
-        text.lines().any(|line| line.ends_with(&format!("mod {name};")) && !line.contains("//"))
+        text.lines().any(|line| {
+            let by_attribute = line.starts_with("#[cfg_attr(") && line.contains(&format!("path = \"{name}.rs\""));
+            by_attribute || (line.ends_with(&format!("mod {name};")) && !line.contains("//"))
+        })
     };
     let is_compiled = |path: &Path| {
         let package = path.ancestors().find(|directory| directory.join("Cargo.toml").exists()).unwrap();

@@ -8,7 +8,6 @@ use cairn_common::name::{BucketName, FilePath, Key};
 use cairn_common::text::shell_word;
 use std::ffi::OsStr;
 use std::fmt;
-use std::os::unix::ffi::OsStrExt as _;
 use std::path::PathBuf;
 
 const SCHEME: &str = "cairn://";
@@ -43,7 +42,7 @@ impl Address {
         if text == "-" {
             return Ok(Address::Standard);
         }
-        if !text.as_bytes().starts_with(SCHEME.as_bytes()) {
+        if !text.as_encoded_bytes().starts_with(SCHEME.as_bytes()) {
             refuse_other_scheme(&text.to_string_lossy())?;
             return Ok(Address::Local(PathBuf::from(text)));
         }
@@ -154,6 +153,7 @@ impl fmt::Display for Remote {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::os::unix::ffi::OsStrExt as _;
 
     #[test]
     fn addresses_of_other_programs_are_no_local_paths() {

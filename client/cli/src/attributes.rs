@@ -1,10 +1,10 @@
 //! Attributes of a local file: modification time and permissions.
 
+use crate::platform;
 use crate::units::{MODE, MTIME, mtime_of, permissions_of};
 use cairn_common::file::Attributes;
-use std::fs::{File, FileTimes, Permissions};
+use std::fs::{File, FileTimes};
 use std::io;
-use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, fchown};
 use std::path::Path;
 use std::sync::Once;
 use std::time::SystemTime;
@@ -42,16 +42,12 @@ impl LocalAttributes {
         }
         let permissions = match std::fs::symlink_metadata(target) {
             Ok(old) if old.is_file() => {
-                let own = file.metadata()?;
-                if (own.uid(), own.gid()) != (old.uid(), old.gid()) {
-                    // Only root may give files away.
-                    let _ = fchown(file, Some(old.uid()), Some(old.gid()));
-                }
-                old.mode() & 0o777
+                platform::inherit_owner(file, &old)?;
+                platform::mode(&old).unwrap_or_default() & 0o777
             }
-            _ => self.permissions.unwrap_or(0o666) & !umask(),
+            _ => self.permissions.unwrap_or(0o666) & !platform::umask(),
         };
-        where_possible(file.set_permissions(Permissions::from_mode(permissions))).map(drop)
+        where_possible(platform::set_mode(file, permissions)).map(drop)
     }
 }
 
@@ -66,13 +62,6 @@ pub(crate) fn where_possible(changed: io::Result<()>) -> io::Result<bool> {
         }
         changed => changed.map(|()| true),
     }
-}
-
-/// The umask of this process. The system call for it would change it briefly.
-pub(crate) fn umask() -> u32 {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let mask = status.lines().find_map(|line| line.strip_prefix("Umask:"));
-    mask.and_then(|mask| u32::from_str_radix(mask.trim(), 8).ok()).unwrap_or(0o022)
 }
 
 #[cfg(test)]

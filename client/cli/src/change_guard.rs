@@ -1,11 +1,11 @@
 //! Whether a local file stays as it is while it is read.
 
+use crate::platform;
 use cairn_client::{Inspector, RefusedBody};
 use cairn_common::file::Checksum;
 use std::collections::BTreeMap;
 use std::fs::{File, Metadata};
 use std::io::{self, Read as _, Seek as _};
-use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 
 const CHANGED: &str = "it was changed while it was read";
@@ -30,14 +30,12 @@ impl Inspector for ChangeGuard {
 impl ChangeGuard {
     /// Whether the file is as it was; else why not.
     pub(crate) fn check(&self) -> Result<(), String> {
-        let state = |metadata: &Metadata| {
-            let changed = (metadata.ctime(), metadata.ctime_nsec(), metadata.mtime(), metadata.mtime_nsec());
-            (metadata.dev(), metadata.ino(), metadata.len(), changed)
-        };
+        let state =
+            |metadata: &Metadata| (platform::identity(metadata), metadata.len(), platform::change_marks(metadata));
         match std::fs::metadata(&self.path) {
             Ok(after) if state(&after) == state(&self.before) => Ok(()),
             // Replaced by rename, or removed: what was opened was whole, and is stored as it was.
-            Ok(after) if after.ino() != self.before.ino() || after.dev() != self.before.dev() => Ok(()),
+            Ok(after) if platform::identity(&after) != platform::identity(&self.before) => Ok(()),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             Ok(_) => Err(CHANGED.to_owned()),
             Err(error) => Err(format!("its metadata can no longer be read: {error}")),

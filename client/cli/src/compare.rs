@@ -7,6 +7,7 @@
 
 use crate::failure::Failure;
 use crate::plaintext_checksum::PlaintextCheck;
+use crate::platform;
 use cairn_client::Client;
 use cairn_common::chunk::{ChunkAddress, ChunkId, Chunker, Chunking};
 use cairn_common::ids::Domain;
@@ -16,7 +17,6 @@ use cairn_common::name::FilePath;
 use cairn_common::seam::Pool;
 use std::fs::File;
 use std::io::{self, BufReader};
-use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
 /// Bytes of a local file that are read at a time.
@@ -166,7 +166,7 @@ fn matching(local: &File, entries: &[(u64, Entry)]) -> Option<u64> {
         buffer.resize(usize::try_from(entry.length).ok()?, 0);
         let same = match &entry.extent {
             Extent::Chunk { address, chunk_length, offset: 0 } if u64::from(*chunk_length) == entry.length => {
-                local.read_exact_at(&mut buffer, *offset).is_ok() && ChunkId::of(&buffer) == address.id
+                platform::read_exact_at(local, &mut buffer, *offset).is_ok() && ChunkId::of(&buffer) == address.id
             }
             _ => false,
         };
@@ -181,6 +181,7 @@ fn matching(local: &File, entries: &[(u64, Entry)]) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::os::unix::fs::FileExt as _;
 
     fn noise(length: usize) -> Vec<u8> {
         let mut bytes = vec![0; length];

@@ -2,11 +2,11 @@
 //! under its name or not at all, and only its owner may read it.
 
 use crate::failure::{AtPath as _, Exit, Failure};
+use crate::platform;
 use crate::profile::{ConfigFile, NewProfile};
 use cairn_common::seam::{OsRandom, Random as _};
-use std::fs::{DirBuilder, File, OpenOptions};
+use std::fs::File;
 use std::io::{self, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use toml_edit::{Array, DocumentMut, Item, Table, value};
 
@@ -96,11 +96,11 @@ impl ConfigEditor {
         }
         let temporary = self.folder.join(format!(".config.toml.{:016x}", OsRandom.number()));
         let written = || -> io::Result<()> {
-            let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&temporary)?;
+            let mut file = platform::private().write(true).create_new(true).open(&temporary)?;
             file.write_all(self.document.to_string().as_bytes())?;
             file.sync_all()?;
             std::fs::rename(&temporary, &self.path)?;
-            File::open(&self.folder)?.sync_all()
+            platform::sync_folder(&self.folder)
         };
         written().map_err(|error| {
             // It may not be there; and it holds what the next try writes again.
@@ -112,10 +112,8 @@ impl ConfigEditor {
 
 /// Creates the directory, and locks it until the returned file is closed.
 fn lock(folder: &Path) -> io::Result<File> {
-    DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
-    let opened = File::open(folder)?;
-    rustix::fs::flock(&opened, rustix::fs::FlockOperation::LockExclusive)?;
-    Ok(opened)
+    platform::create_private_folder(folder)?;
+    platform::lock_folder(folder)
 }
 
 #[cfg(test)]

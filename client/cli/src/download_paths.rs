@@ -86,6 +86,9 @@ pub(crate) enum InvalidPath {
     /// No file system takes it.
     #[error("a component of it has more than 255 bytes")]
     TooLong,
+    /// On Windows it would name a device, another directory, a stream of another file, or nothing.
+    #[error(r#"Windows takes no name with \ : * ? " < > | or a control character, with a dot or space at its end, or of a device"#)]
+    Reserved,
 }
 
 impl InvalidPath {
@@ -108,10 +111,22 @@ pub(crate) fn relative_path(key: &str) -> Result<PathBuf, InvalidPath> {
             "." | ".." => return Err(InvalidPath::Dots),
             _ if component.contains('\0') => return Err(InvalidPath::Zero),
             _ if component.len() > COMPONENT_MAX_BYTES => return Err(InvalidPath::TooLong),
+            _ if cfg!(windows) && is_reserved_on_windows(component) => return Err(InvalidPath::Reserved),
             _ => path.push(component),
         }
     }
     Ok(path)
+}
+
+/// By "Naming Files, Paths, and Namespaces" of the Win32 documentation.
+fn is_reserved_on_windows(name: &str) -> bool {
+    let stem = name.split('.').next().unwrap_or(name).trim_end_matches(' ').to_ascii_uppercase();
+    let port = stem.strip_prefix("COM").or_else(|| stem.strip_prefix("LPT"));
+    let is_port = port.is_some_and(|number| number.chars().count() == 1 && "0123456789¹²³".contains(number));
+    let is_device = is_port || ["CON", "PRN", "AUX", "NUL", "CONIN$", "CONOUT$"].contains(&stem.as_str());
+    is_device
+        || name.ends_with(['.', ' '])
+        || name.contains(|letter: char| letter < ' ' || r#"\:*?"<>|"#.contains(letter))
 }
 
 #[cfg(test)]
@@ -183,6 +198,19 @@ mod tests {
                 prop_assert!(path.components().all(|component| matches!(component, Component::Normal(_))));
                 prop_assert_eq!(path.to_str(), Some(key.as_str()));
             }
+        }
+    }
+
+    #[test]
+    fn windows_has_names_of_its_own() {
+        for name in [
+            r"..\up", "C:x", "a:stream", "what?", "nul", "Aux.c", "con .txt", "COM1", "lpt².x", "dot.", "space ",
+            "a\tb",
+        ] {
+            assert!(is_reserved_on_windows(name), "{name}");
+        }
+        for name in ["console", "COM", "COM10", ".nul", "a.con", " a", "日本"] {
+            assert!(!is_reserved_on_windows(name), "{name}");
         }
     }
 }

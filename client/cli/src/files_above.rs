@@ -4,7 +4,6 @@
 //! current key can still conflict: at most one per byte of it.
 
 use crate::failure::{Exit, Failure};
-use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
 /// Files seen so far that later keys can still be below.
@@ -34,7 +33,7 @@ impl FilesAbove {
 
     /// Checks whether `path` is usable, and records it if it is a file. `is_mark`: it is a directory marker.
     pub(crate) fn place(&mut self, path: &Path, is_mark: bool) -> PathStatus {
-        self.met.retain(|file| path.as_os_str().as_bytes().starts_with(file.as_os_str().as_bytes()));
+        self.met.retain(|file| path.as_os_str().as_encoded_bytes().starts_with(file.as_os_str().as_encoded_bytes()));
         match self.itself.iter().chain(&self.met).find(|file| path.starts_with(file)) {
             Some(file) if path != file => return PathStatus::Below(file.clone()),
             Some(_) if is_mark => return PathStatus::Marked,

@@ -173,7 +173,11 @@ impl Filter {
     /// The same for a local directory, whose whole path a pattern may begin with.
     pub(crate) fn below(&self, root: &Path) -> Filter {
         let paths = [std::path::absolute(root), root.canonicalize()];
-        let roots: Vec<&str> = paths.iter().flatten().filter_map(|path| path.to_str()).collect();
+        let roots: Vec<String> = paths
+            .iter()
+            .flatten()
+            .filter_map(|path| Some(path.to_str()?.replace(std::path::MAIN_SEPARATOR, "/")))
+            .collect();
         let with_rooted = |rules: &[Rule]| {
             let rooted = rules.iter().filter_map(|rule| roots.iter().find_map(|root| rule.below(root)));
             rules.iter().cloned().chain(rooted).collect()

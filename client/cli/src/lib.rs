@@ -24,6 +24,7 @@ mod merge;
 mod output;
 mod overview;
 mod plaintext_checksum;
+mod platform;
 mod probe;
 mod profile;
 mod progress;

@@ -6,6 +6,7 @@
 use crate::attributes::LocalAttributes;
 use crate::early_sync::EarlySync;
 use crate::failure::{Exit, Failure};
+use crate::platform;
 use crate::sink::is_sink;
 use crate::spelling::{self, OtherSpelling};
 use bytes::Bytes;
@@ -13,8 +14,6 @@ use cairn_common::seam::{OsRandom, Pool, Random as _};
 use futures::{Stream, StreamExt as _};
 use std::fs::{File, OpenOptions};
 use std::io::{self, Seek as _, Write as _};
-use std::os::unix::ffi::OsStrExt as _;
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -25,7 +24,7 @@ const PARTIAL: &str = ".cairn-part";
 
 /// Whether a file is a download that was not finished.
 pub(crate) fn is_partial(path: &Path) -> bool {
-    let name = path.file_name().unwrap_or_default().as_bytes();
+    let name = path.file_name().unwrap_or_default().as_encoded_bytes();
     let number = name.strip_prefix(b".").and_then(|name| name.strip_suffix(PARTIAL.as_bytes()));
     number.is_some_and(|number| number.len() == 16 && number.iter().all(u8::is_ascii_hexdigit))
 }
@@ -70,7 +69,7 @@ impl Partial {
     /// disk.
     pub(crate) fn open(target: &Path, disk: &DiskFull) -> io::Result<Partial> {
         // The name is made from the target's hash: that itself may be as long as a name can be.
-        let name = target.file_name().unwrap_or_default().as_bytes();
+        let name = target.file_name().unwrap_or_default().as_encoded_bytes();
         let number = blake3::hash(name).to_hex();
         let temporary = folder_of(target).join(format!(".{}{PARTIAL}", &number[..16]));
         match private().create(true).truncate(false).open(&temporary) {
@@ -134,14 +133,14 @@ impl Partial {
             })
         })?;
         self.finished = true;
-        File::open(folder_of(&self.target))?.sync_all()
+        platform::sync_folder(folder_of(&self.target))
     }
 }
 
 /// How an unfinished file is opened: what it will replace may be for its owner's eyes alone.
 fn private() -> OpenOptions {
-    let mut options = OpenOptions::new();
-    options.read(true).write(true).mode(0o600);
+    let mut options = platform::exclusive();
+    options.read(true).write(true);
     options
 }
 
@@ -177,11 +176,10 @@ impl Drop for Partial {
 /// Locks it. Whether it is this download's alone: between opening and locking another may have finished with it, and what another
 /// user made could be written to after it was checked.
 fn is_ours(file: &File, path: &Path) -> bool {
-    let locked = rustix::fs::flock(file, rustix::fs::FlockOperation::NonBlockingLockExclusive).is_ok();
-    let user = rustix::process::geteuid().as_raw();
+    let locked = file.try_lock().is_ok();
     let same = std::fs::symlink_metadata(path).is_ok_and(|now| {
-        let alone = now.is_file() && now.nlink() == 1 && now.uid() == user;
-        alone && file.metadata().is_ok_and(|own| (own.dev(), own.ino()) == (now.dev(), now.ino()))
+        let alone = now.is_file() && platform::is_only_ours(&now);
+        alone && file.metadata().is_ok_and(|own| platform::identity(&own) == platform::identity(&now))
     });
     locked && same
 }
@@ -270,7 +268,7 @@ fn make_folder(path: &Path, is_root: bool) -> Result<(), Failure> {
         Ok(()) if is_root => return Ok(()),
         Ok(()) => {
             // Its name must last as long as what is fsynced inside it.
-            let synced = File::open(folder_of(path)).and_then(|folder| folder.sync_all());
+            let synced = platform::sync_folder(folder_of(path));
             return synced.map_err(|error| Failure::local(path, "create the directory", &error));
         }
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
@@ -287,10 +285,10 @@ fn make_folder(path: &Path, is_root: bool) -> Result<(), Failure> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::attributes::umask;
+    use crate::platform::umask;
     use futures::stream;
     use std::fs::Permissions;
-    use std::os::unix::fs::PermissionsExt as _;
+    use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
     use std::time::{Duration, SystemTime};
 
     fn pieces(list: &[Result<&'static str, ()>]) -> impl Stream<Item = Result<Bytes, Failure>> + Unpin + use<> {

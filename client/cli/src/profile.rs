@@ -5,12 +5,12 @@
 //! An address `cairn://NAME@bucket/key` means profile NAME as the file has it, whatever flags and environment say, so that two clusters can meet in
 //! one command.
 
+pub(crate) use crate::platform::keep_output_private;
 pub(crate) use cairn_client::settings::{
     ConfigFile, ConnectionSettings, Credential, KeySource, Overrides, is_exposed, variable,
 };
 
 use clap::Args;
-use std::io;
 use std::path::PathBuf;
 
 /// Whether data is transferred directly to and from the chunkservers.
@@ -76,14 +76,4 @@ pub(crate) struct NewProfile {
     pub(crate) credential_command: Option<String>,
     /// Access key and secret.
     pub(crate) key: Option<(String, String)>,
-}
-
-/// If standard output is a file, makes it private: a secret is about to be written to it, and shells create world-readable files.
-pub(crate) fn keep_output_private() {
-    let output = io::stdout();
-    let Ok(found) = rustix::fs::fstat(&output) else { return };
-    if rustix::fs::FileType::from_raw_mode(found.st_mode).is_file() {
-        // If this fails, the reader of the secret reports it.
-        let _ = rustix::fs::fchmod(&output, rustix::fs::Mode::from_raw_mode(found.st_mode & 0o700));
-    }
 }

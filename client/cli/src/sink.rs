@@ -1,12 +1,12 @@
 //! Devices and pipes as the destination of a download. They are written into, as by `cp`, and never replaced by a file.
 
 use crate::failure::Failure;
+use crate::platform;
 use bytes::Bytes;
 use cairn_common::seam::Pool;
 use futures::{Stream, TryStreamExt as _};
 use std::fs::OpenOptions;
 use std::io::{self, Write as _};
-use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ pub(crate) fn is_sink(path: &Path) -> bool {
 
 /// Whether a path is a sink that leads where standard output does, so that nothing else may be printed there.
 pub(crate) fn is_standard_output(path: &Path) -> bool {
-    let identity = |path: &Path| path.metadata().ok().map(|found| (found.dev(), found.ino()));
+    let identity = |path: &Path| path.metadata().ok().map(|found| platform::identity(&found));
     is_sink(path) && identity(path) == identity(Path::new("/dev/stdout"))
 }
 

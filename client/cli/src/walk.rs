@@ -3,12 +3,10 @@
 
 use crate::failure::{Exit, Failure};
 use crate::filter::Filter;
+use crate::platform;
 use cairn_common::seam::Pool;
 use futures::Stream;
 use std::ffi::{OsStr, OsString};
-use std::fs::Metadata;
-use std::os::unix::ffi::OsStrExt as _;
-use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -117,7 +115,7 @@ impl TreeWalk {
             Ok((identity, names)) => {
                 let above = Some(Arc::new(Ancestor { identity, above: folder.above.clone() }));
                 let entry = |name: OsString| {
-                    let mut place = name.as_bytes().to_owned();
+                    let mut place = name.as_encoded_bytes().to_owned();
                     let entry = self.look(folder, &above, &name)?;
                     if matches!(entry, PendingEntry::Folder(_)) {
                         // Among keys a directory sorts as its name plus a slash: `a-b` before `a/b`.
@@ -188,9 +186,9 @@ enum DirEntryKind {
 }
 
 fn names_in(path: &Path) -> std::io::Result<((u64, u64), Vec<OsString>)> {
-    let metadata: Metadata = std::fs::metadata(path)?;
+    let identity = platform::folder_identity(path)?;
     let names = std::fs::read_dir(path)?.map(|entry| Ok(entry?.file_name())).collect::<std::io::Result<Vec<_>>>()?;
-    Ok(((metadata.dev(), metadata.ino()), names))
+    Ok((identity, names))
 }
 
 fn is_above(mut above: Option<&Arc<Ancestor>>, identity: (u64, u64)) -> bool {

@@ -5,6 +5,8 @@
 
 mod bugs;
 mod clock;
+// Only servers keep data, and they run on Linux.
+#[cfg(target_os = "linux")]
 mod disk;
 mod pool;
 mod process;
@@ -20,7 +22,9 @@ pub use bugs::{must_be_found, must_fail_without, with_seeded_bug};
 pub use clock::{Clock, SystemClock};
 #[cfg(feature = "server")]
 pub(crate) use disk::begin_counting;
+#[cfg(target_os = "linux")]
 pub use disk::{Disk, DiskErrorKind, DiskFile, DiskSpace, DurabilityWarning, OpenMode, RealDisk, Shortage};
+#[cfg(target_os = "linux")]
 pub use disk::{patiently, raise_open_files, share_of_open_files};
 pub use pool::{Pool, PoolMode, spawn_thread};
 pub use process::{ProcessUsage, process_usage};

@@ -12,7 +12,7 @@ use cairn_common::bucket::{BucketChange, Tags};
 use cairn_common::encryption::GatewayKey;
 use cairn_common::logging::LoggedBucket;
 use cairn_common::policy::{Acl, ObjectOwnership, Policy};
-use cairn_common::text::{curly_quotes, read_text};
+use cairn_common::text::{curly_quotes, read_text, read_text_from};
 use cairn_common::version::Versioning;
 use cairn_common::wire::command::AclChange;
 use cairn_common::wire::master::{BucketAccess, BucketInfo, KeptHistory, MasterError};
@@ -483,13 +483,11 @@ async fn policy(session: &CommandContext, args: PolicyArgs) -> Result<Tally, Fai
 }
 
 async fn read(session: &CommandContext, path: &Path) -> Result<String, Failure> {
-    let from = if path == Path::new("-") {
+    let from = (path != Path::new("-")).then(|| path.to_owned());
+    if from.is_none() {
         stdin::check()?;
-        PathBuf::from("/dev/stdin")
-    } else {
-        path.to_owned()
-    };
-    let text = session.pool.run(move || read_text(&from));
+    }
+    let text = session.pool.run(move || from.map_or_else(|| read_text_from(std::io::stdin()), |from| read_text(&from)));
     let text = text.await.map_err(|error| Failure::local(path, "read the policy", &error))?;
     match curly_quotes(&text).filter(|_| serde_json::from_str::<serde_json::Value>(&text).is_err()) {
         Some(cause) => Err(Failure::new(Exit::Usage, cause).at(path.display())),

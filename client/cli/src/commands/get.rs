@@ -15,6 +15,7 @@ use crate::files_above::{self, FilesAbove, PathStatus};
 use crate::filter::{Filter, FilterArgs};
 use crate::gateway_client::verified;
 use crate::local::{Partial, make_folders, prepare, write_file};
+use crate::platform;
 use crate::sink::{is_sink, is_standard_output, write_into};
 use crate::targets::{Targets, refuse_shared_names};
 use crate::time_spec::AtArgs;
@@ -29,7 +30,6 @@ use clap::Args;
 use futures::stream::{self, BoxStream, StreamExt as _};
 use futures::{Stream, TryStreamExt as _, future};
 use std::ffi::OsString;
-use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 use std::pin::{Pin, pin};
 
@@ -69,7 +69,7 @@ pub(super) struct DownloadItem {
 pub(crate) async fn run(session: &CommandContext, mut args: GetArgs) -> Result<Tally, Failure> {
     let last = if args.paths.len() > 1 { args.paths.pop() } else { None };
     let target = last.unwrap_or_else(|| "./".into());
-    let into = target.as_bytes().ends_with(b"/");
+    let into = platform::ends_with_separator(&target, "");
     let target = match Address::parse(&target)? {
         Address::Local(path) if is_sink(&path) => return streamed(session, args, Some(&path)).await,
         Address::Local(path) => path,

@@ -113,9 +113,13 @@ fn name_for(url: &str) -> String {
 /// The key in a file; else asked for on the terminal, or read from standard input. Blocks.
 fn read_key(file: Option<PathBuf>) -> Result<(String, String), Failure> {
     let terminal = Term::stderr();
-    if file.is_some() || !io::stdin().is_terminal() || !terminal.is_term() {
-        let key = Credential::File(file.unwrap_or_else(|| "/dev/stdin".into())).load()?;
-        return key.ok_or_else(|| Failure::new(Exit::Denied, "no access key was given"));
+    if let Some(file) = file {
+        return Credential::File(file).load()?.ok_or_else(|| Failure::new(Exit::Denied, "no access key was given"));
+    }
+    if !io::stdin().is_terminal() || !terminal.is_term() {
+        let text = cairn_common::text::read_text_from(io::stdin());
+        let text = text.map_err(|error| Failure::local("-".as_ref(), "read the key", &error))?;
+        return Ok(cairn_client::settings::parse_key(&text)?);
     }
     let ask = || {
         terminal.write_str("Access key: ")?;

@@ -6,12 +6,12 @@ use crate::download_paths::{key_for_file, prefix_for_folder};
 use crate::failure::{Exit, Failure};
 use crate::filter::Filter;
 use crate::local::is_partial;
+use crate::platform;
 use crate::targets::{Target, Targets};
 use crate::walk::{Links, WalkEntry, walk};
 use futures::future;
 use futures::stream::{self, BoxStream, StreamExt as _};
 use std::ffi::OsString;
-use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
 /// One file on its way.
@@ -52,7 +52,7 @@ pub(super) enum Source {
 impl Source {
     /// Looks what an argument names.
     pub(super) fn new(recursive: bool, destination: &Remote, source: &OsString) -> Result<Source, Failure> {
-        let contents = source.as_bytes().ends_with(b"/") || source.as_bytes().ends_with(b"/.");
+        let contents = platform::ends_with_separator(source, "") || platform::ends_with_separator(source, ".");
         let path = match Address::parse(source)? {
             Address::Local(path) => path,
             Address::Standard if destination.slash || destination.is_bucket() => {

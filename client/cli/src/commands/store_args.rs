@@ -1,11 +1,11 @@
 //! What is stored with a file beside its bytes.
 
+use crate::platform;
 use crate::units::{MODE, MTIME, mtime_text};
 use cairn_common::content_type::content_type_of;
 use cairn_common::file::Attributes;
 use clap::Args;
 use std::fs::Metadata;
-use std::os::unix::fs::MetadataExt as _;
 
 /// How files are stored.
 #[derive(Args, Clone, Debug, Default)]
@@ -25,7 +25,7 @@ impl StoreArgs {
     /// What is stored with the file of `key`; `local`: the one that it comes from.
     pub(super) fn attributes(&self, key: &str, local: Option<&Metadata>) -> Attributes {
         let mtime = local.and_then(|local| local.modified().ok()).map(|mtime| (MTIME, mtime_text(mtime)));
-        let mode = local.map(|local| (MODE, format!("{:o}", local.mode())));
+        let mode = local.and_then(platform::mode).map(|mode| (MODE, format!("{mode:o}")));
         let own = mtime.into_iter().chain(mode).map(|(name, value)| (name.to_owned(), value));
         // An explicit value wins.
         let user = own.chain(self.meta.iter().cloned()).collect();

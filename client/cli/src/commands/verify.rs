@@ -9,6 +9,7 @@ use crate::download_paths::DownloadPaths;
 use crate::failure::{Exit, Failure};
 use crate::filter::FilterArgs;
 use crate::output::OutputRecord;
+use crate::platform;
 use crate::transfer::{ItemOutcome, Tally, each};
 use crate::units::{printable, size};
 use bytes::Bytes;
@@ -19,8 +20,6 @@ use futures::stream::StreamExt as _;
 use serde::Serialize;
 use std::fs::File;
 use std::io;
-use std::os::unix::ffi::OsStrExt as _;
-use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -75,7 +74,7 @@ pub(crate) async fn run(session: &CommandContext, args: VerifyArgs) -> Result<Ta
     session.out.start_progress();
     let bar = session.out.bar().clone();
     let places = args.local.map(|local| {
-        let into = local.as_os_str().as_bytes().ends_with(b"/");
+        let into = platform::ends_with_separator(local.as_os_str(), "");
         DownloadPaths::new(&from, &local, into, local.is_dir())
     });
     let files = source.files(client.clone(), args.filter.build(session)?);
@@ -165,7 +164,7 @@ fn first_difference(file: &File, at: u64, piece: &[u8]) -> io::Result<Option<u64
     let mut own = vec![0; piece.len()];
     let mut read = 0;
     while read < own.len() {
-        match file.read_at(&mut own[read..], at + read as u64) {
+        match platform::read_at(file, &mut own[read..], at + read as u64) {
             Ok(0) => break,
             Ok(more) => read += more,
             Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
@@ -179,6 +178,7 @@ fn first_difference(file: &File, at: u64, piece: &[u8]) -> io::Result<Option<u64
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::os::unix::fs::FileExt as _;
 
     #[test]
     fn the_first_byte_that_differs_is_found_also_behind_the_end() {

@@ -9,6 +9,7 @@ use crate::context::CommandContext;
 use crate::failure::{Exit, Failure};
 use crate::gateway_client::resume_file::{self, ResumeFile, ResumePoint};
 use crate::gateway_client::{GatewayClient, NewFile, PIECE_BYTES, StoredFile, UploadProgress};
+use crate::platform;
 use crate::profile::variable;
 use crate::transfer::ItemOutcome;
 use bytes::Bytes;
@@ -17,7 +18,6 @@ use cairn_common::file::Attributes;
 use cairn_common::seam::{Clock as _, SystemClock};
 use std::fs::{File, Metadata};
 use std::io;
-use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
@@ -151,7 +151,7 @@ impl Upload<'_> {
         let file = Arc::clone(&self.file);
         let read = move || {
             let mut piece = vec![0; length as usize];
-            file.read_exact_at(&mut piece, at).map(|()| Bytes::from(piece))
+            platform::read_exact_at(&file, &mut piece, at).map(|()| Bytes::from(piece))
         };
         let piece = self.session.pool.run(read).await;
         let piece = piece.map_err(|error| Failure::local(self.path, "read it", &error))?;

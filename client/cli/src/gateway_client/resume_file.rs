@@ -4,11 +4,11 @@
 //! local file it is, by attributes that every change updates. So what is found there belongs to the very same bytes, or is not found.
 //! Nothing depends on these files: without them an upload restarts.
 
+use crate::platform;
 use cairn_common::limits::APPENDED_UPLOAD_MS;
 use serde::{Deserialize, Serialize};
-use std::fs::{DirBuilder, File, Metadata, OpenOptions};
+use std::fs::{File, Metadata};
 use std::io::{self, Read as _, Seek as _, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
@@ -46,10 +46,11 @@ pub(crate) fn name(parts: &[&str], file: &Metadata) -> String {
     for part in parts {
         hasher.update(&(part.len() as u64).to_le_bytes()).update(part.as_bytes());
     }
-    for mark in [file.dev(), file.ino(), file.len()] {
+    let (device, inode) = platform::identity(file);
+    for mark in [device, inode, file.len()] {
         hasher.update(&mark.to_le_bytes());
     }
-    for time in [file.mtime(), file.mtime_nsec(), file.ctime(), file.ctime_nsec()] {
+    for time in platform::change_marks(file) {
         hasher.update(&time.to_le_bytes());
     }
     hasher.finalize().to_hex()[..32].to_owned()
@@ -59,14 +60,15 @@ impl ResumeFile {
     /// Opens the state under a name; empty at first. `None`: another process is using it. Removes the state of uploads that have
     /// expired as of `now`.
     pub(crate) fn open(folder: &Path, name: &str, now: SystemTime) -> io::Result<Option<ResumeFile>> {
-        DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
+        platform::create_private_folder(folder)?;
         remove_old(folder, now)?;
         let path = folder.join(format!("{name}.json"));
-        let mut options = OpenOptions::new();
-        let file = options.read(true).write(true).create(true).truncate(false).mode(0o600).open(&path)?;
-        let locked = rustix::fs::flock(&file, rustix::fs::FlockOperation::NonBlockingLockExclusive).is_ok();
+        let mut options = platform::exclusive();
+        let file = options.read(true).write(true).create(true).truncate(false).open(&path)?;
+        let locked = file.try_lock().is_ok();
         // Between opening and locking another process may have finished with it.
-        let same = std::fs::metadata(&path).is_ok_and(|now| file.metadata().is_ok_and(|own| own.ino() == now.ino()));
+        let same = std::fs::metadata(&path)
+            .is_ok_and(|now| file.metadata().is_ok_and(|own| platform::identity(&own) == platform::identity(&now)));
         Ok((locked && same).then_some(ResumeFile { file, path }))
     }
 

@@ -4,6 +4,7 @@ use super::done;
 use crate::context::{CommandContext, DryRun};
 use crate::failure::{AtPath as _, Failure};
 use crate::output::OutputRecord;
+use crate::platform;
 use crate::profile::{Credential, keep_output_private};
 use crate::transfer::{ItemOutcome, Tally, each, list};
 use crate::units::printable;
@@ -16,7 +17,6 @@ use cairn_common::wire::command::{Grant, Rights};
 use clap::{Args, Subcommand};
 use futures::stream;
 use std::io::Write as _;
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
@@ -123,7 +123,11 @@ async fn create(session: &CommandContext, args: CreateArgs) -> Result<Tally, Fai
     };
     if session.dry_run {
         if let Some(path) = args.out.filter(|path| path.symlink_metadata().is_ok()) {
-            return Err(Failure::local(&path, "make the file", &rustix::io::Errno::EXIST.into()));
+            return Err(Failure::local(
+                &path,
+                "make the file",
+                &std::io::Error::new(std::io::ErrorKind::AlreadyExists, "File exists"),
+            ));
         }
         request.run(&client).await?;
         return Ok(Tally::one(0));
@@ -155,8 +159,8 @@ async fn create(session: &CommandContext, args: CreateArgs) -> Result<Tally, Fai
 }
 
 fn private_file(path: &Path) -> Result<std::fs::File, Failure> {
-    let mut options = std::fs::OpenOptions::new();
-    let opened = options.write(true).create_new(true).mode(0o600).open(path);
+    let mut options = platform::private();
+    let opened = options.write(true).create_new(true).open(path);
     opened.map_err(|error| Failure::local(path, "make the file", &error))
 }
 

@@ -10,6 +10,7 @@ use super::report::remark;
 use crate::context::CommandContext;
 use crate::failure::{Exit, Failure};
 use crate::output::OutputRecord;
+use crate::platform;
 use crate::profile::is_exposed;
 use crate::s3_client::{S3Failure, S3FailureAt as _};
 use crate::transfer::Tally;
@@ -21,9 +22,8 @@ use cairn_common::seam::{Clock as _, OsRandom, Random as _, SystemClock};
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use std::fs::{File, OpenOptions};
+use std::fs::File;
 use std::io::{self, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
@@ -231,7 +231,7 @@ struct KeyFile<'a> {
 
 impl KeyFile<'_> {
     fn open(path: &Path) -> Result<KeyFile<'_>, Failure> {
-        let opened = OpenOptions::new().append(true).create(true).mode(0o600).open(path);
+        let opened = platform::private().append(true).create(true).open(path);
         let file = opened.map_err(|error| Failure::local(path, "open the file for new keys", &error))?;
         if is_exposed(path).map_err(|error| Failure::local(path, "check its permissions", &error))? {
             let failure = Failure::new(Exit::Usage, "others can read it, and secrets are to be written to it");

@@ -2,8 +2,9 @@
 //!
 //! Only what is stored with a file is compared: one that another program has uploaded has neither, and is left as it is.
 
-use crate::attributes::{LocalAttributes, umask, where_possible};
+use crate::attributes::{LocalAttributes, where_possible};
 use crate::failure::{Exit, Failure};
+use crate::platform;
 use crate::units::{MODE, MTIME, mtime_text};
 use cairn_client::{Client, Error};
 use cairn_common::file::{Attributes, Condition, ETagCondition};
@@ -12,9 +13,8 @@ use cairn_common::system_attributes::ObjectInfo;
 use cairn_common::version::VersionSelector;
 use cairn_common::wire::command::Refusal;
 use cairn_common::wire::master::MasterError;
-use std::fs::{File, FileTimes, Metadata, Permissions};
+use std::fs::{FileTimes, Metadata};
 use std::io;
-use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
@@ -38,7 +38,9 @@ pub(super) async fn upload(client: &Client, local: &Path, stored: &FilePath) -> 
         return Ok(Synced::Same);
     };
     let LocalAttributes { modified, permissions, .. } = LocalAttributes::of(&file.attributes);
-    if permissions.is_none_or(|mode| mode == metadata.mode() & 0o777) && !is_other_time(modified, &metadata) {
+    let mode = platform::mode(&metadata);
+    if permissions.zip(mode).is_none_or(|(stored, mode)| stored == mode & 0o777) && !is_other_time(modified, &metadata)
+    {
         return Ok(Synced::Same);
     }
     if file.attributes.encryption.is_some() {
@@ -48,7 +50,7 @@ pub(super) async fn upload(client: &Client, local: &Path, stored: &FilePath) -> 
         Condition { if_match: Some(ETagCondition::OneOf(vec![file.tags.native()])), ..Condition::default() };
     // The lock of a version is its own, as with any upload.
     let mut attributes = Attributes { lock: Default::default(), ..file.attributes };
-    attributes.user.insert(MODE.to_owned(), format!("{:o}", metadata.mode()));
+    attributes.user.extend(mode.map(|mode| (MODE.to_owned(), format!("{mode:o}"))));
     attributes.user.extend(metadata.modified().ok().map(|time| (MTIME.to_owned(), mtime_text(time))));
     let client = client.with_system_attributes(system);
     match client.copy(stored, unchanged, stored, Condition::default(), Some(attributes)).await {
@@ -65,13 +67,15 @@ pub(super) async fn upload(client: &Client, local: &Path, stored: &FilePath) -> 
 pub(super) async fn download(client: &Client, stored: &FilePath, local: &Path) -> Result<Synced, Failure> {
     let Some((object, metadata)) = both(client, local, stored).await? else { return Ok(Synced::Same) };
     let LocalAttributes { modified, permissions, .. } = LocalAttributes::of(&object.file.attributes);
-    let present = metadata.mode() & 0o777;
-    let mode = permissions.filter(|mode| *mode != present).map(|mode| without_new_readers(mode & !umask(), present));
-    let (mode, time) = (mode.filter(|mode| *mode != present), modified.filter(|_| is_other_time(modified, &metadata)));
+    let mode = permissions.zip(platform::mode(&metadata)).and_then(|(stored, present)| {
+        let (mode, present) = (without_new_readers(stored & !platform::umask(), present & 0o777), present & 0o777);
+        (stored != present && mode != present).then_some(mode)
+    });
+    let time = modified.filter(|_| is_other_time(modified, &metadata));
     let change = || {
-        let file = File::open(local)?;
+        let file = platform::open_for_attributes(local)?;
         let set_time = |time| where_possible(file.set_times(FileTimes::new().set_modified(time)));
-        let set_mode = |mode| where_possible(file.set_permissions(Permissions::from_mode(mode)));
+        let set_mode = |mode| where_possible(platform::set_mode(&file, mode));
         io::Result::Ok(time.map_or(Ok(false), set_time)? | mode.map_or(Ok(false), set_mode)?)
     };
     let is_changed = match (mode, time) {

@@ -6,6 +6,7 @@
 use crate::commands::records::{ActionRecord, address};
 use crate::commands::trees::Tree;
 use crate::context::CommandContext;
+use crate::download_paths::{InvalidPath, relative_path};
 use crate::failure::{AtPath as _, Exit, Failure};
 use crate::merge::{FileLocation, Pair, TreeFile};
 use crate::transfer::{ItemOutcome, Tally};
@@ -24,13 +25,21 @@ const BATCH: usize = LIST_MAX_KEYS as usize;
 pub(super) async fn run(
     session: &CommandContext,
     mut pairs: BoxStream<'static, Result<Pair, Failure>>,
-    destination: &Tree,
+    (source, destination): (&Tree, &Tree),
     may_remove: bool,
 ) -> Result<Tally, Failure> {
+    let is_local = matches!(source, Tree::Local(_));
     let mut removal = Removal { session, destination, waiting: Vec::new(), tally: Tally::default() };
     let mut unread = Unread::default();
     while let Some(pair) = pairs.next().await {
         let side = match pair? {
+            // It could never have been brought here, so its absence says nothing.
+            Pair::Right(side)
+                if is_local && relative_path(side.name.trim_end_matches('/')) == Err(InvalidPath::Reserved) =>
+            {
+                session.out.note(&format!("kept {}: Windows takes no such name", destination.shown(&side)));
+                continue;
+            }
             Pair::Right(side) if !unread.may_have(&side.name) => side,
             // Already reported by the transfer pass.
             Pair::Unread(name, _) => {

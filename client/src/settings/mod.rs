@@ -15,6 +15,12 @@
 //! Names may have `-` for `_`, as flags and the files of servers do. The variables are `CAIRN_PROFILE`, `CAIRN_MASTERS`, `CAIRN_ACCESS_KEY` and
 //! `CAIRN_SECRET_KEY`, `CAIRN_KEY_FILE`, `CAIRN_CA_FILE`, `CAIRN_ENDPOINT` and `CAIRN_S3_ENDPOINT`; an empty one counts as none.
 
+#[cfg_attr(unix, path = "unix.rs")]
+#[cfg_attr(windows, path = "windows.rs")]
+mod system;
+
+pub use system::is_exposed;
+
 use crate::options::ClientConfig;
 use cairn_common::error::ErrorKind;
 use cairn_common::seam::TlsTrust;
@@ -24,8 +30,8 @@ use serde::{Deserialize, Deserializer};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::io;
-use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
+use system::{SHELL, written_by_one};
 
 /// The profile that is used when none is named.
 const DEFAULT: &str = "default";
@@ -413,8 +419,9 @@ pub fn key_file(env: impl Fn(&str) -> Option<String>, name: &str) -> Option<Cred
     env(name).map(|path| Credential::File(path.into()))
 }
 
-/// A variable of the environment; an empty one counts as none.
+/// A variable of the environment; an empty one counts as none. On Windows `HOME` is `USERPROFILE`.
 pub fn variable(name: &str) -> Option<String> {
+    let name = if cfg!(windows) && name == "HOME" { "USERPROFILE" } else { name };
     std::env::var(name).ok().filter(|value| !value.is_empty())
 }
 
@@ -490,11 +497,11 @@ impl Credential {
                 owned_by_one(path)?;
                 let text = read_text(path);
                 let text = text.map_err(|error| SettingsError::file(path, "read the key", error))?;
-                two_lines(&text).map(Some).map_err(|error| error.at(path))
+                parse_key(&text).map(Some).map_err(|error| error.at(path))
             }
             Credential::Command(command) => {
-                let ran = std::process::Command::new("sh")
-                    .arg("-c")
+                let ran = std::process::Command::new(SHELL[0])
+                    .arg(SHELL[1])
                     .arg(command)
                     .stderr(std::process::Stdio::inherit())
                     .output();
@@ -507,13 +514,14 @@ impl Credential {
                     return Err(failed(output.status.to_string()));
                 }
                 let text = decode_text(output.stdout).map_err(|error| failed(format!("its output: {error}")))?;
-                two_lines(&text).map(Some)
+                parse_key(&text).map(Some)
             }
         }
     }
 }
 
-fn two_lines(text: &str) -> Result<(String, String), SettingsError> {
+/// Access key and secret from a text: two lines, or assignments as in `.env` files and `~/.aws/credentials`.
+pub fn parse_key(text: &str) -> Result<(String, String), SettingsError> {
     let lines: Vec<&str> = text.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
     let named = (assigned(&lines, &ACCESS_NAMES), assigned(&lines, &SECRET_NAMES));
     match (named, &lines[..]) {
@@ -536,20 +544,6 @@ fn assigned<'a>(lines: &[&'a str], names: &[&str]) -> Option<&'a str> {
     Some(unquoted.unwrap_or(value))
 }
 
-/// Whether a file with a secret is open to others who should not have it: to everybody, or to a group. Not if another user provided it for
-/// this process, which could not change it: systemd and containers hand secrets over as root's, readable for the service's group
-/// (`-r--r-----`), or on a read-only file system of their own.
-pub fn is_exposed(path: &Path) -> io::Result<bool> {
-    let found = std::fs::metadata(path)?;
-    let (mode, user) = (found.mode() & 0o077, rustix::process::geteuid());
-    if mode == 0 {
-        return Ok(false);
-    }
-    let is_handed_over = !user.is_root() && found.uid() == 0 && mode == 0o040;
-    let is_read_only = rustix::fs::statvfs(path)?.f_flag.contains(rustix::fs::StatVfsMountFlags::RDONLY);
-    Ok(!is_handed_over && !is_read_only)
-}
-
 /// Refuses a file with a secret that others can read.
 fn owned_by_one(path: &Path) -> Result<(), SettingsError> {
     if !is_exposed(path).map_err(|error| SettingsError::file(path, "look at it", error))? {
@@ -557,34 +551,6 @@ fn owned_by_one(path: &Path) -> Result<(), SettingsError> {
     }
     let failure = SettingsError::invalid("it holds a secret, and others may read it").at(path);
     Err(failure.advise(format!("chmod 600 {}", shell_path(path))))
-}
-
-/// Refuses a file with a command that another user could have put there: one who owns, or can write to, the file or a directory between it and
-/// the home directory.
-fn written_by_one(path: &Path) -> Result<(), SettingsError> {
-    let user = rustix::process::geteuid().as_raw();
-    let home = std::env::var_os("HOME").map(PathBuf::from);
-    let up_to_home = |path: &Path| {
-        let below = path.ancestors().take_while(|place| Some(*place) != home.as_deref());
-        let is_in_home = home.as_ref().is_some_and(|home| path.starts_with(home));
-        below.map(Path::to_owned).chain(home.clone().filter(|_| is_in_home)).collect::<Vec<_>>()
-    };
-    // A link counts as well as what it leads to.
-    let look = |error| SettingsError::file(path, "look at it", error);
-    let (named, real) = (std::path::absolute(path).map_err(look)?, path.canonicalize().map_err(look)?);
-    for place in [up_to_home(&named), up_to_home(&real)].iter().flatten() {
-        let found = std::fs::metadata(place).map_err(|error| SettingsError::file(place, "look at it", error))?;
-        // A group with its user's number has no other member, and many systems make files for it to write to.
-        let others = if found.gid() == user { 0o002 } else { 0o022 };
-        // In a directory with the sticky bit, such as /tmp, no user can replace another's files.
-        let is_open = found.mode() & others != 0 && !(found.is_dir() && found.mode() & 0o1000 != 0);
-        if is_open || ![0, user].contains(&found.uid()) {
-            let message = "a credential_command is set there, and others may write to it";
-            let advice = format!("look whether the command is yours, then: chmod go-w {}", shell_path(place));
-            return Err(SettingsError::invalid(message).at(place).advise(advice));
-        }
-    }
-    Ok(())
 }
 
 #[cfg(test)]
@@ -608,10 +574,10 @@ mod tests {
             "# ours\nexport CAIRN_SECRET_KEY='se=cret'\nCAIRN_ACCESS_KEY=\"id\"\nOTHER=1\n",
             "[default]\naws_access_key_id = id\naws_secret_access_key = se=cret\n",
         ] {
-            assert_eq!(two_lines(text).unwrap(), ("id".to_owned(), "se=cret".to_owned()), "{text}");
+            assert_eq!(parse_key(text).unwrap(), ("id".to_owned(), "se=cret".to_owned()), "{text}");
         }
-        assert!(two_lines("USER=id\nPASSWORD=secret\n").is_err());
-        assert!(two_lines("access_key=a\nsecret_key=b\naccess_key=c\nsecret_key=d\n").is_err());
+        assert!(parse_key("USER=id\nPASSWORD=secret\n").is_err());
+        assert!(parse_key("access_key=a\nsecret_key=b\naccess_key=c\nsecret_key=d\n").is_err());
     }
     use std::os::unix::fs::PermissionsExt as _;
 
@@ -717,7 +683,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_come_from_private_files_of_two_lines_or_a_command() {
+    fn keys_come_from_private_files_of_parse_key_or_a_command() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("key");
         std::fs::write(&path, "ACCESS\nsecret\n").unwrap();

@@ -1,0 +1,33 @@
+//! What differs between Unix and Windows in local files. Both modules offer the same items.
+
+#[cfg_attr(unix, path = "unix.rs")]
+#[cfg_attr(windows, path = "windows.rs")]
+mod system;
+
+pub(crate) use system::{
+    change_marks, create_private_folder, exclusive, folder_identity, identity, inherit_owner, is_only_ours,
+    keep_output_private, lock_folder, mode, open_for_attributes, private, read_at, set_mode, sync_folder, umask,
+};
+
+use std::ffi::OsStr;
+use std::fs::File;
+use std::io;
+
+/// Fills `bytes` from `offset` on; an error if the file ends before. It may move the file's position.
+pub(crate) fn read_exact_at(file: &File, mut bytes: &mut [u8], mut offset: u64) -> io::Result<()> {
+    while !bytes.is_empty() {
+        match read_at(file, bytes, offset) {
+            Ok(0) => return Err(io::ErrorKind::UnexpectedEof.into()),
+            Ok(read) => (bytes, offset) = (&mut bytes[read..], offset + read as u64),
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(())
+}
+
+/// Whether a path, as it was typed, ends with a separator and then `tail`.
+pub(crate) fn ends_with_separator(path: &OsStr, tail: &str) -> bool {
+    let before = path.as_encoded_bytes().strip_suffix(tail.as_bytes()).and_then(<[u8]>::last);
+    before.is_some_and(|byte| std::path::is_separator(char::from(*byte)))
+}

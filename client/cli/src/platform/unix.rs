@@ -1,0 +1,110 @@
+//! Local files on Linux and macOS.
+
+use std::fs::{DirBuilder, File, Metadata, OpenOptions, Permissions};
+use std::io;
+use std::os::unix::fs::{
+    DirBuilderExt as _, FileExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown,
+};
+use std::path::Path;
+use std::sync::LazyLock;
+
+/// Type and permissions; `None` on a system without them.
+pub(crate) fn mode(file: &Metadata) -> Option<u32> {
+    Some(file.mode())
+}
+
+pub(crate) fn set_mode(file: &File, mode: u32) -> io::Result<()> {
+    file.set_permissions(Permissions::from_mode(mode))
+}
+
+/// The umask of this process.
+pub(crate) fn umask() -> u32 {
+    static MASK: LazyLock<u32> = LazyLock::new(|| {
+        let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+        let told = status.lines().find_map(|line| u32::from_str_radix(line.strip_prefix("Umask:")?.trim(), 8).ok());
+        told.unwrap_or_else(|| {
+            // The system call changes it, so what is made in this moment is private.
+            let mask = rustix::process::umask(rustix::fs::Mode::from_raw_mode(0o077));
+            rustix::process::umask(mask);
+            #[allow(clippy::useless_conversion, reason = "it has 16 bits on macOS")]
+            u32::from(mask.bits())
+        })
+    });
+    *MASK
+}
+
+/// Gives a file the owner of the one that it replaces, if that is allowed: only root may give files away.
+pub(crate) fn inherit_owner(file: &File, old: &Metadata) -> io::Result<()> {
+    let own = file.metadata()?;
+    if (own.uid(), own.gid()) != (old.uid(), old.gid()) {
+        let _ = fchown(file, Some(old.uid()), Some(old.gid()));
+    }
+    Ok(())
+}
+
+/// Different for two files, as far as the system tells.
+pub(crate) fn identity(file: &Metadata) -> (u64, u64) {
+    (file.dev(), file.ino())
+}
+
+/// Different for two directories, and the same through every link to one.
+pub(crate) fn folder_identity(path: &Path) -> io::Result<(u64, u64)> {
+    Ok(identity(&path.metadata()?))
+}
+
+/// Times that every change of a file moves.
+pub(crate) fn change_marks(file: &Metadata) -> [i64; 4] {
+    [file.mtime(), file.mtime_nsec(), file.ctime(), file.ctime_nsec()]
+}
+
+/// Whether a file is this user's, and has no other name.
+pub(crate) fn is_only_ours(file: &Metadata) -> bool {
+    file.nlink() == 1 && file.uid() == rustix::process::geteuid().as_raw()
+}
+
+/// Options under which a new file is for its owner alone.
+pub(crate) fn private() -> OpenOptions {
+    let mut options = OpenOptions::new();
+    options.mode(0o600);
+    options
+}
+
+/// The same for a file that is locked next, and whose [`identity`] then shows that it still has its name.
+pub(crate) fn exclusive() -> OpenOptions {
+    private()
+}
+
+/// Opens a file to change its mode and times.
+pub(crate) fn open_for_attributes(path: &Path) -> io::Result<File> {
+    File::open(path)
+}
+
+/// Creates a directory and its parents, for their owner alone.
+pub(crate) fn create_private_folder(path: &Path) -> io::Result<()> {
+    DirBuilder::new().recursive(true).mode(0o700).create(path)
+}
+
+/// Locks a directory until the returned file is closed; waits while another process has.
+pub(crate) fn lock_folder(path: &Path) -> io::Result<File> {
+    let folder = File::open(path)?;
+    folder.lock().map(|()| folder)
+}
+
+/// Makes the names in a directory durable.
+pub(crate) fn sync_folder(path: &Path) -> io::Result<()> {
+    File::open(path)?.sync_all()
+}
+
+pub(crate) fn read_at(file: &File, bytes: &mut [u8], offset: u64) -> io::Result<usize> {
+    file.read_at(bytes, offset)
+}
+
+/// If standard output is a file, makes it private: a secret is about to be written to it, and shells create world-readable files.
+pub(crate) fn keep_output_private() {
+    let output = io::stdout();
+    let Ok(found) = rustix::fs::fstat(&output) else { return };
+    if rustix::fs::FileType::from_raw_mode(found.st_mode).is_file() {
+        // If this fails, the reader of the secret reports it.
+        let _ = rustix::fs::fchmod(&output, rustix::fs::Mode::from_raw_mode(found.st_mode & 0o700));
+    }
+}
