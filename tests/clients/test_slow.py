@@ -1,6 +1,8 @@
 """Clients that send next to nothing: they are ended, and nobody else waits for them."""
 
 import asyncio
+import http.client
+import os
 import ssl
 import time
 
@@ -63,3 +65,24 @@ def test_s23_heads_and_handshakes_that_do_not_come_to_an_end_are_ended(cluster, 
     seconds = asyncio.run(both())
     assert len(seconds) == 75
     assert min(seconds) > HEAD_SECONDS / 2 and max(seconds) < 3 * HEAD_SECONDS, (min(seconds), max(seconds))
+
+
+@pytest.mark.parametrize("cluster", ["http"], indirect=True)
+def test_the_holder_of_a_key_may_pause_a_pipe_for_longer_than_strangers(cluster, bucket):
+    data, key = os.urandom(64 << 20), {"Authorization": f"Bearer {cluster.access}.{cluster.secret}"}
+    cluster.boto3().put_object(Bucket=bucket, Key="down", Body=data)
+    down, up = (http.client.HTTPConnection(cluster.api.removeprefix("http://"), timeout=60) for _ in range(2))
+    down.request("GET", f"/v1/objects/{bucket}/down", headers=key)
+    reading = down.getresponse()
+    first = reading.read(1000)
+
+    def pausing():
+        yield data[:1000]
+        # Strangers get a minute, and keys ten.
+        time.sleep(580 if os.environ.get("CAIRN_CAMPAIGN") else 70)
+        yield data[1000:]
+
+    up.request("PUT", f"/v1/objects/{bucket}/up", pausing(), key)
+    assert up.getresponse().status == 201
+    assert first + reading.read() == data
+    assert cluster.boto3().get_object(Bucket=bucket, Key="up")["Body"].read() == data

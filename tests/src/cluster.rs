@@ -1,5 +1,6 @@
 //! A cluster of real processes, run by `scripts/cluster` as people do.
 
+use crate::nginx::Nginx;
 use anyhow::{Context as _, Result, bail, ensure};
 use cairn_client::{Client, ClientConfig};
 use cairn_common::seam::{OsRandom, Random as _, TlsTrust};
@@ -105,6 +106,8 @@ pub struct Cluster {
     plan: Plan,
     folder: PathBuf,
     program: PathBuf,
+    /// What the command line goes through, if `CAIRN_BEHIND_NGINX` is set.
+    nginx: Option<Nginx>,
     /// Address of the S3 API.
     pub s3: String,
     /// Address of the native HTTP API.
@@ -162,7 +165,8 @@ impl Cluster {
             None => crate::settings::program()?,
         };
         let none = String::new;
-        let mut cluster = Cluster { plan, folder, program, s3: none(), api: none(), key: (none(), none()) };
+        let mut cluster =
+            Cluster { plan, folder, program, nginx: None, s3: none(), api: none(), key: (none(), none()) };
         let mut options = Vec::new();
         let mut option = |name: &str, value: u32| options.extend([name.to_owned(), value.to_string()]);
         match cluster.plan.shape {
@@ -210,6 +214,11 @@ impl Cluster {
         };
         (self.s3, self.api) = (field("endpoint")?, field("api")?);
         self.key = (field("access")?, field("secret")?);
+        if std::env::var_os("CAIRN_BEHIND_NGINX").is_some() {
+            // The old one first: it has the same files.
+            self.nginx = None;
+            self.nginx = Some(Nginx::start(&self.folder, &self.api)?);
+        }
         Ok(())
     }
 
@@ -314,6 +323,9 @@ impl Cluster {
     /// The same, not started yet.
     pub fn cli_command(&self, arguments: &[&str]) -> Command {
         let mut command = self.script("cli");
+        if let Some(nginx) = &self.nginx {
+            command.env("CAIRN_CLUSTER_THROUGH", &nginx.url).args(["--direct", "never"]);
+        }
         command.args(arguments);
         command
     }

@@ -13,6 +13,7 @@ mod counters;
 pub mod faults;
 pub mod linearizability;
 pub mod network;
+mod nginx;
 pub mod oracle;
 pub mod settings;
 pub mod suites;
