@@ -125,6 +125,16 @@ impl ChunkserverConnections {
         self.local.is_some()
     }
 
+    /// The chunkserver in this process.
+    pub(crate) fn local_node(&self) -> Option<NodeId> {
+        self.local.as_ref().map(|local| local.node)
+    }
+
+    /// The chunkserver that is the fewest hops away: in this process, or in that of the relay.
+    pub(crate) fn nearest(&self) -> Option<NodeId> {
+        self.local_node().or_else(|| self.relay()?.local_node())
+    }
+
     /// Whether it is this one that runs in this process.
     pub(crate) fn is_local(&self, node: NodeId) -> bool {
         self.local.as_ref().is_some_and(|local| local.node == node)

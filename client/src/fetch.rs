@@ -98,8 +98,9 @@ async fn ask_all(
 ) -> Option<Bytes> {
     let now = inner.clock.monotonic();
     inner.health.prefer(&mut replicas, |(node, _)| *node, now);
-    // A replica in this process needs no network; the order among the others stays.
-    replicas.sort_by_key(|(node, _)| !inner.directory.is_local(*node) || inner.health.is_suspect(*node, now));
+    // The order among the others stays.
+    let nearest = inner.directory.nearest();
+    replicas.sort_by_key(|(node, _)| Some(*node) != nearest || inner.health.is_suspect(*node, now));
     let mut waiting = replicas.into_iter();
     let mut running = FuturesUnordered::new();
     let mut hedge_after = Duration::ZERO;

@@ -3,6 +3,7 @@
 //! [`master`] and [`chunks`] are the client's side of [`cairn_common::wire::relay`], and [`serve`] is the gateway's. Everything above them is
 //! the same as with direct connections: sessions, chunking, receipts, and the check of every byte that is read.
 
+mod buffers;
 mod chunks;
 mod master;
 mod serve;
@@ -12,17 +13,19 @@ pub(crate) use chunks::RelayedChunkserver;
 use crate::error::ConnectError;
 use crate::options::ClientConfig;
 use crate::settings::variable;
-use bytes::{Bytes, BytesMut};
+use buffers::Buffers;
+use bytes::Bytes;
+use cairn_common::ids::NodeId;
 use cairn_common::limits::FRAME_MAX_BYTES;
 use cairn_common::seam::{CallError, Clock, HttpTransport, TlsTrust, Transport as _};
-use cairn_common::wire::relay::MEDIA_TYPE;
+use cairn_common::wire::relay::{LOCAL_NODE, MEDIA_TYPE};
 use cairn_common::wire::{DecodeError, decode};
 use futures::StreamExt as _;
 use http::{HeaderValue, StatusCode, header, request};
 use serde::de::DeserializeOwned;
 use std::net::IpAddr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::{OnceCell, Semaphore};
 
@@ -73,6 +76,9 @@ pub(crate) struct Relay {
     is_bypassed: AtomicBool,
     /// Set when the chunkservers were tried.
     probed: OnceCell<()>,
+    /// The chunkserver beside the gateway that has answered a read last.
+    local_node: Mutex<Option<NodeId>>,
+    buffers: Buffers,
 }
 
 /// A call that brought no answer of the relay.
@@ -118,7 +124,14 @@ impl Relay {
             mode,
             is_bypassed: AtomicBool::new(mode == DirectMode::Always),
             probed: OnceCell::new(),
+            local_node: Mutex::default(),
+            buffers: Buffers::default(),
         })
+    }
+
+    /// The chunkserver whose replicas the gateway most likely has at hand.
+    pub(crate) fn local_node(&self) -> Option<NodeId> {
+        *self.local_node.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Whether chunks go through the relay now.
@@ -186,8 +199,11 @@ impl Relay {
                 return Err(RelayError::Unavailable(reason));
             }
         }
+        if let Some(node) = headers.get(LOCAL_NODE).and_then(|node| node.to_str().ok()?.parse().ok()) {
+            *self.local_node.lock().unwrap_or_else(PoisonError::into_inner) = Some(NodeId(node));
+        }
         let stated = headers.get(header::CONTENT_LENGTH).and_then(|stated| stated.to_str().ok()?.parse().ok());
-        let mut bytes = BytesMut::with_capacity(stated.unwrap_or(0).min(FRAME_MAX_BYTES));
+        let mut bytes = self.buffers.take(stated.unwrap_or(0).min(FRAME_MAX_BYTES));
         let mut body = answer.into_body();
         while let Some(piece) = self.within(STALL, body.next()).await? {
             bytes.extend_from_slice(&piece.map_err(|error| RelayError::Lost(error.to_string()))?);
@@ -195,7 +211,7 @@ impl Relay {
                 return Err(RelayError::Lost(format!("the answer of {url} is too long")));
             }
         }
-        Ok(bytes.freeze())
+        Ok(self.buffers.lend(bytes))
     }
 
     async fn within<T>(&self, patience: Duration, step: impl Future<Output = T>) -> Result<T, RelayError> {

@@ -7,6 +7,7 @@ use crate::error::PutError;
 use crate::replicas;
 use crate::source::ByteSource;
 use cairn_common::chunk::VerifiedChunk;
+use cairn_common::ids::NodeId;
 use cairn_common::limits::{CHUNK_MAX_BYTES, REPLICAS_MAX};
 use cairn_common::wire::chunk::ChunkError;
 use cairn_common::wire::master::{Actor, CallContext, MasterCall, MasterError, MasterReply, ServedRequest, Subject};
@@ -29,6 +30,11 @@ impl Client {
         context.subject = Subject::Relayed(client);
         context.options.encryption_checked = encryption_checked;
         self.inner.send_as_it_is(MasterCall { actor: Some(Actor::Context(context)), request: call.request }).await
+    }
+
+    /// For gateways: the chunkserver in this process.
+    pub fn local_node(&self) -> Option<NodeId> {
+        self.inner.directory.local_node()
     }
 
     /// For gateways: sends the call of a client to a chunkserver of this cluster. Cancel-safe.

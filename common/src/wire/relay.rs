@@ -31,6 +31,8 @@ pub const KEY: &str = "/v1/relay/key";
 pub const S3: &str = "/v1/relay/s3";
 /// That header.
 pub const S3_TARGET: &str = "x-cairn-s3-target";
+/// A header of the answers to [`NODE`]: the id of the chunkserver in the gateway's own process, whose replicas need no further hop.
+pub const LOCAL_NODE: &str = "x-cairn-local-node";
 /// The media type of answers. Whatever has another one is not from a relay.
 pub const MEDIA_TYPE: &str = "application/vnd.cairn.relay";
 

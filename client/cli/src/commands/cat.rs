@@ -11,7 +11,7 @@ use crate::units::parse_size;
 use cairn_client::Client;
 use clap::Args;
 use futures::TryStreamExt as _;
-use tokio::io::AsyncWriteExt as _;
+use std::io::{self, Write as _};
 
 /// Arguments of `cat`.
 #[derive(Args, Debug)]
@@ -115,7 +115,6 @@ pub(super) async fn to_stdout(
     mut left: Left,
 ) -> Result<u64, Failure> {
     let (_, mut body) = read(session, client, from.profile.as_deref(), &from.file()?).await?;
-    let mut stdout = tokio::io::stdout();
     let mut bytes = 0;
     while !left.is_none()
         && let Some(piece) = body.try_next().await?
@@ -124,9 +123,10 @@ pub(super) async fn to_stdout(
         left = rest;
         bytes += taken as u64;
         session.pace.flow(taken).await;
-        stdout.write_all(&piece[..taken]).await.map_err(|error| stdout_failure(&error))?;
+        // Not by tokio's handle, which copies every byte.
+        let write = move || io::stdout().write_all(&piece[..taken]).and_then(|()| io::stdout().flush());
+        session.pool.run(write).await.map_err(|error| stdout_failure(&error))?;
     }
-    stdout.flush().await.map_err(|error| stdout_failure(&error))?;
     Ok(bytes)
 }
 

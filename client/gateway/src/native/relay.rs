@@ -66,7 +66,8 @@ pub(super) async fn answer(
             let pieces = relay::node_answer(result);
             let length = [(header::CONTENT_LENGTH, pieces.iter().map(Bytes::len).sum::<usize>())];
             let body = Body::from_stream(futures::stream::iter(pieces.map(Ok::<_, Infallible>)));
-            return Ok(([(header::CONTENT_TYPE, relay::MEDIA_TYPE)], length, body).into_response());
+            let local = client.local_node().map(|node| [(relay::LOCAL_NODE, node.0.to_string())]);
+            return Ok(([(header::CONTENT_TYPE, relay::MEDIA_TYPE)], length, local, body).into_response());
         }
         relay::KEY => {
             log.set_operation("RelayKey");
