@@ -4,18 +4,25 @@
 //! Two keys would become one file there. Each file system has rules of its own, so none is imitated: a name that leads to something, and that
 //! its directory does not list, is another spelling of a name that is listed.
 
-use cairn_common::seam::FastSet;
+use cairn_common::seam::{Clock as _, FastSet, SystemClock};
 use std::collections::VecDeque;
 use std::ffi::OsString;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 /// Directories whose names are kept. Files come in order, so these are the ones above the files in flight.
 const LISTINGS_MAX: usize = 64;
+/// With FUSE and shares, the kernel finds a removed file under its other spellings for a second more.
+const KERNEL_CACHE: Duration = Duration::from_secs(2);
 
 /// The most recently used last. The lock also makes checking and creating a name one step.
 static LISTINGS: Mutex<VecDeque<Listing>> = Mutex::new(VecDeque::new());
+
+/// Whether another spelling was found anywhere.
+static WAS_MET: AtomicBool = AtomicBool::new(false);
 
 struct Listing {
     folder: PathBuf,
@@ -47,9 +54,12 @@ pub(crate) fn create(path: &Path, create: impl FnOnce() -> io::Result<()>) -> io
     Ok(())
 }
 
-/// After files were removed: their names are free for other spellings.
-pub(crate) fn forget() {
+/// After files were removed: waits until their names are free for other spellings. Cancel-safe.
+pub(crate) async fn forget() {
     lock().clear();
+    if WAS_MET.load(Ordering::Relaxed) {
+        SystemClock::new().sleep(KERNEL_CACHE).await;
+    }
 }
 
 fn lock() -> MutexGuard<'static, VecDeque<Listing>> {
@@ -72,6 +82,7 @@ fn is_unlisted(listings: &mut VecDeque<Listing>, path: &Path) -> bool {
     }
     let is_unlisted = !listing.names.contains(name) && exists();
     listing.folds |= is_unlisted;
+    WAS_MET.fetch_or(is_unlisted, Ordering::Relaxed);
     if listings.len() == LISTINGS_MAX {
         listings.pop_front();
     }

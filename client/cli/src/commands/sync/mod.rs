@@ -127,7 +127,9 @@ pub(crate) async fn run(session: &CommandContext, args: SyncArgs) -> Result<Tall
     let is_file = |seen| future::ready(matches!(seen, Ok(TreeEntry::File(side)) if !side.is_mark()));
     let may_remove = args.yes || source.files(session, links, &filter).any(is_file).await;
     let removed = delete::run(session, both(), (&source, &destination), may_remove).await?;
-    spelling::forget();
+    if removed.done > 0 && !session.dry_run {
+        spelling::forget().await;
+    }
     // A file system that respells names, as HFS+ does, lists a new file as one that the source lacks.
     let is_suspect = matches!(destination, Tree::Local(_)) && tally.done > 0 && tally.failed == 0 && removed.done > 0;
     let later = tally.later > 0 || (is_suspect && !session.dry_run);
