@@ -130,14 +130,14 @@ def test_an_import_needs_no_address_of_s3(laptop, behind):
     old.create_bucket(Bucket="old")
     objects = {"a b//c%2F?": b"odd", "large": os.urandom(3 << 20)}
     for key, data in objects.items():
-        old.put_object(Bucket="old", Key=key, Body=data, Metadata={"made-by": "ada"})
+        old.put_object(Bucket="old", Key=key, Body=data, Metadata={"made-by": "ada", "a_b.c": "d e"})
     importing = Laptop(laptop.folder, laptop.url, AWS_ACCESS_KEY_ID=behind.access, AWS_SECRET_ACCESS_KEY=behind.secret)
     assert b"--in-cluster" in importing.run("import", f"{behind.s3}/old", "--to", "new", code=8).stderr
     importing.run("import", f"{behind.s3}/old", "--to", "new", "--in-cluster")
     eventually(lambda: laptop.run("ls", "-r", "new").stdout.count(b"large") == 1, 60)
     for key, data in objects.items():
         copy = old.get_object(Bucket="new", Key=key)
-        assert (copy["Body"].read(), copy["Metadata"]) == (data, {"made-by": "ada"})
+        assert (copy["Body"].read(), copy["Metadata"]) == (data, {"made-by": "ada", "a_b.c": "d e"})
 
 
 def store_and_read(laptop, bucket):

@@ -211,7 +211,14 @@ impl S3Client {
         for (name, value) in call.headers {
             let is_metadata = name.starts_with("x-amz-meta-");
             metadata += usize::from(is_metadata);
-            let place = if is_metadata && metadata > METADATA_HEADERS_MAX { &mut query } else { &mut headers };
+            // nginx drops headers with other characters in their names.
+            let is_safe = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
+            let may_be_dropped = !is_safe && matches!(self.route, Route::Own(_));
+            let place = if is_metadata && (metadata > METADATA_HEADERS_MAX || may_be_dropped) {
+                &mut query
+            } else {
+                &mut headers
+            };
             place.push((name.as_str(), value.as_str()));
         }
         let target = match self.signer() {
