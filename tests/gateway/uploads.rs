@@ -264,6 +264,8 @@ async fn a_deferred_length_comes_with_the_last_bytes_or_after_them() {
         let end = patch(&at, first.len(), last.as_bytes()).with("upload-length", whole.len().to_string());
         assert!(send(&gateway, end).await.find("etag").is_some());
         assert_eq!(read(&gateway).await.text(), whole);
+        let again = patch(&at, whole.len(), b"").with("upload-length", whole.len().to_string());
+        assert!(send(&gateway, again).await.find("etag").is_some());
     }
     let at = begin_deferred(&gateway).await;
     send(&gateway, patch(&at, 0, b"abc")).await;

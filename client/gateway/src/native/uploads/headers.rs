@@ -104,7 +104,7 @@ pub(crate) fn check_type(headers: &HeaderMap) -> Outcome<()> {
     if given.split(';').next().unwrap_or_default().trim().eq_ignore_ascii_case(OCTETS) {
         return Ok(());
     }
-    let detail = format!("What is appended has the Content-Type {OCTETS}.");
+    let detail = format!("Send Content-Type: {OCTETS} with each PATCH, also with an empty one.");
     let status = StatusCode::UNSUPPORTED_MEDIA_TYPE;
     Err(Problem::new(status, "media-type", "The body is of another type", detail))
 }

@@ -150,7 +150,20 @@ pub(crate) async fn append(call: Call, body: IncomingBody, path: FilePath, uploa
     let named = MultipartRef { path, upload };
     let offset = headers::offset(&call.headers)?;
     no_conditions(&call.headers)?;
-    let mut state = UploadState::of(&call.client, &named).await?;
+    let mut state = match UploadState::of(&call.client, &named).await {
+        Ok(state) => state,
+        // The request that declared the length, sent again because its answer was lost.
+        Err(problem)
+            if problem.status() == StatusCode::NOT_FOUND && headers::length(&call.headers)? == Some(offset) =>
+        {
+            let finished = finished(&call.client, &named).await?;
+            let committed = finished.filter(|committed| committed.length == offset).ok_or(problem)?;
+            let shown =
+                headers::of_progress(&UploadProgress { upload, offset, length: Some(offset), attributes: None });
+            return Ok((StatusCode::NO_CONTENT, done(shown, &named.path, &committed)).into_response());
+        }
+        Err(problem) => return Err(problem),
+    };
     if offset != state.offset {
         return Err(elsewhere(state.offset));
     }
