@@ -146,6 +146,9 @@ async fn stored(session: &CommandContext, remote: &Remote, algorithm: Algorithm)
     let path = remote.file()?;
     if algorithm == Algorithm::Root {
         let info = current(&client, &path).await?;
+        if info.attributes.encryption.is_some() {
+            session.out.note(&format!("{remote} is encrypted, so this matches no local file; to compare: -a blake3"));
+        }
         return Ok((info.length, info.tags.native()));
     }
     let (_, mut body) = read(session, &client, remote.profile.as_deref(), &path).await?;
