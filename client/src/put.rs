@@ -87,6 +87,10 @@ impl Client {
                     sealer.seal(&mut bytes);
                     StoredBody { encryption: Some(encryption), ..store_inline(bytes.into(), INLINE, digests, None) }
                 }
+                // The bucket has begun to encrypt since the first chunk.
+                (Err(PutError::Master(MasterError::Refused(Refusal::MustEncrypt(_)))), _) if self.encrypts() => {
+                    return Err(MasterError::Refused(Refusal::BucketChanged(path.bucket.clone())).into());
+                }
                 (committed, _) => return Ok(committed?.try_into()?),
             };
         }
@@ -96,7 +100,10 @@ impl Client {
     fn new_key<'a>(&'a self, path: &'a FilePath) -> BoxFuture<'a, Result<NewKey, MasterError>> {
         Box::pin(async move {
             let key = self.file_key(KeyCall::New(path.clone())).await?;
-            let (key, encryption) = key.ok_or_else(|| Refusal::MustEncrypt(path.bucket.clone()))?;
+            let (key, encryption) = key.ok_or_else(|| match self.encrypts() {
+                true => Refusal::BucketChanged(path.bucket.clone()),
+                false => Refusal::MustEncrypt(path.bucket.clone()),
+            })?;
             Ok((key.encryptor(encryption.salt, 0), encryption))
         })
     }

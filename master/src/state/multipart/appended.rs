@@ -58,7 +58,9 @@ pub(in crate::state) fn change_appended(
         }
         AppendedChange::DeclareLength(declared) => {
             if !(offset..=length).contains(&declared) {
-                return invalid(format!("the upload has {offset} bytes, and may have {length}: not {declared}"));
+                return invalid(format!(
+                    "the upload has {offset} bytes already, and takes at most {length}: its length cannot be {declared}"
+                ));
             }
             state.is_length_deferred = false;
             tx.put(&key, &MultipartRow { length: Some(declared), ..row });

@@ -180,6 +180,14 @@ pub(crate) async fn append(call: Call, body: IncomingBody, path: FilePath, uploa
 /// Appends the body of a request to an upload that is in `state`.
 async fn store_apart(call: &Call, body: IncomingBody, state: UploadState) -> Outcome<Response> {
     let checksum = headers::checksum(&call.headers)?;
+    let (keyring, bucket) = (&call.features.keyring, &state.named.path.bucket);
+    if state.encryption.is_none() && keyring.encrypts_under(bucket).await?.is_some() {
+        // It may be that it no longer does, and clients give the upload up.
+        keyring.forget(bucket);
+        if keyring.encrypts_under(bucket).await?.is_some() {
+            return Err(state::begun_plain());
+        }
+    }
     let room = state.room();
     if content_length(&call.headers).is_some_and(|length| length > room) {
         return Err(too_long(room));

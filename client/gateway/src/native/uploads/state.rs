@@ -136,13 +136,13 @@ impl UploadState {
         let parts = self.parts.iter().map(|part| (part.number, hex::encode(part.md5))).collect();
         let complete = client.complete_multipart(&self.named, parts, Condition::default(), BTreeMap::new());
         complete.await.map_err(|problem| match problem {
-            Error::Master(error) if sse::was_begun_plain(&error) => Problem::new(
-                StatusCode::CONFLICT,
-                "begun-plain",
-                "The upload is not encrypted",
-                format!("{BEGUN_PLAIN}."),
-            ),
+            Error::Master(error) if sse::was_begun_plain(&error) => begun_plain(),
             problem => problem.into(),
         })
     }
+}
+
+/// The upload can never become a file.
+pub(super) fn begun_plain() -> Problem {
+    Problem::new(StatusCode::CONFLICT, "begun-plain", "The upload is not encrypted", format!("{BEGUN_PLAIN}."))
 }
