@@ -67,6 +67,10 @@ pub(crate) async fn fetch(inner: &Arc<ClientInner>, wanted: &ChunkRead) -> Resul
         }
         let nodes_left = replicas.iter().any(|(node, _)| !failures.contains_key(node));
         if !nodes_left && (replicas.is_empty() || !patience.wait().await) {
+            if inner.directory.relay().is_some() && !failures.values().all(is_final) {
+                // If the relay is gone or refuses the key, no node is to blame.
+                inner.refresh().await?;
+            }
             let tried = failures.into_iter().collect();
             let (path, offset) = (wanted.path.as_ref().clone(), wanted.file_offset);
             return Err(GetError::ChunkUnreadable { path, offset, address: wanted.address, tried });

@@ -200,6 +200,10 @@ async fn reach_quorum(
                 fresh_view = true;
             }
             Err(failures) => {
+                if relay.is_some() {
+                    // If the relay is gone or refuses the key, no node is to blame.
+                    inner.refresh().await?;
+                }
                 let durable = attempt.copies.min(view.membership().nodes.len()).saturating_sub(failures.len());
                 return Err(PutError::ShortOfQuorum { address, durable, wanted: attempt.wanted, failures });
             }

@@ -3,11 +3,12 @@
 import io
 import json
 import os
+import subprocess
 import urllib.request
 
 import pytest
 from conftest import Cluster, eventually
-from laptop import Laptop, free_port, serving
+from laptop import PROGRAM, Laptop, free_port, serving
 
 NGINX = """
 daemon off; pid nginx.pid; error_log stderr; user root; events {{}}
@@ -171,3 +172,18 @@ def test_the_one_address_is_reached_through_https_proxy(cluster, tmp_path):
     assert f"CONNECT {cluster.api.removeprefix('https://')}" in log.read_text()
     assert b"secret" not in laptop.run("ls", code=3).stderr
     Laptop(tmp_path, cluster.api, **laptop.variables, NO_PROXY="127.0.0.1,localhost").run("ls", "by-tunnel")
+
+
+def test_accidents_during_an_upload_are_named(laptop, behind, tmp_path):
+    laptop.run("mb", "upset")
+    made = json.loads(laptop.run("--json", "admin", "key", "create", "leaver", "--grant", "upset=read,write,list").stdout.splitlines()[0])
+    app = Laptop(tmp_path, laptop.url)
+    app.run("login", app.url, stdin=f"{made['access_key']}\n{made['secret_key']}\n".encode())
+    accidents = [(["bucket", "set", "upset", "--encrypt", "true"], 6, b"repeat"), (["admin", "key", "rm", made["access_key"]], 4, b"denied")]
+    for accident, code, words in accidents:
+        command = [PROGRAM, "--direct", "never", "pipe", "cairn://upset/file"]
+        with subprocess.Popen(command, env={"HOME": str(tmp_path)}, stdin=subprocess.PIPE, stderr=subprocess.PIPE) as upload:
+            upload.stdin.write(os.urandom(12 << 20))
+            laptop.run(*accident)
+            told = upload.communicate(os.urandom(4 << 20), timeout=120)[1]
+        assert upload.returncode == code and words in told and b"proxy" not in told, told
