@@ -80,6 +80,12 @@ impl Tally {
         Ok(())
     }
 
+    /// Reports a failure that ends the command and gives it its exit code. What was done until then stays counted.
+    pub(crate) fn give_up(mut self, session: &CommandContext, failure: Failure) -> Result<Tally, Failure> {
+        self.gave_up = true;
+        self.tell(session, failure).map(|()| self)
+    }
+
     /// Whether something failed that the same command may do another time.
     pub(crate) fn is_worth_repeating(&self) -> bool {
         self.passing

@@ -126,7 +126,10 @@ pub(crate) async fn run(session: &CommandContext, args: SyncArgs) -> Result<Tall
     }
     let is_file = |seen| future::ready(matches!(seen, Ok(TreeEntry::File(side)) if !side.is_mark()));
     let may_remove = args.yes || source.files(session, links, &filter).any(is_file).await;
-    let removed = delete::run(session, both(), (&source, &destination), may_remove).await?;
+    let removed = match delete::run(session, both(), (&source, &destination), may_remove).await {
+        Ok(removed) => removed,
+        Err(failure) => return tally.give_up(session, failure),
+    };
     if removed.done > 0 && !session.dry_run {
         spelling::forget().await;
     }
