@@ -1,9 +1,12 @@
 """The command line through one address: nginx at its defaults, below a path, in front of two gateways; Caddy; a company's proxy."""
 
+import http.server
 import io
+import itertools
 import json
 import os
 import subprocess
+import threading
 import urllib.request
 
 import pytest
@@ -187,3 +190,25 @@ def test_accidents_during_an_upload_are_named(laptop, behind, tmp_path):
             laptop.run(*accident)
             told = upload.communicate(os.urandom(4 << 20), timeout=120)[1]
         assert upload.returncode == code and words in told and b"proxy" not in told, told
+
+
+def test_a_first_answer_that_is_cut_off_is_asked_for_again(behind, tmp_path):
+    class Cutting(http.server.BaseHTTPRequestHandler):
+        answers = itertools.count()
+
+        def do_POST(self):
+            body = self.rfile.read(int(self.headers["content-length"]))
+            request = urllib.request.Request(behind.api + self.path, body, {"Authorization": self.headers["authorization"]})
+            with urllib.request.urlopen(request) as answer:
+                body = answer.read()
+            self.send_response(200)
+            self.send_header("Content-Type", answer.headers["content-type"])
+            self.send_header("Content-Length", str(len(body)))
+            self.end_headers()
+            self.wfile.write(body if next(self.answers) else body[:10])
+
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Cutting) as proxy:
+        threading.Thread(target=proxy.serve_forever, daemon=True).start()
+        key = {"CAIRN_ACCESS_KEY": behind.access, "CAIRN_SECRET_KEY": behind.secret}
+        Laptop(tmp_path, "", CAIRN_ENDPOINT=f"http://127.0.0.1:{proxy.server_port}", **key).run("ls")
+        proxy.shutdown()

@@ -29,7 +29,13 @@ impl Master for Relay {
     /// `caller` is ignored: the access key says who calls.
     async fn call(&self, _caller: &Caller, call: MasterCall) -> Result<MasterReply, MasterError> {
         let patience = Duration::from_millis(call.request.answer_ms()) + MARGIN;
-        match self.post(http::Request::post(relay::MASTER), encode(&call).into(), patience).await {
+        let post = || self.post(http::Request::post(relay::MASTER), encode(&call).into(), patience);
+        let mut answer = post().await;
+        // The first call of a client is repeated nowhere else, and Caddy now and then cuts off an answer that comes very fast.
+        if matches!(call.request, MasterRequest::Membership { .. }) && matches!(answer, Err(RelayError::Broken(_))) {
+            answer = post().await;
+        }
+        match answer {
             Ok(result) => result,
             Err(RelayError::Denied) => Err(MasterError::Denied),
             Err(RelayError::TooLarge(reason)) => Err(MasterError::BadRequest(reason)),

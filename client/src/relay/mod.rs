@@ -91,7 +91,7 @@ enum RelayError {
     Unavailable(String),
     /// It may have been done.
     Lost(String),
-    /// The same, and the connection broke before an answer began.
+    /// The same, and the connection broke.
     Broken(String),
 }
 
@@ -206,7 +206,7 @@ impl Relay {
         let mut bytes = self.buffers.take(stated.unwrap_or(0).min(FRAME_MAX_BYTES));
         let mut body = answer.into_body();
         while let Some(piece) = self.within(STALL, body.next()).await? {
-            bytes.extend_from_slice(&piece.map_err(|error| RelayError::Lost(error.to_string()))?);
+            bytes.extend_from_slice(&piece.map_err(|error| RelayError::Broken(error.to_string()))?);
             if bytes.len() > FRAME_MAX_BYTES {
                 return Err(RelayError::Lost(format!("the answer of {url} is too long")));
             }
