@@ -94,6 +94,8 @@ async fn to_s3(features: &Features, mut parts: Parts, body: IncomingBody) -> Out
     parts.headers.remove(header::AUTHORIZATION);
     parts.headers.insert(header::HOST, HeaderValue::from_static("127.0.0.1"));
     let router = features.own_s3.router().ok_or_else(busy)?;
-    let Ok(answer) = router.oneshot(http::Request::from_parts(parts, Body::new(body))).await;
+    let Ok(mut answer) = router.oneshot(http::Request::from_parts(parts, Body::new(body))).await;
+    // All objects come under one URL here, and may say that they can be cached.
+    answer.headers_mut().insert(header::VARY, HeaderValue::from_static("*"));
     Ok(answer)
 }
