@@ -97,7 +97,20 @@ impl Upload<'_> {
                 forget(kept);
                 return Err(failure);
             }
-            let receipt = self.relay.piece(&place, (at, body)).await?;
+            let receipt = match self.relay.piece(&place, (at, body)).await {
+                // The last piece of the run that was interrupted may have been stored only now.
+                Err(failure) if matches!(failure.exit, Exit::Conflict | Exit::NotFound) => {
+                    match self.relay.progress(&place).await {
+                        Ok(Some(UploadProgress::At(offset))) if offset == at + sent && offset < length => {
+                            at = offset;
+                            continue;
+                        }
+                        Ok(Some(UploadProgress::Done(receipt))) if self.is_current(&receipt).await? => receipt,
+                        _ => return Err(failure),
+                    }
+                }
+                receipt => receipt?,
+            };
             at += sent;
             if at == length {
                 forget(kept);
