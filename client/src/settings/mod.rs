@@ -683,7 +683,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_come_from_private_files_of_parse_key_or_a_command() {
+    fn keys_come_from_private_files_of_two_lines_or_a_command() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("key");
         std::fs::write(&path, "ACCESS\nsecret\n").unwrap();
