@@ -25,7 +25,7 @@ use cairn_common::wire::command::{Command, CommandOutput, Origin, Refusal};
 use cairn_common::wire::feature_level;
 use cairn_common::wire::master::{
     Actor, Call, CallContext, Caller, ListingDetails, Master, MasterCall, MasterError, MasterReply, MasterRequest,
-    Subject, call,
+    ReplyNotes, Subject, call, newer_membership,
 };
 use cairn_common::wire::switch::UnseenObject;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -120,6 +120,8 @@ pub(crate) struct ClientInner {
     pub(crate) cores: usize,
     pub(crate) md5: Md5Engine,
     pub(crate) budget: MemoryBudget,
+    /// For parity and compressed bytes. Apart, because it is taken by those who hold some of the other, and never while a body is awaited.
+    pub(crate) stripe_budget: MemoryBudget,
     pub(crate) health: NodeHealth,
     pub(crate) directory: ChunkserverConnections,
     pub(crate) sessions: Sessions,
@@ -216,9 +218,9 @@ impl Client {
         directory: ChunkserverConnections,
         config: &ClientConfig,
     ) -> Result<Client, ConnectError> {
-        let membership = call::Membership { revision: 0 }.send(master.as_ref(), &caller).await?;
+        let membership = newer_membership(master.as_ref(), &caller, 0).await?;
         let membership = membership.ok_or_else(MasterError::wrong_reply)?;
-        let view = ClusterView::new(*membership, None).map_err(|error| ConnectError::Config(error.to_string()))?;
+        let view = ClusterView::new(membership, None).map_err(|error| ConnectError::Config(error.to_string()))?;
         let pool = Pool::for_computing();
         let inner = Arc::new(ClientInner {
             master,
@@ -229,6 +231,7 @@ impl Client {
             pool,
             cores: std::thread::available_parallelism().map_or(1, usize::from),
             budget: MemoryBudget::new(config.buffer_bytes),
+            stripe_budget: MemoryBudget::new(config.buffer_bytes / 3),
             health: NodeHealth::default(),
             directory,
             sessions: Sessions::default(),
@@ -342,7 +345,7 @@ impl Client {
 
     /// Whether this is a node's client that acts on no one else's behalf.
     pub(crate) fn is_node_itself(&self) -> bool {
-        matches!(self.inner.caller, Caller::Node(_)) && self.asker.context.subject == Subject::Caller
+        self.inner.is_node() && self.asker.context.subject == Subject::Caller
     }
 
     /// The version to read when `which` is requested.
@@ -398,8 +401,8 @@ impl Client {
         &self,
         call: C,
     ) -> Result<(C::Reply, Option<SystemAttributes>), MasterError> {
-        let (reply, notes) = self.inner.send_with_retries(&self.asker, call.into()).await?.without_notes();
-        Ok((C::reply(reply)?, notes.and_then(|notes| notes.system)))
+        let (reply, notes) = self.inner.call_noted(&self.asker, call).await?;
+        Ok((reply, notes.and_then(|notes| notes.system)))
     }
 
     /// Changes the state, exactly once; repeated for a while under the same number if the answer is lost.
@@ -423,6 +426,21 @@ impl ClientInner {
     /// As [`Client::call`], on behalf of `asker`, and never as a dry run.
     pub(crate) async fn call<C: Call>(&self, asker: &Asker, call: C) -> Result<C::Reply, MasterError> {
         C::reply(self.send_with_retries(asker, call.into()).await?)
+    }
+
+    /// The same, with what the masters say beside the reply.
+    pub(crate) async fn call_noted<C: Call>(
+        &self,
+        asker: &Asker,
+        call: C,
+    ) -> Result<(C::Reply, Option<Box<ReplyNotes>>), MasterError> {
+        let (reply, notes) = self.send_with_retries(asker, call.into()).await?.without_notes();
+        Ok((C::reply(reply)?, notes))
+    }
+
+    /// Whether this is the client of a node, and not of an access key.
+    pub(crate) fn is_node(&self) -> bool {
+        matches!(self.caller, Caller::Node(_))
     }
 
     /// One call to a master, not repeated.
@@ -485,9 +503,9 @@ impl ClientInner {
     /// Fetches the membership if there is a newer one.
     pub(crate) async fn refresh(&self) -> Result<(), MasterError> {
         let before = self.view();
-        let request = call::Membership { revision: before.membership().revision };
-        let Some(newer) = self.call_once(&Asker::default(), request).await? else { return Ok(()) };
-        match ClusterView::new(*newer, Some(&before)) {
+        let newer = newer_membership(self.master.as_ref(), &self.caller, before.membership().revision).await?;
+        let Some(newer) = newer else { return Ok(()) };
+        match ClusterView::new(newer, Some(&before)) {
             Ok(view) => {
                 tracing::debug!(epoch = %view.epoch(), revision = view.membership().revision, "the membership has changed");
                 self.view.store(Arc::new(view));

@@ -3,6 +3,7 @@
 use crate::client::LocalNode;
 use crate::reachability;
 use crate::relay::{Relay, RelayedChunkserver};
+use cairn_common::coding::Coding;
 use cairn_common::ids::{Epoch, NodeId};
 use cairn_common::membership::{Membership, Node, NodeState};
 use cairn_common::net::handshake::PeerCredential;
@@ -23,6 +24,7 @@ const GREETING_PATIENCE: Duration = Duration::from_secs(1);
 pub struct ClusterView {
     membership: Membership,
     ring: Option<Arc<Ring>>,
+    coding: Option<Arc<Coding>>,
 }
 
 impl ClusterView {
@@ -34,6 +36,11 @@ impl ClusterView {
     /// The ring that writers use. `None`: no chunkserver serves yet.
     pub fn ring(&self) -> Option<&Arc<Ring>> {
         self.ring.as_ref()
+    }
+
+    /// How chunks are coded. `None`: the cluster never had a code.
+    pub fn coding(&self) -> Option<&Coding> {
+        self.coding.as_deref()
     }
 
     /// The number of that ring.
@@ -49,14 +56,17 @@ impl ClusterView {
     }
 
     /// A view of `membership`, with the ring of `before` if it is still the same.
-    pub(crate) fn new(membership: Membership, before: Option<&ClusterView>) -> Result<ClusterView, RingError> {
+    pub(crate) fn new(
+        (membership, coding): (Membership, Option<Arc<Coding>>),
+        before: Option<&ClusterView>,
+    ) -> Result<ClusterView, RingError> {
         let known = before.and_then(|before| before.ring.clone());
         let ring = match (membership.ring(), known) {
             (None, _) => None,
             (Some(spec), Some(known)) if known.spec() == spec => Some(known),
             (Some(spec), _) => Some(Ring::new(spec.clone())?),
         };
-        Ok(ClusterView { membership, ring })
+        Ok(ClusterView { membership, ring, coding })
     }
 }
 

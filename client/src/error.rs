@@ -67,13 +67,13 @@ pub enum PutError {
     #[error("{0}")]
     Refused(RefusedBody),
     /// Too few chunkservers took a chunk. Nothing is visible.
-    #[error("chunk {address:?} reached {durable} of the {wanted} chunkservers it needs{}", reasons(failures))]
+    #[error("chunk {address:?} reached {}{}", shortfall(*durable, *wanted), reasons(failures))]
     ShortOfQuorum {
         /// Which chunk.
         address: ChunkAddress,
         /// Replicas that are durable.
         durable: usize,
-        /// Replicas that are needed.
+        /// Replicas that are needed; 0 for a stripe, whose quorum is no count.
         wanted: usize,
         /// The errors of the other nodes.
         failures: Vec<(NodeId, ChunkError)>,
@@ -86,6 +86,13 @@ pub enum PutError {
 impl From<Error> for PutError {
     fn from(Error::Master(error): Error) -> PutError {
         PutError::Master(error)
+    }
+}
+
+fn shortfall(durable: usize, wanted: usize) -> String {
+    match wanted {
+        0 => "too few disks or chunkservers to survive one more failure".to_owned(),
+        _ => format!("{durable} of the {wanted} chunkservers it needs"),
     }
 }
 

@@ -2,16 +2,16 @@
 
 use crate::client::{Asker, Client, ClientInner};
 use crate::error::GetError;
-use crate::fetch::{self, ChunkRead};
+use crate::fetch::{self, ChunkRange, ChunkRead, ChunkSources, Pieces};
 use crate::options::GetOptions;
 use bytes::Bytes;
-use cairn_common::auth::{OpenTicket, ReadToken};
+use cairn_common::auth::OpenTicket;
 use cairn_common::chunk::ChunkId;
 use cairn_common::file::FileInfo;
-use cairn_common::ids::NodeId;
 use cairn_common::manifest::{Extent, ManifestHead};
 use cairn_common::name::FilePath;
 use cairn_common::system_attributes::{ObjectInfo, SystemAttributes};
+use cairn_common::wire::coding::PageStripes;
 use cairn_common::wire::master::{
     FileContent, ManifestPage, MasterError, Opened, PartsInRange, PlacedEntry, ReadOutcome, call,
 };
@@ -130,7 +130,8 @@ impl Client {
         let GetOptions { range, version, condition, sealed: _ } = options;
         let version = self.wanted(version);
         let request = call::Open { path: path.clone(), version, condition, range };
-        let (opened, system) = self.call_apart(request).await?;
+        let (opened, notes) = self.inner.call_noted(&self.asker, request).await?;
+        let (system, stripes) = notes.map(|notes| (notes.system, notes.stripes)).unwrap_or_default();
         let Opened { mut info, range, parts, content } = match *opened {
             ReadOutcome::NotModified(mut info) => {
                 keep_apart(&mut info, system);
@@ -145,7 +146,7 @@ impl Client {
             FileContent::Inline { bytes, hash } => (None, inline(&path, &info, bytes, hash, range)?),
             FileContent::Chunks { ticket, head, page } => {
                 self.inner.directory.choose_route(&self.view()).await;
-                let reading = ManifestReader::new(Arc::clone(&self.inner), path, ticket, range, page);
+                let reading = ManifestReader::new(Arc::clone(&self.inner), path, ticket, range, (page, stripes));
                 (Some(head), reading.stream())
             }
         };
@@ -185,10 +186,10 @@ fn inline(
 ///
 /// Where every core has a reader, or little is read, tasks gain nothing. Then a piece that the page cache of this process has is read and verified here and now, and sent while
 /// the processor's cache has it.
-async fn fetch_apart(inner: Arc<ClientInner>, wanted: ChunkRead, is_short: bool) -> Result<Bytes, GetError> {
+async fn fetch_apart(inner: Arc<ClientInner>, wanted: ChunkRead, is_short: bool) -> Result<Pieces, GetError> {
     let tries_here = inner.directory.has_local() && (is_short || READERS.load(Ordering::Relaxed) >= inner.cores);
     let mut fetching = Box::pin(async move {
-        let _held = inner.budget.hold((wanted.end - wanted.start) as usize).await;
+        let _held = inner.budget.hold((wanted.range.end - wanted.range.start) as usize).await;
         fetch::fetch(&inner, &wanted).await
     });
     if tries_here && let Poll::Ready(read) = futures::poll!(&mut fetching) {
@@ -210,9 +211,6 @@ enum Piece {
     Hole(u64),
 }
 
-/// Nodes that should have a chunk, with the right to read it there; shared by the pieces of one chunk.
-type Replicas = Arc<Vec<(NodeId, ReadToken)>>;
-
 /// A cursor over a manifest.
 struct ManifestReader {
     inner: Arc<ClientInner>,
@@ -222,8 +220,10 @@ struct ManifestReader {
     at: u64,
     end: u64,
     entries: VecDeque<PlacedEntry>,
-    /// The rest of the entry that pieces are being made of.
-    current: Option<(PlacedEntry, Replicas)>,
+    /// Of those entries.
+    stripes: PageStripes,
+    /// The rest of the entry that pieces are being made of, and what they share.
+    current: Option<(PlacedEntry, Arc<ChunkSources>)>,
     failed: bool,
     _counted: ActiveReader,
 }
@@ -252,7 +252,7 @@ impl ManifestReader {
         path: Arc<FilePath>,
         ticket: OpenTicket,
         range: (u64, u64),
-        page: ManifestPage,
+        (page, stripes): (ManifestPage, PageStripes),
     ) -> ManifestReader {
         ManifestReader {
             inner,
@@ -261,6 +261,7 @@ impl ManifestReader {
             at: range.0,
             end: range.1,
             entries: page.entries.into(),
+            stripes,
             current: None,
             failed: false,
             _counted: ActiveReader::new(),
@@ -284,12 +285,16 @@ impl ManifestReader {
             let inner = Arc::clone(&inner);
             async move {
                 match piece? {
-                    Piece::Hole(length) => Ok(Bytes::from(vec![0; length as usize])),
+                    Piece::Hole(length) => Ok(Pieces::from([Bytes::from(vec![0; length as usize])])),
                     Piece::Chunk(wanted) => fetch_apart(inner, wanted, is_short).await,
                 }
             }
         };
-        pieces.map(read).buffered(ahead).boxed()
+        let one_by_one = |read: Result<Pieces, GetError>| {
+            let (pieces, error) = read.map_or_else(|error| (Pieces::new(), Some(Err(error))), |pieces| (pieces, None));
+            futures::stream::iter(pieces.into_iter().map(Ok).chain(error))
+        };
+        pieces.map(read).buffered(ahead).flat_map(one_by_one).boxed()
     }
 
     /// The next piece; `None` at the end of the range, and after an error.
@@ -300,7 +305,7 @@ impl ManifestReader {
         if self.current.as_ref().is_none_or(|(entry, _)| self.at >= entry.offset + entry.entry.length) {
             self.turn_to_next_entry().await?;
         }
-        let Some((placed, replicas)) = &self.current else { return Err(self.damaged()) };
+        let Some((placed, sources)) = &self.current else { return Err(self.damaged()) };
         let entry_end = placed.offset + placed.entry.length;
         if self.at < placed.offset || self.at >= entry_end {
             return Err(self.damaged());
@@ -312,7 +317,7 @@ impl ManifestReader {
             Extent::Range { .. } => return Err(self.damaged()),
             Extent::Chunk { address, chunk_length, offset } => {
                 let start = u64::from(*offset) + (self.at - placed.offset);
-                let local = replicas.iter().any(|(node, _)| self.inner.directory.is_local(*node));
+                let local = sources.replicas.iter().any(|(node, _)| self.inner.directory.is_local(*node));
                 let mut end = start + left;
                 if local {
                     // Pieces end at multiples of their size, so that no group is read twice.
@@ -325,16 +330,19 @@ impl ManifestReader {
                     path: Arc::clone(&self.path),
                     file_offset: self.at,
                     ticket: Arc::clone(&self.ticket),
-                    address: *address,
-                    start: start as u32,
-                    end: end as u32,
-                    replicas: Arc::clone(replicas),
+                    range: ChunkRange {
+                        address: *address,
+                        chunk_length: *chunk_length,
+                        start: start as u32,
+                        end: end as u32,
+                    },
+                    sources: Arc::clone(sources),
                 })
             }
         };
         self.at += match &piece {
             Piece::Hole(length) => *length,
-            Piece::Chunk(wanted) => u64::from(wanted.end - wanted.start),
+            Piece::Chunk(wanted) => u64::from(wanted.range.end - wanted.range.start),
         };
         Ok(Some(piece))
     }
@@ -342,11 +350,13 @@ impl ManifestReader {
     async fn turn_to_next_entry(&mut self) -> Result<(), GetError> {
         if self.entries.is_empty() {
             let request = call::Page { ticket: self.ticket.as_ref().clone(), offset: self.at, end: self.end };
-            self.entries = self.inner.call(&Asker::default(), request).await?.entries.into();
+            let (page, notes) = self.inner.call_noted(&Asker::default(), request).await?;
+            (self.entries, self.stripes) = (page.entries.into(), notes.map(|notes| notes.stripes).unwrap_or_default());
         }
         let mut next = self.entries.pop_front().ok_or_else(|| self.damaged())?;
-        let replicas = Arc::new(std::mem::take(&mut next.replicas));
-        self.current = Some((next, replicas));
+        let (replicas, stripes) =
+            (std::mem::take(&mut next.replicas), self.stripes.remove(&next.offset).unwrap_or_default());
+        self.current = Some((next, Arc::new(ChunkSources { replicas, stripes })));
         Ok(())
     }
 

@@ -2,6 +2,7 @@
 
 use cairn_common::ids::NodeId;
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -14,12 +15,18 @@ const HEDGE_FACTOR: u32 = 4;
 /// Never hedge sooner.
 const HEDGE_MIN: Duration = Duration::from_millis(30);
 /// Never wait longer before hedging.
-const HEDGE_MAX: Duration = Duration::from_secs(1);
+pub(crate) const HEDGE_MAX: Duration = Duration::from_secs(1);
+/// Of so many reads of stripes one may hedge early. Such a hedge can read k times as much, which would make an overloaded cluster worse.
+const READS_PER_HEDGE: u32 = 10;
+/// Hedges that can be saved up.
+const HEDGES_SAVED_MAX: u32 = 16;
 
 /// Health of the chunkservers. Times are those of one monotonic clock.
 #[derive(Debug, Default)]
 pub(crate) struct NodeHealth {
     nodes: Mutex<BTreeMap<NodeId, NodeStats>>,
+    /// Reads of stripes that hedges have not used up.
+    hedge_credit: AtomicU32,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -60,6 +67,19 @@ impl NodeHealth {
         let nodes = self.nodes.lock().unwrap_or_else(PoisonError::into_inner);
         let usual = nodes.get(&node).map_or(HEDGE_MAX / HEDGE_FACTOR, |record| record.usual);
         (usual * HEDGE_FACTOR).clamp(HEDGE_MIN, HEDGE_MAX)
+    }
+
+    /// Counts a read of a stripe.
+    pub(crate) fn stripe_read(&self) {
+        let more = |credit: u32| (credit < HEDGES_SAVED_MAX * READS_PER_HEDGE).then_some(credit + 1);
+        let _ = self.hedge_credit.fetch_update(Ordering::Relaxed, Ordering::Relaxed, more);
+    }
+
+    /// Whether a read of a stripe may hedge now; it is counted then.
+    pub(crate) fn may_hedge_stripe(&self) -> bool {
+        self.hedge_credit
+            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |credit| credit.checked_sub(READS_PER_HEDGE))
+            .is_ok()
     }
 
     /// Sorts nodes that can all serve the same read: those that are not suspect first, otherwise as they came.

@@ -22,7 +22,7 @@
 //!   at all, and only a read shows which.
 //! - **Errors** say by [`ErrorKind`] what a caller can do. `Unavailable` means that nothing was changed, `Unknown` that a write may or may not have happened.
 //!   Calls are retried automatically for some seconds while masters restart; a retry never executes a write twice.
-//! - **Memory** is bounded by [`ClientConfig::buffer_bytes`] whatever the sizes of files; only `bytes()` takes as much as it returns.
+//! - **Memory** is bounded by [`ClientConfig::buffer_bytes`], and a third more for parity and compressed bytes, whatever the sizes of files; only `bytes()` takes as much as it returns.
 //!
 //! Everything runs within a runtime of tokio.
 
@@ -38,9 +38,11 @@ mod budget;
 mod chunking;
 mod client;
 mod cluster;
+mod coding;
 mod copying;
 mod dedup_probe;
 mod discovery;
+mod durable;
 mod encryption;
 mod error;
 mod fetch;
@@ -55,6 +57,7 @@ mod previous_version;
 mod put;
 mod rate_limit;
 mod reachability;
+mod recode;
 mod relay;
 mod replicas;
 mod session;
@@ -62,6 +65,7 @@ pub mod settings;
 mod snapshots;
 mod source;
 mod store;
+mod stripes;
 mod uploads;
 mod versions;
 

@@ -7,6 +7,7 @@
 //! deduplication.
 
 use crate::client::{Asker, Client, ClientInner};
+use crate::session::TokenScope;
 use cairn_common::auth::{OpenTicket, ReadToken};
 use cairn_common::chunk::{ChunkAddress, Chunker, Chunking, VerifiedChunk};
 use cairn_common::file::Condition;
@@ -38,7 +39,8 @@ impl Client {
         let by_content = matches!(chunking, Chunking::FastCdc2020 { .. });
         self.inner.scout.as_ref().filter(|_| by_content)?;
         let window = self.inner.sessions.window(&self.inner).await.ok()?;
-        let tokens = window.tokens(&self.inner, &self.asker, &path.bucket, false).await.ok()?;
+        let tokens =
+            window.tokens(&self.inner, &self.asker, &TokenScope::Bucket(path.bucket.clone()), false).await.ok()?;
         if !tokens.values().any(|token| token.allows_dedup) {
             return None;
         }

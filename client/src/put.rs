@@ -6,10 +6,11 @@
 use crate::budget::MemoryPermit;
 use crate::chunking::{BodyChunk, BodyChunker, BodyDigest, BodyReader, Digests, verdict};
 use crate::client::{Client, ClientInner};
+use crate::durable::{self, DurableChunk, WriteTarget, receipts_of};
 use crate::error::PutError;
 use crate::options::{Encryptor, Inspector, Progress, PutOptions};
 use crate::relay::Relay;
-use crate::replicas::{self, DurableChunk, ReplicaTarget};
+use crate::session::TokenScope;
 use crate::source::ByteSource;
 use ::md5::{Digest as _, Md5};
 use bytes::Bytes;
@@ -20,9 +21,8 @@ use cairn_common::ids::{Domain, UploadId};
 use cairn_common::limits::{CHUNK_MAX_BYTES, INLINE_ALWAYS_BYTES, INLINE_MAX_BYTES, SEGMENT_ENTRIES};
 use cairn_common::manifest::{Entry, Root, RootHasher};
 use cairn_common::name::{BucketName, FilePath};
-use cairn_common::wire::command::{
-    ChunkReceipts, Command, CommandOutput, CommitFile, Committed, NewChunks, NewContent, Refusal,
-};
+use cairn_common::wire::coding::StripedSegment;
+use cairn_common::wire::command::{Command, CommandOutput, CommitFile, Committed, NewChunks, NewContent, Refusal};
 use cairn_common::wire::master::{BucketInfo, MasterError};
 use cairn_common::wire::relay::KeyCall;
 use futures::StreamExt as _;
@@ -163,7 +163,8 @@ impl Client {
         self.inner.directory.choose_route(&self.view()).await;
         let mut upload = Upload {
             client: self,
-            target: self.target(&info),
+            bucket,
+            target: WriteTarget { is_encrypted: sealer.is_some(), ..self.target(&info) },
             chunking,
             staging: None,
             root: RootHasher::new(),
@@ -211,8 +212,15 @@ impl Client {
     }
 
     /// Where a bucket's chunks are written, and with how many replicas.
-    fn target(&self, bucket: &BucketInfo) -> ReplicaTarget {
-        ReplicaTarget { bucket: bucket.name.clone(), asker: self.asker.clone(), replicas: bucket.replicas }
+    fn target(&self, bucket: &BucketInfo) -> WriteTarget {
+        let (scope, asker) = (TokenScope::Bucket(bucket.name.clone()), self.asker.clone());
+        WriteTarget {
+            scope,
+            asker,
+            replicas: bucket.replicas,
+            takes_stripes: bucket.replicas_follow,
+            is_encrypted: false,
+        }
     }
 
     /// Commits what was stored. Receipts that are no longer valid (a volume or a node is gone, a window ended) are renewed
@@ -229,13 +237,13 @@ impl Client {
         };
         let mut renewals = 0;
         loop {
-            let receipts = receipts_of(&written);
+            let (receipts, stripes) = receipts_of(&written);
             let chunks = NewChunks { staging, chunking: stored.chunking, tail: entries.clone(), receipts };
-            let refusal = match self.write(command(NewContent::Chunks(chunks))).await {
+            let refusal = match self.write(command(NewContent::of_chunks(chunks, stripes))).await {
                 Err(MasterError::Refused(refusal)) if renewals < RECEIPT_RENEWALS => refusal,
                 Err(error) => return Err(error.into()),
                 Ok(output) => {
-                    written.iter().for_each(DurableChunk::note_committed);
+                    durable::note_committed(&written);
                     return Ok(output);
                 }
             };
@@ -256,7 +264,7 @@ impl Client {
         let target = self.target(&self.bucket(bucket).await?);
         for chunk in written.iter_mut() {
             if short.as_ref().is_none_or(|short| short.contains(&chunk.address)) {
-                *chunk = replicas::touch(&self.inner, &target, chunk.address, chunk.length).await?;
+                *chunk = durable::touch(&self.inner, &target, chunk).await?;
             }
         }
         Ok(())
@@ -292,18 +300,15 @@ fn store_inline(
 /// Writes a chunk, or its pieces if it does not pass a proxy. A function and not a closure: that its future may be sent to another thread can be seen.
 async fn write_cut(
     inner: Arc<ClientInner>,
-    target: ReplicaTarget,
+    target: WriteTarget,
     cut: BodyChunk,
     held: Arc<MemoryPermit>,
 ) -> Result<Vec<DurableChunk>, PutError> {
-    let chunk = match cut {
-        BodyChunk::Reused(chunk, holders) => match replicas::still_there(&inner, &target, &chunk, holders).await {
-            Some(written) => return Ok(vec![written]),
-            None => chunk,
-        },
-        cut => cut.hashed(&inner.pool).await,
+    let (chunk, holders) = match cut {
+        BodyChunk::Reused(chunk, holders) => (chunk, Some(holders)),
+        cut => (cut.hashed(&inner.pool).await, None),
     };
-    match replicas::write(&inner, &target, chunk.clone(), Arc::clone(&held)).await {
+    match durable::write(&inner, &target, (chunk.clone(), Arc::clone(&held)), holders).await {
         Err(PutError::ShortOfQuorum { .. }) if inner.directory.relay().is_some_and(|it| it.refuses(chunk.length())) => {
         }
         written => return Ok(vec![written?]),
@@ -311,7 +316,7 @@ async fn write_cut(
     let mut written = Vec::new();
     for piece in Relay::pieces(chunk.data()) {
         let piece = BodyChunk::Unhashed(chunk.address().domain, piece).hashed(&inner.pool).await;
-        written.push(replicas::write(&inner, &target, piece, Arc::clone(&held)).await?);
+        written.push(durable::write(&inner, &target, (piece, Arc::clone(&held)), None).await?);
     }
     Ok(written)
 }
@@ -349,16 +354,11 @@ enum StoredContent {
     Chunks { staging: Option<UploadId>, entries: Vec<Entry>, written: Vec<DurableChunk> },
 }
 
-/// One receipt list for each different chunk.
-fn receipts_of(written: &[DurableChunk]) -> Vec<ChunkReceipts> {
-    let mut seen = BTreeSet::new();
-    written.iter().filter(|chunk| seen.insert(chunk.address)).map(DurableChunk::receipts).collect()
-}
-
 /// Chunks that are written, on their way to a commit.
 struct Upload<'a> {
     client: &'a Client,
-    target: ReplicaTarget,
+    bucket: &'a BucketName,
+    target: WriteTarget,
     chunking: Chunking,
     staging: Option<UploadId>,
     root: RootHasher,
@@ -389,7 +389,7 @@ impl Upload<'_> {
         let staging = match self.staging {
             Some(staging) => staging,
             None => {
-                let command = Command::BeginStaging { bucket: self.target.bucket.clone(), chunking: self.chunking };
+                let command = Command::BeginStaging { bucket: self.bucket.clone(), chunking: self.chunking };
                 let staging = self.client.write(command).await?.try_into()?;
                 *self.staging.insert(staging)
             }
@@ -398,8 +398,13 @@ impl Upload<'_> {
         let entries = entries_of(&self.segment);
         let mut renewals = 0;
         loop {
-            let receipts = receipts_of(&self.segment);
-            let command = Command::AppendSegment { staging, index, entries: entries.clone(), receipts };
+            let ((receipts, stripes), entries) = (receipts_of(&self.segment), entries.clone());
+            let command = match stripes.is_empty() {
+                true => Command::AppendSegment { staging, index, entries, receipts },
+                false => {
+                    Command::AppendStripes(Box::new(StripedSegment { staging, index, entries, receipts, stripes }))
+                }
+            };
             let refusal = match self.client.write(command).await {
                 Ok(CommandOutput::Appended { .. }) => break,
                 Ok(_) => return Err(MasterError::wrong_reply().into()),
@@ -407,10 +412,11 @@ impl Upload<'_> {
                 Err(error) => return Err(error.into()),
             };
             renewals += 1;
-            self.client.renew(&self.target.bucket, &mut self.segment, refusal).await?;
+            self.client.renew(self.bucket, &mut self.segment, refusal).await?;
         }
         self.root.segment(&entries);
-        self.segment.drain(..).for_each(|chunk| chunk.note_committed());
+        durable::note_committed(&self.segment);
+        self.segment.clear();
         Ok(())
     }
 

@@ -5,9 +5,11 @@ use crate::abandoned::Abandoned;
 use crate::client::{Asker, Backoff, ClientInner, is_transient};
 use cairn_common::auth::WriteToken;
 use cairn_common::chunk::ChunkAddress;
-use cairn_common::ids::{NodeId, SessionId, WindowId};
+use cairn_common::ids::{Domain, NodeId, SessionId, WindowId};
 use cairn_common::limits::{SESSION_TTL_MS, SESSION_UNANSWERED_MAX, WINDOW_CHUNKS_MAX, WINDOW_REPLACE_MS};
 use cairn_common::name::BucketName;
+use cairn_common::wire::Extensible;
+use cairn_common::wire::coding::GetRecodeTokens;
 use cairn_common::wire::command::{Command, CommandOutput, Refusal, SessionSequence};
 use cairn_common::wire::master::{Caller, MasterError, call};
 use std::collections::{BTreeMap, BTreeSet};
@@ -56,10 +58,19 @@ pub(crate) struct Window {
     session: SessionId,
     opened: Duration,
     chunks: AtomicU64,
-    tokens: tokio::sync::Mutex<BTreeMap<BucketName, Arc<BTreeMap<NodeId, WriteToken>>>>,
+    tokens: tokio::sync::Mutex<BTreeMap<TokenScope, Arc<BTreeMap<NodeId, WriteToken>>>>,
     /// Chunks that were written under it, and that no command has referred to yet.
     uncommitted: Mutex<BTreeSet<ChunkAddress>>,
     abandoned: Arc<Abandoned>,
+}
+
+/// What write tokens are asked for.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum TokenScope {
+    /// Files of a bucket.
+    Bucket(BucketName),
+    /// The conversion of chunks.
+    Recoding(Domain),
 }
 
 /// A number that is unanswered until this is dropped.
@@ -323,7 +334,7 @@ impl Window {
             && self.chunks.load(Ordering::Relaxed) < WINDOW_CHUNKS_MAX
     }
 
-    /// Counts a chunk that is written under this window.
+    /// Counts a chunk or a stripe that is written under this window.
     pub(crate) fn count_chunk(&self, address: ChunkAddress) {
         self.chunks.fetch_add(1, Ordering::Relaxed);
         self.uncommitted.lock().unwrap_or_else(PoisonError::into_inner).insert(address);
@@ -339,17 +350,22 @@ impl Window {
         &self,
         inner: &ClientInner,
         asker: &Asker,
-        bucket: &BucketName,
+        scope: &TokenScope,
         newest: bool,
     ) -> Result<Arc<BTreeMap<NodeId, WriteToken>>, MasterError> {
         let mut known = self.tokens.lock().await;
-        if let Some(tokens) = known.get(bucket).filter(|_| !newest) {
+        if let Some(tokens) = known.get(scope).filter(|_| !newest) {
             return Ok(Arc::clone(tokens));
         }
-        let request = call::WriteTokens { window: self.id, bucket: bucket.clone() };
-        let tokens = inner.call(asker, request).await?;
+        let window = self.id;
+        let tokens = match scope.clone() {
+            TokenScope::Bucket(bucket) => inner.call(asker, call::WriteTokens { window, bucket }).await?,
+            TokenScope::Recoding(domain) => {
+                inner.call(asker, call::RecodeTokens(Extensible(GetRecodeTokens { window, domain }))).await?
+            }
+        };
         let tokens: Arc<BTreeMap<_, _>> = Arc::new(tokens.into_iter().collect());
-        known.insert(bucket.clone(), Arc::clone(&tokens));
+        known.insert(scope.clone(), Arc::clone(&tokens));
         Ok(tokens)
     }
 }

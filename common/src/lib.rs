@@ -1,7 +1,7 @@
 //! What every part of Cairn shares, and nothing that belongs to one of them: ids, chunks, manifests, placement, keys and
 //! tokens, the messages between nodes, and the seams to the real world.
 //!
-//! Read in this order: [`ids`], [`name`], [`chunk`], [`manifest`], [`mod@file`], [`version`], [`ring`], [`membership`], [`auth`], [`wire`],
+//! Read in this order: [`ids`], [`name`], [`chunk`], [`manifest`], [`mod@file`], [`version`], [`ring`], [`stripe`], [`membership`], [`coding`], [`auth`], [`wire`],
 //! [`backup`], [`net`], [`seam`]; servers also `listen` (feature `server`), tests also `sim` (feature `sim`). Pure code does no I/O and
 //! knows no clock; what does gets both through [`seam`].
 
@@ -11,6 +11,7 @@ pub mod backup;
 pub mod bucket;
 pub mod bucket_setting;
 pub mod chunk;
+pub mod coding;
 pub mod content_type;
 pub mod cors;
 pub mod encryption;
@@ -40,6 +41,7 @@ pub mod ring;
 pub mod seam;
 #[cfg(any(test, feature = "sim"))]
 pub mod sim;
+pub mod stripe;
 pub mod system_attributes;
 pub mod telemetry;
 pub mod text;

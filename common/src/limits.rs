@@ -253,6 +253,18 @@ pub const EPOCHS_KEPT_MAX: usize = 8;
 pub const REPLICAS_MAX: u8 = 9;
 /// Replica count that a cluster rises to automatically.
 pub const REPLICAS_DEFAULT: u8 = 3;
+/// Data fragments of a stripe.
+pub const DATA_FRAGMENTS_MAX: u8 = 12;
+/// Parity fragments of a stripe.
+pub const PARITY_FRAGMENTS_MAX: u8 = 4;
+/// A chunk whose fragments would be shorter than this, in bytes, is stored as copies: each fragment costs a seek and a head.
+pub const FRAGMENT_MIN_BYTES: u32 = 32 << 10;
+/// Stripes of one chunk, with those that wait for their release.
+pub const STRIPES_MAX: usize = 16;
+/// Codes that have stripes or are written, at one time. Each has a placement table, and all of those go into one frame.
+pub const CODES_MAX: usize = 8;
+/// Chunks that one command converts.
+pub const RECODED_MAX: usize = 32;
 /// Masters that vote unless another number is set: the loss of one stops nothing.
 pub const VOTERS_DEFAULT: u8 = 3;
 /// Nodes in a ring, and nodes that are not removed.

@@ -144,6 +144,11 @@ pub(super) struct RoleArgs {
     #[arg(long, env = "CAIRN_REPLICAS", value_name = "R", value_parser = value_parser!(u8).range(1..=i64::from(REPLICAS_MAX)))]
     #[arg(help_heading = MASTERS)]
     pub(super) replicas: Option<u8>,
+    /// Erasure code of a new cluster: `auto` follows its disks and machines, `K+M` is fixed; change it later with
+    /// `cairn admin code set` [default: replicas]
+    #[arg(long, env = "CAIRN_CODE", value_name = "CODE")]
+    #[arg(help_heading = MASTERS)]
+    pub(super) code: Option<cairn_common::coding::CodeSetting>,
     /// Listen address for nodes and clients [default: 127.0.0.1:7070]
     #[arg(long, env = "CAIRN_LISTEN", value_name = "HOST:PORT")]
     #[arg(help_heading = MASTERS_AND_CHUNKSERVERS)]
@@ -239,7 +244,7 @@ pub(super) struct RoleArgs {
     #[arg(long, env = "CAIRN_SCRUB_PAUSE", value_name = "SECONDS", value_parser = value_parser!(u64).range(1..PAUSE_MAX))]
     #[arg(help_heading = CHUNKSERVERS)]
     pub(super) scrub_pause: Option<u64>,
-    /// Maximum read rate of the scrub [default: 8]
+    /// Maximum read rate of the scrub, on all disks together [default: 8]
     #[arg(long, env = "CAIRN_SCRUB_RATE", value_name = "MIB/S", value_parser = value_parser!(u64).range(1..1 << 20))]
     #[arg(help_heading = CHUNKSERVERS)]
     pub(super) scrub_rate: Option<u64>,

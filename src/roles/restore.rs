@@ -172,7 +172,10 @@ fn disks(args: &RestoreArgs) -> anyhow::Result<Vec<(PathBuf, VolumeIdentity)>> {
         match identity_of(Arc::new(RealDisk), &path) {
             Ok(Some(identity)) => found.push((path, identity)),
             Ok(None) if args.disk.is_empty() => {}
-            Ok(None) => bail!("{} is no disk of a cluster. If it is not mounted, mount it", path.display()),
+            Ok(None) => bail!(
+                "{} is no disk of a cluster. If it is not mounted, mount it; if it is lost, leave it out",
+                path.display()
+            ),
             Err(error) => eprintln!("cairn: a disk cannot be searched: {error}"),
         }
     }

@@ -274,6 +274,20 @@ async fn run(
                 never = imports => match never {},
             }
         });
+        let (given, setting) = (shared.settings.code, client.view().coding().map(|it| it.setting).unwrap_or_default());
+        if given != setting && given != Default::default() {
+            tracing::warn!(
+                "--code {given} is only for a new cluster, and this one has {setting}. To convert it: cairn admin code set {given}"
+            );
+        }
+        let (recoder, shutdown) = (client.clone(), shared.shutdown.clone());
+        serving.spawn(async move {
+            tokio::select! {
+                biased;
+                () = shutdown.begun() => {}
+                never = recoder.convert_chunks() => match never {},
+            }
+        });
         gateway = Some((made, client));
     }
     let (clock, health) = (shared.clock.as_ref(), &shared.health);

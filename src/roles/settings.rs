@@ -39,6 +39,7 @@ pub(super) struct RoleSettings {
     /// `None`: as large as its disks, once they exist.
     pub(super) weight: Option<u32>,
     pub(super) replicas: Option<u8>,
+    pub(super) code: cairn_common::coding::CodeSetting,
     pub(super) listen: String,
     pub(super) s3_listen: String,
     pub(super) api_listen: String,
@@ -107,6 +108,7 @@ impl RoleSettings {
             zone: args.zone.unwrap_or_else(|| name.clone()),
             weight: args.weight,
             replicas: args.replicas,
+            code: args.code.unwrap_or_default(),
             listen: args.listen.unwrap_or_else(|| "127.0.0.1:7070".to_owned()),
             s3_listen: args.s3_listen.unwrap_or_else(|| "127.0.0.1:9000".to_owned()),
             api_listen: args.api_listen.unwrap_or_else(|| "127.0.0.1:7080".to_owned()),

@@ -246,6 +246,17 @@ def test_moves_and_collection_are_paused_and_limited(api):
     assert api.do("PATCH", "collect", {"read_grace_seconds": grace})["read_grace_seconds"] == grace
 
 
+def test_a_code_is_set_and_taken_back(api):
+    [shown] = records(api, "code", "code", "status")
+    assert (shown["setting"], shown.keys()) == ("replicas", api.get("code").keys())
+    assert "12+4 needs 16 disks" in api.do("PUT", "code", {"setting": "12+4"}, 400)["detail"]
+    api.do("PUT", "code", {"setting": "raid5"}, 400)
+    tried = api.do("PUT", "code?dry_run", {"setting": "2+1"})
+    assert (tried["before"]["code"], tried["after"]["code"], api.get("code")["code"]) == (None, "2+1", None)
+    assert not api.do("PUT", "code", {"setting": "2+1", "compress": False})["after"]["compress"]
+    assert api.do("PUT", "code", {"setting": "replicas"})["before"]["code"] == "2+1"
+
+
 def test_a_webhook_keeps_what_is_not_named(api):
     place, url = "webhooks/hook", "http://127.0.0.1:9/events"
     api.do("PUT", f"{place}?dry_run", {"url": url}, 204)
@@ -361,7 +372,7 @@ def test_who_monitors_sees_how_the_cluster_is_and_changes_nothing(api):
             for query in ["", "?dry_run"] if dry_run else [""]:
                 assert ask(method.upper(), place + query) == (200 if enough else 403), operation["operationId"]
             shown += [operation["operationId"]] * enough
-    assert len(shown) == 9
+    assert len(shown) == 10
 
 
 # What the command line asks the masters for, without a gateway in between, as operations of the API do.
@@ -371,6 +382,7 @@ READING = {
     "ListMasters": "master ls",
     "GetRebalance": "rebalance status",
     "GetCollection": "collect status",
+    "GetCode": "code status",
     "GetUpgrade": "upgrade status",
     "ListKeys": "key ls",
     "ListWebhooks": "webhook ls",

@@ -51,6 +51,7 @@ pub(super) async fn get_chunk(
     let first = outgoing.next().await.map_err(|error| api.service.failed(address, error.into()))?;
     let (sender, pieces) = mpsc::channel(1);
     tokio::spawn(outgoing.send(sender, Arc::clone(&api.clock), permit));
+    let head_length = address.is_fragment().then(|| [(header::HEAD_LENGTH, outboard.len().to_string())]);
     let begin = stream::iter([Ok(outboard), Ok(first)]);
     let rest = stream::unfold(pieces, async |mut pieces| Some((pieces.recv().await?, pieces)));
     let headers = [
@@ -60,7 +61,7 @@ pub(super) async fn get_chunk(
     ];
     metrics::counter!("cairn_chunks_read_total").increment(1);
     metrics::counter!("cairn_chunk_bytes_read_total").increment(u64::from(groups.bytes()));
-    Ok((headers, Body::from_stream(begin.chain(rest))).into_response())
+    Ok((headers, head_length, Body::from_stream(begin.chain(rest))).into_response())
 }
 
 fn bad_request(reason: &str) -> ChunkError {

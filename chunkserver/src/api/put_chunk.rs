@@ -7,6 +7,8 @@ use super::Api;
 use super::error::ApiError;
 use axum::body::{Body, Bytes, HttpBody as _};
 use axum::extract::{Path, State};
+use base64::Engine as _;
+use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use bytes::BytesMut;
 use cairn_common::chunk::{ChunkAddress, VerifiedChunk};
 use cairn_common::ids::Epoch;
@@ -30,7 +32,7 @@ pub(super) async fn put_chunk(
     mut body: Body,
 ) -> Result<Vec<u8>, ApiError> {
     let stored = match admit(&api, &address, &headers, body.size_hint()).await {
-        Ok((request, room)) => store(&api, request, headers.contains_key(header::COLD), room, &mut body).await,
+        Ok((request, room)) => store(&api, request, &headers, room, &mut body).await,
         Err(error) => Err(error),
     };
     match stored {
@@ -72,13 +74,15 @@ async fn admit(
 async fn store(
     api: &Api,
     request: PutChunk,
-    is_cold: bool,
+    headers: &HeaderMap,
     room: OwnedSemaphorePermit,
     body: &mut Body,
 ) -> Result<Vec<u8>, ChunkError> {
     let data = collect(api, body).await?;
     let address = request.address;
-    let chunk = api.computing.run(move || VerifiedChunk::check(address, data)).await;
+    let head = headers.get(header::STRIPE_HEAD).and_then(|head| BASE64_URL_SAFE_NO_PAD.decode(head.as_bytes()).ok());
+    let (head, is_cold) = (Bytes::from(head.unwrap_or_default()), headers.contains_key(header::COLD));
+    let chunk = api.computing.run(move || VerifiedChunk::check_with(address, head, data)).await;
     let chunk = chunk.map_err(|_| ChunkError::HashMismatch)?;
     let receipt = api.service.put(request, if is_cold { chunk.cold() } else { chunk }).await?;
     drop(room);

@@ -86,8 +86,13 @@ impl Service {
     pub(crate) async fn open(&self, request: &GetChunk) -> Result<(ChunkReader, GroupRange), ChunkError> {
         self.keys.check_read(&request.token, &request.address, self.clock.wall_ms())?;
         let reader = self.store.open(request.address).await.map_err(|error| self.failed(request.address, error))?;
-        let groups = GroupRange::covering(request.start..request.end, reader.length()).ok_or(ChunkError::BadRange)?;
-        Ok((reader, groups))
+        let groups = match request.address.is_fragment() {
+            // Only the whole of a fragment, or the chunk's groups in it, can be verified: its reader knows where those are.
+            true => Some(GroupRange { start: request.start, end: request.end.min(reader.length()) })
+                .filter(|it| it.start <= it.end),
+            false => GroupRange::covering(request.start..request.end, reader.length()),
+        };
+        Ok((reader, groups.ok_or(ChunkError::BadRange)?))
     }
 
     /// A replica could not be read: it is verified again in the background, and quarantined if it still fails.
@@ -134,7 +139,7 @@ fn stamp_of(window: WindowId) -> Stamp {
 fn put_error(error: PutError) -> ChunkError {
     match error {
         PutError::Full => ChunkError::Full,
-        PutError::Failed { .. } => ChunkError::Volume(error.to_string()),
+        PutError::Failed { .. } | PutError::NoOtherVolume => ChunkError::Volume(error.to_string()),
         PutError::NoVolume | PutError::Short(_) => ChunkError::Unavailable(error.to_string()),
     }
 }
@@ -197,7 +202,11 @@ impl ChunkService for Service {
     }
 
     async fn stat(&self, request: StatChunk) -> Result<ChunkStat, ChunkError> {
-        self.keys.check_read(&request.token, &request.address, self.clock.wall_ms())?;
+        let (StatChunk { address, token }, now_ms) = (&request, self.clock.wall_ms());
+        // A node that is to drop a fragment may ask for the others of its stripe, and read none.
+        if !address.is_fragment() || self.keys.check_confirm(token, &address.form(), Stamp::ZERO, now_ms).is_err() {
+            self.keys.check_read(token, address, now_ms)?;
+        }
         let stat = self.store.stat(request.address).await;
         stat.map_err(|error| read_error(error.into()))?.ok_or(ChunkError::Absent)
     }

@@ -292,7 +292,7 @@ async fn what_may_lie_on_a_disk_that_is_missing_is_unavailable_and_not_lost() {
 
     let server = node.start(&master).await.unwrap();
     let service = server.service();
-    service.view().set_membership(master.membership()).unwrap();
+    service.view().set_membership(master.membership(), None).unwrap();
     for wanted in [&chunk, &other] {
         let error = service.get(get_request(wanted)).await.unwrap_err();
         assert_eq!(error.kind(), ErrorKind::Unavailable, "{error}");
@@ -303,7 +303,7 @@ async fn what_may_lie_on_a_disk_that_is_missing_is_unavailable_and_not_lost() {
     node.config.disks.push(missing);
     let server = node.start(&master).await.unwrap();
     let service = server.service();
-    service.view().set_membership(master.membership()).unwrap();
+    service.view().set_membership(master.membership(), None).unwrap();
     assert!(service.get(get_request(&chunk)).await.is_ok());
     assert_eq!(service.get(get_request(&other)).await, Err(ChunkError::Absent));
 }

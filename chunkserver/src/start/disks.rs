@@ -96,10 +96,11 @@ pub(super) fn set_apart<'a>(
 ) -> Vec<Candidate> {
     let is_there =
         |volume: VolumeId| disks.iter().filter_map(|disk| disk.identity.as_ref()).any(|it| it.volume == volume);
-    let mut missing: Vec<(VolumeId, &str)> = known
-        .filter(|(id, volume)| volume.may_hold_data() && !is_there(**id))
-        .map(|(id, volume)| (*id, volume.label.as_str()))
-        .collect();
+    let mut missing: Vec<_> = known.filter(|(id, volume)| volume.may_hold_data() && !is_there(**id)).collect();
+    // One that was replaced long ago is the last to be meant.
+    missing.sort_by_key(|(_, volume)| std::cmp::Reverse(volume.served));
+    let mut missing: Vec<(VolumeId, &str)> =
+        missing.into_iter().map(|(id, volume)| (*id, volume.label.as_str())).collect();
     let Some((_, any)) = missing.first().copied() else { return disks };
     let (mut empty, others): (Vec<_>, Vec<_>) = disks.into_iter().partition(Candidate::may_be_unmounted);
     // Which directory should be which disk is known by names alone; those that have none take what is left.

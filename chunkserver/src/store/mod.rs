@@ -9,4 +9,5 @@ mod node;
 pub mod pack;
 pub mod volume;
 
+pub(crate) use node::DiskChoice;
 pub use node::{DedupScope, PutError, Store, StoredCopy};

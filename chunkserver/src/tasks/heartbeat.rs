@@ -15,6 +15,7 @@ use cairn_common::seam::{Clock, seeded_bug};
 use cairn_common::wire::command::{Command, Refusal};
 use cairn_common::wire::master::{
     Caller, Heartbeat, Master, MasterCall, MasterError, MasterReply, MasterRequest, StatePosition, VolumeReport,
+    newer_membership,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -122,22 +123,22 @@ impl Heartbeats {
 
     /// Fetches the newest membership.
     async fn learn(&self) {
-        match self.ask(MasterRequest::Membership { revision: self.view.revision() }).await {
-            Ok(MasterReply::Membership(Some(membership))) => {
+        match newer_membership(&*self.master, &Caller::Node(self.node), self.view.revision()).await {
+            Ok(Some((membership, coding))) => {
                 let disks = membership.nodes.get(&self.node).map(|node| node.volumes.clone()).unwrap_or_default();
                 for volume in self.service.store().volumes() {
                     let is_leaving = disks.get(&volume.id()).is_some_and(|disk| disk.state != VolumeState::Live);
                     volume.set_draining(is_leaving);
                 }
                 let wants_more = self.view.membership().is_some_and(|known| known.replicas < membership.replicas);
-                if let Err(error) = self.view.set_membership(*membership) {
+                if let Err(error) = self.view.set_membership(membership, coding) {
                     tracing::error!(%error, "the ring cannot be used");
                 }
                 if wants_more {
                     self.compare_again();
                 }
             }
-            Ok(_) => {}
+            Ok(None) => {}
             Err(error) => tracing::debug!(%error, "the membership was not fetched"),
         }
     }

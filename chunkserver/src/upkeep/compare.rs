@@ -64,13 +64,16 @@ pub(super) struct SlotDiff {
     pub(super) unreferenced: Vec<HeldChunk>,
 }
 
-/// Compares one slot. `place`: at which place of the slot's list the node is.
-pub(super) fn difference(held: Vec<HeldChunk>, references: Vec<ReferencedChunk>, place: usize) -> SlotDiff {
+/// Compares one slot, a stripe fragment by fragment. `owns`: whether the node should hold something.
+pub(super) fn difference(
+    held: Vec<HeldChunk>,
+    references: Vec<ReferencedChunk>,
+    owns: impl Fn(&ReferencedChunk) -> bool,
+) -> SlotDiff {
     let mut held: BTreeMap<ChunkAddress, HeldChunk> = held.into_iter().map(|held| (held.address, held)).collect();
     let mut difference = SlotDiff::default();
-    for reference in references {
-        let owned = usize::from(reference.copies) > place;
-        match (held.remove(&reference.address), owned) {
+    for reference in references.into_iter().flat_map(ReferencedChunk::pieces) {
+        match (held.remove(&reference.address), owns(&reference)) {
             (None, true) => difference.missing.push(reference),
             (Some(_), false) => difference.foreign.push(reference),
             (Some(_), true) | (None, false) => {}
@@ -108,7 +111,7 @@ mod tests {
         let found = difference(
             vec![held(b"right"), held(b"foreign"), held(b"nobody's")],
             vec![reference(b"right", 3), reference(b"foreign", 1), reference(b"missing", 2), reference(b"others'", 1)],
-            1,
+            |reference| reference.copies > 1,
         );
         assert_eq!(found.missing, [reference(b"missing", 2)]);
         assert_eq!(found.foreign, [reference(b"foreign", 1)]);
@@ -117,7 +120,7 @@ mod tests {
 
     #[test]
     fn a_node_off_the_list_owns_nothing() {
-        let found = difference(vec![held(b"a")], vec![reference(b"a", 9), reference(b"b", 9)], usize::MAX);
+        let found = difference(vec![held(b"a")], vec![reference(b"a", 9), reference(b"b", 9)], |_| false);
         assert_eq!((found.missing.len(), found.foreign.len()), (0, 1));
     }
 

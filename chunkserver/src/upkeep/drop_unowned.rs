@@ -14,9 +14,11 @@
 
 use super::Context;
 use crate::store::volume::{RemoveOutcome, ReplicaTimes};
+use cairn_common::auth::ReadToken;
 use cairn_common::ids::{Epoch, NodeId, Stamp};
 use cairn_common::seam::seeded_bug;
-use cairn_common::wire::chunk::ConfirmChunk;
+use cairn_common::stripe::StripeId;
+use cairn_common::wire::chunk::{ConfirmChunk, StatChunk};
 use cairn_common::wire::repair::{ChunkPlacement, ReferencedChunk};
 use std::sync::Arc;
 
@@ -40,7 +42,13 @@ impl Context {
         if place.owner || place.nodes.is_empty() || self.view.epoch() != epoch {
             return false;
         }
-        for (owner, token) in place.nodes {
+        let mut owners = place.nodes;
+        if let Some((stripe, number)) = StripeId::split(&address)
+            && !self.others_are_home(stripe, number, owners.split_off(1)).await
+        {
+            return false;
+        }
+        for (owner, token) in owners {
             if !self.confirmed_by(owner, ConfirmChunk { address, token, epoch, stamp }, chunk.length).await {
                 return false;
             }
@@ -65,6 +73,25 @@ impl Context {
                 false
             }
         }
+    }
+
+    /// Whether the owners of the other fragments of a stripe have theirs (C6). Until then this one may be what the stripe needs to outlast the
+    /// loss of the node that it moves to.
+    async fn others_are_home(&self, stripe: StripeId, number: u8, tokens: Vec<(NodeId, ReadToken)>) -> bool {
+        let coding = self.view.coding().unwrap_or_default();
+        let Some(table) = coding.table(stripe.code()) else { return false };
+        for (other, owner) in table.owners(stripe.slot()).into_iter().filter(|(other, _)| *other != number) {
+            let (address, token) = (stripe.fragment(other), tokens.iter().find(|(node, _)| *node == owner));
+            let is_home = match self.peers.chunkserver(&self.view, owner).zip(token) {
+                _ if owner == self.view.node() => matches!(self.store.stat(address).await, Ok(Some(_))),
+                Some((peer, (_, token))) => peer.stat(StatChunk { address, token: token.clone() }).await.is_ok(),
+                None => false,
+            };
+            if !is_home {
+                return false;
+            }
+        }
+        true
     }
 
     async fn confirmed_by(&self, owner: NodeId, question: ConfirmChunk, length: u32) -> bool {

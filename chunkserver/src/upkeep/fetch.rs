@@ -5,6 +5,7 @@
 //! fsynced, verified when it is next checked, and counted like any other. Its touch is none: no window knows of this replica.
 
 use super::Context;
+use crate::store::{PutError, StoredCopy};
 use bytes::Bytes;
 use cairn_common::auth::ReadToken;
 use cairn_common::chunk::{ChunkAddress, VerifiedChunk};
@@ -36,6 +37,9 @@ impl Context {
                     tracing::debug!(address = %chunk.address, %error, "a quarantined replica was not verified again")
                 }
             }
+        }
+        if chunk.address.is_fragment() {
+            return self.restore_fragment(chunk, nodes).await;
         }
         let mut lost = true;
         for (node, token) in nodes {
@@ -82,7 +86,16 @@ impl Context {
 
     async fn store(&self, chunk: VerifiedChunk) -> FetchOutcome {
         let (address, length) = (chunk.address(), chunk.length());
-        match self.store.put(chunk.cold(), Stamp::ZERO).await {
+        self.note_stored(address, length, self.store.put(chunk.cold(), Stamp::ZERO).await)
+    }
+
+    pub(super) fn note_stored(
+        &self,
+        address: ChunkAddress,
+        length: u32,
+        stored: Result<StoredCopy, PutError>,
+    ) -> FetchOutcome {
+        match stored {
             Ok(_) => {
                 self.progress.fetched(length);
                 FetchOutcome::Stored

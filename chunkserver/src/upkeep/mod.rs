@@ -2,11 +2,13 @@
 //!
 //! - [`round`]: compares all slots with the masters' references, repeatedly, and repairs what differs:
 //!   - [`fetch`]: chunks that this node owns and lacks come from nodes that have them (repair, moves, hand-offs going home);
+//!   - [`rebuild`]: the same for fragments, which can be made of k others;
 //!   - [`drop_unowned`]: chunks that belong to others are dropped once those have them (the drop rule);
 //!   - [`collect`]: unreferenced chunks are removed once no new reference is possible.
 //! - [`scrub`]: verifies every replica and quarantines bad ones, which the next round fetches anew.
 //! - [`duplicates`]: of a chunk stored on two disks of this node, one replica is removed.
 //! - [`drain_disks`]: chunks leave a draining disk for the node's other disks.
+//! - [`level_disks`]: fragments move to disks that are emptier than the others.
 //! - [`reclaim`]: compacts packs with little live data.
 //!
 //! Nothing else removes a replica automatically. All of it can be interrupted anywhere: what is to be done follows from what is
@@ -21,10 +23,12 @@ mod drain_disks;
 mod drop_unowned;
 mod duplicates;
 mod fetch;
+mod level_disks;
 mod pace;
 mod peers;
 mod progress;
 mod rate_limit;
+mod rebuild;
 mod reclaim;
 mod round;
 mod scrub;
@@ -120,12 +124,16 @@ impl Context {
     }
 
     async fn rounds(&self) {
-        let (mut single, mut pace) = (false, Pace::default());
+        let (mut single, mut pace, mut next_levelling) = (false, Pace::default(), Duration::ZERO);
         loop {
             let (compared, pause, parts) = match self.round().await {
                 Ok(round) => {
                     single = single || matches!(self.leave_one_of_each().await, Ok(true));
                     self.drain_disks().await;
+                    if self.clock.monotonic() >= next_levelling {
+                        let pause = self.level_disks().await.unwrap_or_default();
+                        next_levelling = self.clock.monotonic() + pause;
+                    }
                     self.reclaim().await;
                     let pause = match round.left_something() {
                         true => self.retry(),

@@ -6,7 +6,9 @@ use cairn_common::ids::{ClusterId, NodeId, Slot};
 use cairn_common::net::RemoteChunkserver;
 use cairn_common::net::handshake::PeerCredential;
 use cairn_common::seam::{Clock, Random, Transport};
+use cairn_common::wire::Extensible;
 use cairn_common::wire::chunk::ChunkService;
+use cairn_common::wire::coding::GetLostChunks;
 use cairn_common::wire::master::{Call, Caller, Master, MasterError, call};
 use cairn_common::wire::repair::{CompareSlots, Placement, ReferencePage, SlotsDiff};
 use std::collections::BTreeMap;
@@ -97,6 +99,11 @@ impl Peers {
         let wanted = chunks.len();
         let placement = self.call(call::Placement { chunks }).await?;
         if placement.chunks.len() == wanted { Ok(placement) } else { Err(MasterError::wrong_reply()) }
+    }
+
+    /// The chunks that are damaged by the loss of these replicas and fragments.
+    pub(super) async fn lost_chunks(&self, lost: Vec<ChunkAddress>) -> Result<Vec<ChunkAddress>, MasterError> {
+        self.call(call::LostChunks(Extensible(GetLostChunks { lost }))).await
     }
 
     /// Of each chunk, whether it is known that what referred to it was removed.

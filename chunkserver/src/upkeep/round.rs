@@ -14,6 +14,7 @@ use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::{Epoch, Slot, Stamp};
 use cairn_common::limits::{FETCHES_MAX, INVENTORY_PAGE_MAX, LOST_NAMED_MAX, PLACEMENT_MAX};
 use cairn_common::ring::Ring;
+use cairn_common::stripe::StripeId;
 use cairn_common::wire::chunk::HeldChunk;
 use cairn_common::wire::master::MasterError;
 use cairn_common::wire::repair::{ChunkTotals, CompareSlots, Placement, Rebalance, ReferencedChunk, SlotsDiff};
@@ -127,7 +128,17 @@ impl Context {
         let held = self.held(slot).await?;
         let references = self.references(slot).await?;
         round.compared += self.clock.monotonic().saturating_sub(begun);
-        let SlotDiff { missing, foreign, unreferenced } = difference(held, references, self.view.position(ring, slot));
+        let (place, coding) = (self.view.position(ring, slot), self.view.coding().unwrap_or_default());
+        let mut stripes = references.iter().filter_map(|chunk| StripeId::of(&chunk.address));
+        if stripes.any(|stripe| coding.table(stripe.code()).is_none()) {
+            // A new code comes without a new ring.
+            return Err(RoundError::Epoch);
+        }
+        let owns = |chunk: &ReferencedChunk| match StripeId::split(&chunk.address) {
+            Some((stripe, number)) => coding.owner(stripe, number) == Some(self.view.node()),
+            None => usize::from(chunk.copies) > place,
+        };
+        let SlotDiff { missing, foreign, unreferenced } = difference(held, references, owns);
         round.candidates.note(&unreferenced, round.horizon);
         for batch in missing.chunks(PLACEMENT_MAX) {
             self.fetch_batch(batch, round).await?;
@@ -140,7 +151,7 @@ impl Context {
 
     async fn fetch_batch(&self, batch: &[ReferencedChunk], round: &mut Round) -> Result<(), RoundError> {
         let Rebalance { paused, bytes_per_second } = self.view.orders().rebalance;
-        if paused && batch.iter().all(|chunk| self.view.moves_here(chunk.address.slot(), chunk.copies)) {
+        if paused && batch.iter().all(|chunk| self.view.moves_here(chunk)) {
             batch.iter().for_each(|chunk| round.missing.add(chunk.length));
             return Ok(());
         }
@@ -158,14 +169,22 @@ impl Context {
         });
         let fetched: Vec<(ReferencedChunk, FetchOutcome)> =
             futures::stream::iter(fetching.collect::<Vec<_>>()).buffer_unordered(FETCHES_MAX).collect().await;
+        let mut lost = Vec::new();
         for (chunk, fetched) in fetched {
             match fetched {
                 FetchOutcome::Stored => {}
                 FetchOutcome::Deferred => round.missing.add(chunk.length),
                 // A restored state refers to backups that were removed since. The leader reads the newest back, and replaces it.
                 FetchOutcome::Lost if chunk.address.domain == pieces::domain() => {}
-                FetchOutcome::Lost if round.lost.len() < LOST_NAMED_MAX => round.lost.push(chunk.address),
-                FetchOutcome::Lost => {}
+                FetchOutcome::Lost => lost.push(chunk.address),
+            }
+        }
+        if !lost.is_empty() && self.view.coding().is_some() {
+            lost = self.peers.lost_chunks(lost).await?;
+        }
+        for address in lost {
+            if round.lost.len() < LOST_NAMED_MAX && !round.lost.contains(&address) {
+                round.lost.push(address);
             }
         }
         Ok(())

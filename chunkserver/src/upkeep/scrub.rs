@@ -11,6 +11,7 @@ use cairn_common::ids::Slot;
 use cairn_common::limits::INVENTORY_PAGE_MAX;
 use cairn_common::ring::SLOTS;
 use cairn_common::wire::chunk::HeldChunk;
+use futures::future::join_all;
 use std::time::Duration;
 
 /// Progress is stored after this many slots.
@@ -68,15 +69,24 @@ impl Context {
     async fn scrub_slot(&self, slot: Slot) -> Result<bool, crate::store::index::IndexError> {
         let (mut after, mut all) = (None, true);
         loop {
-            let page = self.store.inventory(slot, after).await?;
+            let mut page = self.store.inventory(slot, after).await?;
             after = page.last().map(|held| held.address);
-            for held in &page {
-                all &= self.scrub_chunk(held).await;
-            }
+            page.sort_by_key(|held| held.volume);
+            let disks = page.chunk_by(|one, other| one.volume == other.volume).map(|held| self.scrub_in_turn(held));
+            all &= !join_all(disks).await.contains(&false);
             if page.len() < INVENTORY_PAGE_MAX {
                 return Ok(all);
             }
         }
+    }
+
+    /// Those of one disk: each disk reads one chunk at a time, beside the others. Returns whether all were read.
+    async fn scrub_in_turn(&self, chunks: &[HeldChunk]) -> bool {
+        let mut all = true;
+        for held in chunks {
+            all &= self.scrub_chunk(held).await;
+        }
+        all
     }
 
     /// Returns whether the replica was read, good or bad.

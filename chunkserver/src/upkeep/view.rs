@@ -3,11 +3,13 @@
 //! There is one per process. Everything that depends on the ring's number asks it here, so that "this node is at ring e" has
 //! one meaning: a node confirms replicas, and drops its own, only as what it is *now*.
 
+use cairn_common::coding::Coding;
 use cairn_common::ids::{Epoch, NodeId, Slot};
 use cairn_common::limits::REPLICAS_MAX;
 use cairn_common::membership::Membership;
 use cairn_common::ring::{Ring, RingError};
-use cairn_common::wire::repair::LeaderDirectives;
+use cairn_common::stripe::StripeId;
+use cairn_common::wire::repair::{LeaderDirectives, ReferencedChunk};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
 
@@ -23,6 +25,8 @@ pub(crate) struct ClusterView {
 struct ViewState {
     membership: Option<Arc<Membership>>,
     ring: Option<Arc<Ring>>,
+    /// Of the same revision as the membership: its owners change only with the epoch.
+    coding: Option<Arc<Coding>>,
     orders: LeaderDirectives,
 }
 
@@ -45,6 +49,15 @@ impl ClusterView {
         self.known().membership.clone()
     }
 
+    pub(crate) fn coding(&self) -> Option<Arc<Coding>> {
+        self.known().coding.clone()
+    }
+
+    /// This node.
+    pub(crate) fn node(&self) -> NodeId {
+        self.node
+    }
+
     /// The revision of the membership; zero before anything is known.
     pub(crate) fn revision(&self) -> u64 {
         self.known().membership.as_ref().map_or(0, |membership| membership.revision)
@@ -55,7 +68,7 @@ impl ClusterView {
     }
 
     /// Takes a newer membership; an older one is not news.
-    pub(crate) fn set_membership(&self, membership: Membership) -> Result<(), RingError> {
+    pub(crate) fn set_membership(&self, membership: Membership, coding: Option<Arc<Coding>>) -> Result<(), RingError> {
         let before = self.ring();
         let ring = match (membership.ring(), before) {
             (None, _) => None,
@@ -64,7 +77,7 @@ impl ClusterView {
         };
         let mut known = self.known();
         if known.membership.as_ref().is_none_or(|known| known.revision < membership.revision) {
-            (known.membership, known.ring) = (Some(Arc::new(membership)), ring);
+            (known.membership, known.ring, known.coding) = (Some(Arc::new(membership)), ring, coding);
             drop(known);
             self.changed.notify_one();
         }
@@ -98,9 +111,15 @@ impl ClusterView {
 
     /// Whether chunks of a slot that this node owns and lacks are on their way from earlier owners, all of which are up; if
     /// not, they are to be re-replicated.
-    pub(crate) fn moves_here(&self, slot: Slot, copies: u8) -> bool {
-        let known = self.known();
+    pub(crate) fn moves_here(&self, chunk: &ReferencedChunk) -> bool {
+        let (known, slot, copies) = (self.known(), chunk.address.slot(), chunk.copies);
         let Some(membership) = &known.membership else { return false };
+        if let Some((stripe, number)) = StripeId::split(&chunk.address) {
+            let table = known.coding.as_ref().and_then(|coding| coding.table(stripe.code()));
+            let is_there = |(of, owner): &(u8, NodeId)| *of == number && !known.orders.down.contains(owner);
+            return membership.rings.len() > 1
+                && table.is_some_and(|table| table.earlier_owners(slot).iter().any(is_there));
+        }
         let earlier = membership.rings.iter().rev().skip(1);
         let owners = earlier.map(|ring| ring.owners_of(slot, usize::from(copies)));
         let is_there = |owner: &NodeId| *owner != self.node && !known.orders.down.contains(owner);

@@ -6,6 +6,7 @@ use crate::{AdminError, Operation, moment};
 use cairn_client::Client;
 use cairn_common::ids::NodeId;
 use cairn_common::membership::Membership;
+use cairn_common::stripe::StripeId;
 use cairn_common::wire;
 use cairn_common::wire::master::{AuditCursor, AuditFinding, AuditPage, UnreferencedReplica};
 use schemars::JsonSchema;
@@ -113,11 +114,11 @@ pub struct AuditBatch {
 #[schemars(inline)]
 pub struct FindingRecord {
     /// state: a row of the masters' state is inconsistent; silent: a node did not respond; short: a chunk is
-    /// under-replicated; lost: no owner has the chunk.
+    /// under-replicated; lost: no owner has the chunk, or too few have its fragments.
     pub finding: &'static str,
-    /// The affected chunk.
+    /// The affected chunk, or stripe.
     pub chunk: Option<String>,
-    /// The required replica count.
+    /// The required number of replicas, or of fragments.
     pub wanted: Option<u8>,
     /// Owners that have the chunk.
     pub holders: Vec<String>,
@@ -136,7 +137,11 @@ impl FindingRecord {
             AuditFinding::State(detail) => FindingRecord { finding: "state", detail: Some(detail.clone()), ..none },
             AuditFinding::Silent(node) => FindingRecord { finding: "silent", without: vec![name(*node)], ..none },
             AuditFinding::Short { address, wanted, holders, without } => FindingRecord {
-                finding: if holders.is_empty() { "lost" } else { "short" },
+                finding: if holders.len() < StripeId::of(address).map_or(1, |stripe| stripe.code().data().into()) {
+                    "lost"
+                } else {
+                    "short"
+                },
                 chunk: Some(address.to_string()),
                 wanted: Some(*wanted),
                 holders: holders.iter().copied().map(name).collect(),

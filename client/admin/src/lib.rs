@@ -16,6 +16,7 @@ pub mod backup;
 pub mod certificates;
 pub mod cluster;
 pub mod cluster_key;
+pub mod code;
 pub mod collection;
 pub mod damaged;
 pub mod disks;
@@ -46,6 +47,7 @@ pub fn endpoints() -> impl Iterator<Item = &'static Endpoint> {
         certificates::ENDPOINTS,
         cluster::ENDPOINTS,
         cluster_key::ENDPOINTS,
+        code::ENDPOINTS,
         collection::ENDPOINTS,
         damaged::ENDPOINTS,
         disks::ENDPOINTS,

@@ -305,6 +305,7 @@ mod tests {
         "admin master ls",
         "admin node ls",
         "admin rebalance status",
+        "admin code status",
         "admin collect status",
         "admin status",
         "admin upgrade status",
@@ -360,7 +361,8 @@ mod tests {
             let named = argument.get_long().map(|long| format!("--{long}"));
             let known = argument.get_possible_values();
             // What is a number, a name and a path alike.
-            let value = known.first().map_or("5", |value| value.get_name()).to_owned();
+            let any = if name == "admin code set" { "auto" } else { "5" };
+            let value = known.first().map_or(any, |value| value.get_name()).to_owned();
             words.extend(named);
             words.extend(std::iter::repeat_n(value, count));
         }

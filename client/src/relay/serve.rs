@@ -3,15 +3,15 @@
 
 use crate::chunking::BodyReader;
 use crate::client::Client;
+use crate::durable;
 use crate::error::PutError;
-use crate::replicas;
 use crate::source::ByteSource;
 use cairn_common::chunk::VerifiedChunk;
 use cairn_common::ids::NodeId;
 use cairn_common::limits::{CHUNK_MAX_BYTES, REPLICAS_MAX};
 use cairn_common::wire::chunk::ChunkError;
 use cairn_common::wire::master::{Actor, CallContext, MasterCall, MasterError, MasterReply, ServedRequest, Subject};
-use cairn_common::wire::relay::{NodeCall, NodeReply, QuorumOutcome, QuorumWrite};
+use cairn_common::wire::relay::{NodeCall, NodeReply, QuorumOutcome, QuorumWrite, WrittenForm};
 use std::sync::Arc;
 
 impl Client {
@@ -61,15 +61,16 @@ impl Client {
         write: QuorumWrite,
         body: Option<impl ByteSource>,
     ) -> Result<QuorumOutcome, PutError> {
-        if !(1..=CHUNK_MAX_BYTES).contains(&write.length) || !(1..=REPLICAS_MAX).contains(&write.replicas) {
+        let has_no_count = matches!(write.form, WrittenForm::Replicas(count) if !(1..=REPLICAS_MAX).contains(&count));
+        if !(1..=CHUNK_MAX_BYTES).contains(&write.length) || has_no_count {
             return Err(MasterError::BadRequest("no chunk has this length or replica count".to_owned()).into());
         }
-        let Some(mut body) = body else { return Ok(replicas::write_for_client(&self.inner, write, None).await) };
+        let Some(mut body) = body else { return Ok(durable::write_for_client(&self.inner, write, None).await) };
         let (address, length) = (write.address, write.length as usize);
         let bytes = BodyReader::new(&mut body, Some(length as u64)).whole(length).await?;
         let held = Arc::new(self.inner.budget.hold(length).await);
         let checked = self.inner.pool.run(move || VerifiedChunk::check(address, bytes)).await;
         let chunk = checked.map_err(|_| MasterError::BadRequest(ChunkError::HashMismatch.to_string()))?;
-        Ok(replicas::write_for_client(&self.inner, write, Some((chunk, held))).await)
+        Ok(durable::write_for_client(&self.inner, write, Some((chunk, held))).await)
     }
 }

@@ -127,15 +127,15 @@ impl TokenKeys {
         if now_ms > token.expires_ms { Err(TokenError::Expired) } else { Ok(()) }
     }
 
-    /// Masters: a read token for one chunk on this node.
+    /// Masters: a read token for one chunk on this node, or for all fragments of one stripe.
     pub fn read_token(&self, address: &ChunkAddress, expires_ms: u64) -> ReadToken {
-        let mac = self.read.mac(&self.chunk_input("read", address, expires_ms));
+        let mac = self.read.mac(&self.chunk_input("read", &address.form(), expires_ms));
         ReadToken { key: self.key, expires_ms, mac }
     }
 
     /// Chunkserver: whether `token` allows reading the chunk here, now.
     pub fn check_read(&self, token: &ReadToken, address: &ChunkAddress, now_ms: u64) -> Result<(), TokenError> {
-        self.check_mac(token, &self.chunk_input("read", address, token.expires_ms), now_ms)
+        self.check_mac(token, &self.chunk_input("read", &address.form(), token.expires_ms), now_ms)
     }
 
     fn check_mac(&self, token: &ReadToken, input: &MacInput, now_ms: u64) -> Result<(), TokenError> {

@@ -38,6 +38,8 @@ pub const PIECE_BYTES: u32 = CHUNK_FIXED_BYTES;
 pub const HEAD: std::ops::Range<u32> = 0..HEAD_BYTES as u32;
 /// Name of the bucket that pieces are kept in.
 pub const BUCKET: &str = "cairn-metadata-backups";
+/// What the bytes of an automatic backup's files are held for.
+pub const PURPOSE: &str = "a backup that chunkservers keep";
 
 /// The domain that pieces are stored in.
 pub fn domain() -> Domain {

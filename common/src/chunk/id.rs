@@ -2,6 +2,7 @@
 
 use crate::ids::{Domain, Slot};
 use crate::ring::SLOT_BITS;
+use crate::stripe::StripeId;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::str::FromStr;
@@ -39,6 +40,8 @@ pub enum IdKind {
     Keyed = 1,
     /// BLAKE3 of the stored (encrypted) bytes. Reserved.
     Stored = 2,
+    /// No chunk, but a fragment of one, or its whole stripe: see [`StripeId`]. Manifests never name it.
+    Fragment = 3,
 }
 
 impl IdKind {
@@ -48,6 +51,7 @@ impl IdKind {
             0 => Some(IdKind::Plain),
             1 => Some(IdKind::Keyed),
             2 => Some(IdKind::Stored),
+            3 => Some(IdKind::Fragment),
             _ => None,
         }
     }
@@ -94,8 +98,21 @@ impl ChunkAddress {
         })
     }
 
-    /// The ring slot of this chunk: the first bits of the hash of its address.
+    /// Whether it names a fragment or a stripe.
+    pub fn is_fragment(&self) -> bool {
+        self.kind == IdKind::Fragment
+    }
+
+    /// The address that references and read tokens go by: that of a fragment's stripe, or else this one.
+    pub fn form(&self) -> ChunkAddress {
+        StripeId::of(self).map_or(*self, |stripe| stripe.address())
+    }
+
+    /// The ring slot of this chunk: the first bits of the hash of its address. A fragment has that of its chunk.
     pub fn slot(&self) -> Slot {
+        if let Some(stripe) = StripeId::of(self) {
+            return stripe.slot();
+        }
         let hash = blake3::hash(&self.to_bytes());
         let [first, second, ..] = *hash.as_bytes();
         Slot(u16::from_be_bytes([first, second]) >> (16 - SLOT_BITS))
@@ -159,7 +176,7 @@ mod tests {
             good.to_uppercase(),
             good.replacen('1', "01", 1),
             good.replacen('1', "+1", 1),
-            good.replacen("-0-", "-3-", 1),
+            good.replacen("-0-", "-4-", 1),
             format!("{good}0"),
             good[..good.len() - 1].to_owned(),
             format!("../{good}"),

@@ -2,15 +2,19 @@
 
 use super::{ChunkAddress, IdKind, Outboard};
 use crate::ids::Domain;
+use crate::stripe::StripeHead;
 use bytes::Bytes;
 
-/// A chunk whose bytes were hashed in this process. Can only be made by hashing, so a function that takes one need not
+/// A chunk, or a fragment of one, whose bytes were hashed in this process. Can only be made by hashing, so a function that takes one need not
 /// check again. Cloning shares the bytes.
 #[derive(Clone, Debug)]
 pub struct VerifiedChunk {
     address: ChunkAddress,
     data: Bytes,
+    /// Of a fragment: that of its chunk.
     outboard: Outboard,
+    /// Of a fragment: the head of its stripe.
+    head: Option<Bytes>,
     is_cold: bool,
 }
 
@@ -37,13 +41,32 @@ impl VerifiedChunk {
 
     /// Bytes that were hashed to `outboard`, whose id is that of `address`.
     pub(super) fn hashed(address: ChunkAddress, data: Bytes, outboard: Outboard) -> VerifiedChunk {
-        VerifiedChunk { address, data, outboard, is_cold: false }
+        VerifiedChunk { address, data, outboard, head: None, is_cold: false }
+    }
+
+    /// A body that was hashed to what `head` says of this fragment.
+    pub(crate) fn fragment(head: &StripeHead, number: u8, body: Bytes) -> VerifiedChunk {
+        let (address, outboard) = (head.id().fragment(number), head.outboard().clone());
+        VerifiedChunk { address, data: body, outboard, head: Some(head.bytes().clone()), is_cold: false }
+    }
+
+    /// As [`VerifiedChunk::check`], of a chunk or a fragment. `proof` is the head of a fragment, and not needed for a chunk.
+    pub fn check_with(address: ChunkAddress, proof: Bytes, data: Bytes) -> Result<VerifiedChunk, HashMismatch> {
+        if !address.is_fragment() {
+            return VerifiedChunk::check(address, data);
+        }
+        let mismatch = HashMismatch { expected: address, length: data.len() };
+        let head = StripeHead::parse(proof).ok_or(mismatch)?;
+        let number = head.id().number_of(&address).filter(|number| head.matches(*number, &data)).ok_or(mismatch)?;
+        Ok(VerifiedChunk::fragment(&head, number, data))
     }
 
     /// Takes bytes that came from elsewhere, if they are what `address` names.
     pub fn check(address: ChunkAddress, data: Bytes) -> Result<VerifiedChunk, HashMismatch> {
         let mismatch = HashMismatch { expected: address, length: data.len() };
-        if data.len() > crate::limits::CHUNK_MAX_BYTES as usize || address.kind == IdKind::Keyed {
+        if data.len() > crate::limits::CHUNK_MAX_BYTES as usize
+            || matches!(address.kind, IdKind::Keyed | IdKind::Fragment)
+        {
             return Err(mismatch);
         }
         let outboard = Outboard::hash(&data, |_| ());
@@ -75,9 +98,14 @@ impl VerifiedChunk {
         &self.outboard
     }
 
-    /// Length in bytes.
+    /// What is stored before its bytes, and sent with every part of them: a chunk's outboard, or a fragment's head.
+    pub fn proof(&self) -> &Bytes {
+        self.head.as_ref().unwrap_or(self.outboard.values())
+    }
+
+    /// Length in bytes. That of a fragment includes its head.
     pub fn length(&self) -> u32 {
-        self.outboard.length()
+        (self.head.as_ref().map_or(0, Bytes::len) + self.data.len()) as u32
     }
 }
 

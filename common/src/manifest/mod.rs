@@ -71,8 +71,10 @@ impl Entry {
     /// The first broken rule, if any.
     pub fn check(&self) -> Result<(), ManifestError> {
         let fits = match &self.extent {
-            Extent::Chunk { chunk_length, offset, .. } => {
-                *chunk_length <= CHUNK_MAX_BYTES && self.length <= u64::from(chunk_length.saturating_sub(*offset))
+            Extent::Chunk { address, chunk_length, offset } => {
+                !address.is_fragment()
+                    && *chunk_length <= CHUNK_MAX_BYTES
+                    && self.length <= u64::from(chunk_length.saturating_sub(*offset))
             }
             Extent::Range { offset, .. } => offset.checked_add(self.length).is_some_and(|end| end <= FILE_MAX_BYTES),
             Extent::Hole => true,

@@ -147,6 +147,10 @@ impl ChunkService for RemoteChunkserver {
             .header(header::TOKEN, token_to_header(&request.token))
             .header(header::EPOCH, request.epoch.0);
         let head = if chunk.is_cold() { head.header(header::COLD, "1") } else { head };
+        let head = match request.address.is_fragment() {
+            true => head.header(header::STRIPE_HEAD, BASE64_URL_SAFE_NO_PAD.encode(chunk.proof())),
+            false => head,
+        };
         let request = head.body(chunk.data().clone()).expect("all parts are printable");
         let answer = self.http(request).await?;
         let body = self.collect(answer.into_body(), ERROR_MAX_BYTES).await?;
@@ -164,7 +168,10 @@ impl ChunkService for RemoteChunkserver {
         if chunk_length > CHUNK_MAX_BYTES || start > request.start {
             return Err(ChunkError::Unknown("the answer is not about that range".to_owned()));
         }
-        let outboard_length = crate::chunk::Outboard::encoded_len(chunk_length);
+        let outboard_length = match request.address.is_fragment() {
+            true => number(answer.headers(), header::HEAD_LENGTH)?.min(crate::stripe::HEAD_MAX_BYTES) as usize,
+            false => crate::chunk::Outboard::encoded_len(chunk_length),
+        };
         let wanted =
             request.end.saturating_sub(start).saturating_add(GROUP_BYTES).min(chunk_length - start.min(chunk_length));
         let mut body = self.collect(answer.into_body(), outboard_length + wanted as usize).await?;

@@ -116,7 +116,7 @@ fn within_zones(members: &[Member], zones: &[u16], by_zone: &[f64]) -> Vec<f64> 
 
 /// Shares `total` out in proportion to `weights` within bounds for each ("water-filling"): finds the level whose clamped
 /// shares add up to `total`, by bisection.
-fn share_out(weights: &[f64], lower: &[f64], upper: &[f64], total: f64) -> Vec<f64> {
+pub(crate) fn share_out(weights: &[f64], lower: &[f64], upper: &[f64], total: f64) -> Vec<f64> {
     let at = |level: f64| -> Vec<f64> {
         let bounds = lower.iter().zip(upper);
         weights.iter().zip(bounds).map(|(weight, (lower, upper))| (weight * level).clamp(*lower, *upper)).collect()

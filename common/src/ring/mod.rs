@@ -17,6 +17,8 @@ mod draw;
 mod goals;
 
 pub use diff::{Movement, movement};
+pub(crate) use draw::mix;
+pub(crate) use goals::share_out;
 
 use crate::ids::{Epoch, NodeId, Slot};
 use crate::limits::{EPOCHS_KEPT_MAX, FRAME_MAX_BYTES};

@@ -41,6 +41,10 @@ pub const SEEDED_BUGS: &[&str] = &[
     "weights-from-heartbeats",
     "miscount-files",
     "lead-beside-restore",
+    // Stripes.
+    "rebuild-wrong-number",
+    "parity-of-damaged-bytes",
+    "release-form-early",
     // Coming back, and health: tests/drill/bugs.py.
     "restore-without-disks",
     "found-beside-old-disks",

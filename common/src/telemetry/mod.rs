@@ -144,6 +144,7 @@ pub const METRICS: &[Metric] = {
         row("cairn_gateway_bytes_out_total", COUNTER, &["api"], "Bytes of response bodies"),
         row("cairn_gateway_key_requests_total", COUNTER, &["key"], "Requests by access key. The first 100 keys since the start are named, all others are `(others)`"),
         row("cairn_gateway_key_bytes_total", COUNTER, &["key"], "Bytes of request and response bodies by access key"),
+        row("cairn_converted_bytes_total", COUNTER, &[], "Plain bytes of the chunks that the gateway has converted to the cluster's code"),
         row("cairn_gateway_bucket_log_lines_total", COUNTER, &["outcome"], "Lines of the access logs of buckets: `stored`, or `lost` because their bucket did not take them for too long"),
         row("cairn_client_hedged_reads_total", COUNTER, &[], "Reads that a second node was asked for because the first was slow"),
         row("cairn_client_damaged_reads_total", COUNTER, &[], "Replicas that failed verification when they were read, and were read elsewhere"),

@@ -23,7 +23,7 @@ pub trait ChunkService: Send + Sync {
     async fn put(&self, request: PutChunk, chunk: VerifiedChunk) -> Result<Receipt, ChunkError>;
 
     /// Reads part of a chunk: the groups that cover `range`, with the outboard that proves them. The *reader* checks them;
-    /// this side does not.
+    /// this side does not. Of a fragment it reads that range of the body as far as there is one, with the head.
     async fn get(&self, request: GetChunk) -> Result<ChunkSlice, ChunkError>;
 
     /// Issues a new receipt for an existing chunk, after reading it from disk and hashing it.
@@ -99,9 +99,9 @@ pub struct ConfirmChunk {
 /// Whole groups of a chunk, and what proves them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChunkSlice {
-    /// Length of the whole chunk, in bytes.
+    /// Length of the whole chunk, or of a fragment's body, in bytes.
     pub chunk_length: u32,
-    /// Chaining values of all groups (empty for a chunk of one group); not checked yet.
+    /// Chaining values of all groups (empty for a chunk of one group), or a fragment's head; not checked yet.
     pub outboard: Bytes,
     /// Where in the chunk `data` starts; a group boundary.
     pub start: u32,
@@ -283,6 +283,10 @@ pub mod header {
     pub const EPOCH: &str = "cairn-epoch";
     /// On a write, with any value: readers ask another replica first.
     pub const COLD: &str = "cairn-cold";
+    /// On a write of a fragment: the head of its stripe, in base64url. The body is the fragment's.
+    pub const STRIPE_HEAD: &str = "cairn-stripe-head";
+    /// On an answer with part of a fragment: length of the head that it begins with, in bytes.
+    pub const HEAD_LENGTH: &str = "cairn-head-length";
     /// On an answer with a slice: length of the whole chunk, in bytes.
     pub const CHUNK_LENGTH: &str = "cairn-chunk-length";
     /// On an answer with a slice: where in the chunk its data starts, in bytes.

@@ -9,6 +9,7 @@ pub mod backup_search;
 pub mod bounded;
 pub mod bucket_setting;
 pub mod chunk;
+pub mod coding;
 pub mod command;
 pub mod damage;
 mod extensible;

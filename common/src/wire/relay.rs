@@ -4,6 +4,7 @@
 //! upgrade, no stream, and no need to reach the same gateway twice. Bodies are encoded as in frames (docs/decisions/0037-one-address.md).
 
 use super::chunk::{ChunkError, ChunkSlice, ChunkStat, GetChunk, StatChunk};
+use super::coding::StripeReceipts;
 use super::command::MultipartRef;
 use super::{DecodeError, decode, encode};
 use crate::auth::{Receipt, WriteToken};
@@ -85,14 +86,37 @@ pub struct QuorumWrite {
     pub address: ChunkAddress,
     /// Its length, in bytes.
     pub length: u32,
-    /// The replica count of its bucket.
-    pub replicas: u8,
+    /// How it is to be stored.
+    pub form: WrittenForm,
     /// The client's own tokens for its owners, and for a few nodes that may stand in for them.
     pub tokens: Vec<(NodeId, WriteToken)>,
 }
 
-/// The receipts of a quorum, or what each node said instead.
-pub type QuorumOutcome = Result<Vec<Receipt>, Vec<(NodeId, ChunkError)>>;
+/// How a chunk is stored. Variants are only ever appended.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum WrittenForm {
+    /// As so many replicas.
+    Replicas(u8),
+    /// As a stripe that the relay makes of the body.
+    Stripe {
+        /// Then it is not compressed.
+        is_encrypted: bool,
+    },
+    /// As this stripe, which the nodes are asked for: first those whose receipts it has.
+    KnownStripe(Box<StripeReceipts>),
+}
+
+/// The receipts of a quorum. Variants are only ever appended.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum QuorumReceipts {
+    /// For replicas.
+    Replicas(Vec<Receipt>),
+    /// For a stripe.
+    Stripe(Box<StripeReceipts>),
+}
+
+/// Those, or what each node said instead.
+pub type QuorumOutcome = Result<QuorumReceipts, Vec<(NodeId, ChunkError)>>;
 
 /// A client asks for the key of one file, to encrypt or decrypt that itself. Variants are only ever appended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -35,7 +35,7 @@ pub enum SlotsDiff {
     Differs(Vec<SlotDigest>),
 }
 
-/// A chunk that something refers to.
+/// A chunk that something refers to, or a stripe of one: then its length is that of a fragment, and its copies are the fragments.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReferencedChunk {
     /// Which.
@@ -44,6 +44,16 @@ pub struct ReferencedChunk {
     pub length: u32,
     /// Its target replica count.
     pub copies: u8,
+}
+
+impl ReferencedChunk {
+    /// What is stored of it under an address of its own: the chunk, or each fragment of a stripe, once.
+    pub fn pieces(self) -> Vec<ReferencedChunk> {
+        match crate::stripe::StripeId::of(&self.address) {
+            Some(stripe) => stripe.fragments().map(|address| ReferencedChunk { address, copies: 1, ..self }).collect(),
+            None => vec![self],
+        }
+    }
 }
 
 /// Some of the references of a slot, by address.
@@ -78,6 +88,7 @@ pub struct ChunkPlacement {
     pub owner: bool,
     /// To an owner: every other node, in the order in which to ask them, with the right to read the chunk there. To any other
     /// node: the owners, with the right to have them [confirm](crate::wire::chunk::ChunkService::confirm) their replicas.
+    /// Of a fragment its owner comes first, then the owners of the others, with the right to ask them whether they have theirs.
     pub nodes: Vec<(NodeId, ReadToken)>,
 }
 

@@ -14,8 +14,10 @@ use cairn_common::ids::{Domain, ManifestId, NodeId};
 use cairn_common::manifest::{Entry, Extent, ManifestHead};
 use cairn_common::name::FilePath;
 use cairn_common::version::{VersionSelector, Versioning};
+use cairn_common::wire::coding::PlacedStripe;
 use cairn_common::wire::command::Refusal;
 use cairn_common::wire::master::{GetRange, PartsInRange, ReadOutcome};
+use std::collections::BTreeSet;
 
 /// An opened file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -193,6 +195,8 @@ pub struct ExtentLocation {
     pub misplaced: Vec<NodeId>,
     /// All nodes that may have it, in the order in which to ask them.
     pub nodes: Vec<NodeId>,
+    /// Its stripes, without tokens. If it has no replicas, their owners are the chunk's.
+    pub stripes: Vec<PlacedStripe>,
 }
 
 /// The expected locations of a version's chunks, from the byte at `offset` on.
@@ -216,8 +220,16 @@ pub fn chunk_locations(
     (answer.manifest, answer.replicas) = (Some(manifest), members.replicas(row.replicas));
     let places = ReplicaLocator::new(view, members)?;
     let mut flat = FlatManifestWalk::at(view, manifest, row, offset)?;
+    let mut fragments = 0;
     while let Some((offset, entry)) = flat.next()? {
-        if answer.stretches.len() >= limits.entries {
+        fragments += answer
+            .stretches
+            .last()
+            .iter()
+            .flat_map(|last| &last.stripes)
+            .map(|stripe| stripe.owners.len())
+            .sum::<usize>();
+        if answer.stretches.len() >= limits.entries || fragments >= super::page::PAGE_FRAGMENTS_MAX {
             answer.more = true;
             break;
         }
@@ -235,10 +247,22 @@ fn where_of(
 ) -> Result<ExtentLocation, StoreError> {
     let Extent::Chunk { address, .. } = entry.extent else {
         let none = Vec::new;
-        return Ok(ExtentLocation { offset, entry, owners: none(), misplaced: none(), nodes: none() });
+        return Ok(ExtentLocation {
+            offset,
+            entry,
+            owners: none(),
+            misplaced: none(),
+            nodes: none(),
+            stripes: Vec::new(),
+        });
     };
     let slot = address.slot();
-    let owners = places.owners(slot, replicas);
-    let misplaced = places.misplaced(slot, address)?;
-    Ok(ExtentLocation { offset, entry, owners, misplaced, nodes: places.nodes(address, replicas, limit)? })
+    let (nodes, stripes) = places.forms(address, (replicas, limit), false)?;
+    let (owners, misplaced) = match stripes.first().filter(|_| nodes.is_empty()) {
+        Some(stripe) => {
+            (BTreeSet::from_iter(stripe.owners.iter().map(|(_, node)| *node)).into_iter().collect(), Vec::new())
+        }
+        None => (places.owners(slot, replicas), places.misplaced(slot, address)?),
+    };
+    Ok(ExtentLocation { offset, entry, owners, misplaced, nodes, stripes })
 }

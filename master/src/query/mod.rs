@@ -7,6 +7,7 @@ mod access;
 mod bucket;
 mod changes;
 mod cluster;
+mod coding;
 mod common_prefix;
 mod damage;
 mod details;
@@ -42,6 +43,9 @@ pub use cluster::{
     BucketSizes, Counts, backup_usage, bucket_sizes, counts, holds, inline_bytes, left_silent, release_due,
     replaced_nodes,
 };
+pub use coding::{
+    RecodeCursor, StoredChunks, Unconverted, all_forms, listed_chunk, stored_chunks, stored_codes, unconverted,
+};
 pub use damage::{SuspectPage, Suspects, suspect_files};
 pub use details::{page_details, upload_details};
 pub use event::{
@@ -56,9 +60,7 @@ pub use old_store::{
 };
 pub use page::{ExtentPage, FileExtent, PageLimits, page};
 pub use parts::file_parts;
-pub use repair::{
-    ChunkOwners, CollectHorizon, collection, compare, fewest_copies, misplaced, place_chunks, rebalance, references,
-};
+pub use repair::{ChunkOwners, CollectHorizon, collection, compare, misplaced, place_chunks, rebalance, references};
 pub use room::{
     HeldByBucket, held_by_buckets, history_to_give_up, holds_back, kept_history, released, released_before,
 };

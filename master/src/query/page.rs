@@ -7,13 +7,17 @@ use crate::store::key::{ManifestKey, ManifestRow};
 use crate::store::{EntryWalk, MetaView, StoreError};
 use cairn_common::ids::{ManifestId, NodeId};
 use cairn_common::manifest::{Entry, Extent};
+use cairn_common::wire::coding::PlacedStripe;
+
+/// Fragments after which a page ends, however few entries it has.
+pub(super) const PAGE_FRAGMENTS_MAX: usize = 8192;
 
 /// Size limits of a response.
 #[derive(Clone, Copy, Debug)]
 pub struct PageLimits {
     /// Extents of a file.
     pub entries: usize,
-    /// Nodes named for each chunk.
+    /// Nodes named for each chunk. Without a limit it is a search, and retired forms are named too.
     pub nodes: usize,
 }
 
@@ -26,6 +30,8 @@ pub struct FileExtent {
     pub entry: Entry,
     /// Nodes that may have the chunk, in the order in which to ask them.
     pub nodes: Vec<NodeId>,
+    /// Its stripes, without tokens.
+    pub stripes: Vec<PlacedStripe>,
 }
 
 /// Consecutive extents.
@@ -64,19 +70,23 @@ pub(super) fn of_row(
     let places = ReplicaLocator::new(view, members)?;
     let mut flat = FlatManifestWalk::at(view, manifest, row, offset)?;
     let mut page = ExtentPage { stretches: Vec::new(), more: false };
+    let mut fragments = 0;
     while let Some((offset, entry)) = flat.next()? {
         if offset >= end {
             break;
         }
-        if page.stretches.len() >= limits.entries {
+        if page.stretches.len() >= limits.entries || fragments >= PAGE_FRAGMENTS_MAX {
             page.more = true;
             break;
         }
-        let nodes = match &entry.extent {
-            Extent::Chunk { address, .. } => places.nodes(*address, replicas, limits.nodes)?,
-            Extent::Range { .. } | Extent::Hole => Vec::new(),
+        let (nodes, stripes) = match &entry.extent {
+            Extent::Chunk { address, .. } => {
+                places.forms(*address, (replicas, limits.nodes), limits.nodes == usize::MAX)?
+            }
+            Extent::Range { .. } | Extent::Hole => Default::default(),
         };
-        page.stretches.push(FileExtent { offset, entry, nodes });
+        fragments += stripes.iter().map(|stripe| stripe.owners.len()).sum::<usize>();
+        page.stretches.push(FileExtent { offset, entry, nodes, stripes });
     }
     Ok(page)
 }

@@ -4,14 +4,17 @@ use super::replica_order::ReplicaLocator;
 use super::{QueryError, oldest_window};
 use crate::state::MembershipIndex;
 use crate::store::key::{
-    ClockKey, Collection, CollectionKey, MisplacedKey, RebalanceKey, ReferenceKey, ReferenceRow, decode_row,
+    AnyReference, AnyReferenceKey, ClockKey, Collection, CollectionKey, MisplacedKey, RebalanceKey, ReferenceKey,
+    StripeKey, decode_row,
 };
-use crate::store::{KeyRange, MetaView, ScanDirection, Table, successor};
+use crate::store::{Holding, KeyRange, MetaView, ScanDirection, Table, successor};
 use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::{Epoch, NodeId, Slot, Stamp};
 use cairn_common::limits::REPLICAS_MAX;
 use cairn_common::ring::{Ring, SLOTS};
+use cairn_common::stripe::StripeId;
 use cairn_common::wire::repair::{CompareSlots, Rebalance, ReferencePage, ReferencedChunk, SlotsDiff};
+use std::collections::BTreeSet;
 
 /// The stamps of one state that collection relies on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,6 +43,8 @@ pub struct ChunkOwners {
     pub owners: Vec<NodeId>,
     /// Every node, in the order in which to ask for it.
     pub nodes: Vec<NodeId>,
+    /// Of a fragment: the owners of the others of its stripe.
+    pub siblings: Vec<NodeId>,
 }
 
 /// At which place of a slot's list a node is; beyond all that any bucket may ask for, if it is not.
@@ -64,10 +69,16 @@ pub fn compare(
     let mut all = [0; 16];
     for slot in (usize::from(asked.first.0)..end).map(|slot| Slot(slot as u16)) {
         let place = position(ring, slot, node);
-        if place == usize::MAX {
+        if place == usize::MAX && members.coding.is_none() {
             continue;
         }
-        if let Some(digest) = view.slot_sums(slot)?.wanted(place, members.membership.replicas) {
+        let owns = |holding| match holding {
+            Holding::Replicas(copies) => usize::from(copies.count(members.membership.replicas)) > place,
+            Holding::Fragment(code, number) => {
+                members.coding.as_ref().and_then(|coding| coding.table(code)?.owner(slot, number)) == Some(node)
+            }
+        };
+        if let Some(digest) = view.slot_sums(slot)?.wanted(owns) {
             all.iter_mut().zip(digest.digest).for_each(|(sum, byte)| *sum ^= byte);
             digests.push(digest);
         }
@@ -75,13 +86,7 @@ pub fn compare(
     Ok(if all == asked.digest { SlotsDiff::Equal } else { SlotsDiff::Differs(digests) })
 }
 
-/// The lowest replica count of any chunk, and at most the cluster's, which is `replicas`.
-pub fn fewest_copies(view: &dyn MetaView, replicas: u8) -> Result<u8, QueryError> {
-    (0..SLOTS as u16)
-        .try_fold(replicas, |fewest, slot| Ok(fewest.min(view.slot_sums(Slot(slot))?.fewest_copies(replicas))))
-}
-
-/// Up to `limit` references of a slot, after `after`.
+/// Up to `limit` stripes and chunks with replicas of a slot, after `after`.
 pub fn references(
     view: &dyn MetaView,
     members: &MembershipIndex,
@@ -100,19 +105,24 @@ pub fn references(
     let mut cursor =
         view.scan(Table::References, KeyRange { start, end: successor(&of_slot) }, ScanDirection::Forward)?;
     let mut page = ReferencePage { references: Vec::new(), more: false };
-    while let Some((ReferenceKey { address, .. }, row)) = decode_row(&*cursor)? {
+    while let Some((AnyReferenceKey(ReferenceKey { address, .. }), row)) = decode_row(&*cursor)? {
         if page.references.len() == limit {
             page.more = true;
             break;
         }
-        let ReferenceRow { length, .. } = row;
-        page.references.push(ReferencedChunk { address, length, copies: row.copies(members.membership.replicas) });
+        let (length, copies) = match row {
+            AnyReference::Chunk(row) => {
+                (row.length, row.forms.replicas.map(|_| row.copies(members.membership.replicas)))
+            }
+            AnyReference::Stripe(row) => (row.fragment_length, StripeId::of(&address).map(|id| id.code().width())),
+        };
+        page.references.extend(copies.map(|copies| ReferencedChunk { address, length, copies }));
         cursor.advance()?;
     }
     Ok(page)
 }
 
-/// Where chunks belong, and the horizon of that state. `None`: nothing refers to the chunk.
+/// Where replicas and fragments belong, and the horizon of that state. `None`: nothing refers to it.
 pub fn place_chunks(
     view: &dyn MetaView,
     members: &MembershipIndex,
@@ -120,10 +130,32 @@ pub fn place_chunks(
 ) -> Result<(CollectHorizon, Vec<Option<ChunkOwners>>), QueryError> {
     let places = ReplicaLocator::new(view, members)?;
     let place = |address: &ChunkAddress| -> Result<Option<ChunkOwners>, QueryError> {
-        let Some(row) = view.row(&ReferenceKey::of(*address))? else { return Ok(None) };
+        if address.is_fragment() {
+            let Some((id, number)) = StripeId::split(address) else { return Ok(None) };
+            let Some(row) = view.row(&StripeKey(id))? else { return Ok(None) };
+            let (own, others): (Vec<_>, Vec<_>) =
+                places.stripe(id, row.fragment_length).owners.into_iter().partition(|it| it.0 == number);
+            let nodes = |places: Vec<(u8, NodeId)>| {
+                BTreeSet::from_iter(places.into_iter().map(|(_, node)| node)).into_iter().collect()
+            };
+            return Ok(Some(ChunkOwners {
+                copies: 1,
+                owners: nodes(own),
+                nodes: members.chunkservers().collect(),
+                siblings: nodes(others),
+            }));
+        }
+        let Some(row) = view.row(&ReferenceKey::of(*address))?.filter(|row| row.forms.replicas.is_some()) else {
+            return Ok(None);
+        };
         let copies = row.copies(members.membership.replicas);
         let owners = places.owners(address.slot(), copies);
-        Ok(Some(ChunkOwners { copies, owners, nodes: places.nodes(*address, copies, usize::MAX)? }))
+        Ok(Some(ChunkOwners {
+            copies,
+            owners,
+            nodes: places.nodes(*address, copies, usize::MAX)?,
+            siblings: Vec::new(),
+        }))
     };
     let placed = chunks.iter().map(place).collect::<Result<_, _>>()?;
     Ok((CollectHorizon::of(view)?, placed))

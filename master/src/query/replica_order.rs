@@ -1,12 +1,14 @@
 //! Where a chunk can be read: nodes in the order in which to ask them.
 
 use crate::state::MembershipIndex;
-use crate::store::key::{MisplacedKey, ReferenceKey, TotalsKey};
+use crate::store::key::{FormState, MisplacedKey, ReferenceKey, TotalsKey};
 use crate::store::{MetaView, StoreError};
 use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::{NodeId, Slot};
 use cairn_common::membership::NodeState;
 use cairn_common::seam::seeded_bug;
+use cairn_common::stripe::StripeId;
+use cairn_common::wire::coding::PlacedStripe;
 
 /// Finds the nodes of chunks.
 pub(super) struct ReplicaLocator<'a> {
@@ -54,6 +56,32 @@ impl<'a> ReplicaLocator<'a> {
             self.add(&mut nodes, limit, newest.preference(slot));
         }
         Ok(nodes)
+    }
+
+    /// The same for a chunk in whatever forms it has, with its stripes, which have no tokens yet. `with_retired`: also forms that no longer count.
+    pub(super) fn forms(
+        &self,
+        address: ChunkAddress,
+        (replicas, limit): (u8, usize),
+        with_retired: bool,
+    ) -> Result<(Vec<NodeId>, Vec<PlacedStripe>), StoreError> {
+        let row = if self.members.coding.is_some() { self.view.row(&ReferenceKey::of(address))? } else { None };
+        let forms = row.map(|row| row.forms).unwrap_or_default();
+        let is_named = |state: FormState| with_retired || state == FormState::Listed;
+        let nodes =
+            if forms.replicas.is_some_and(is_named) { self.nodes(address, replicas, limit)? } else { Vec::new() };
+        // The newest first: after a false or a lost stripe comes the one that mends it.
+        let stripes = forms.stripes.iter().rev().filter(|stripe| is_named(stripe.state));
+        Ok((nodes, stripes.map(|stripe| self.stripe(stripe.id, stripe.fragment_length)).collect()))
+    }
+
+    /// Where the fragments of a stripe should be, without tokens.
+    pub(super) fn stripe(&self, id: StripeId, fragment_length: u32) -> PlacedStripe {
+        let table = self.members.coding.as_ref().and_then(|coding| coding.table(id.code()));
+        let (owners, mut earlier) =
+            table.map(|table| (table.owners(id.slot()), table.earlier_owners(id.slot()))).unwrap_or_default();
+        earlier.retain(|(_, node)| self.members.membership.rings.len() > 1 && self.may_answer(*node));
+        PlacedStripe { id, fragment_length, owners, earlier, tokens: Vec::new() }
     }
 
     fn add(&self, nodes: &mut Vec<NodeId>, limit: usize, more: impl IntoIterator<Item = NodeId>) {

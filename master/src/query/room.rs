@@ -3,8 +3,8 @@
 use super::{QueryError, bucket};
 use crate::state::is_in_snapshot;
 use crate::store::key::{
-    BodyLocation, BucketKey, BucketRow, ChangeKey, Due, DueKey, HoldKey, HorizonKey, PastKey, Record as _,
-    ReferenceKey, ReleasedKey, RowKey as _, ShortenedKey, UsageKey, decode_row,
+    BodyLocation, BucketKey, BucketRow, ChangeKey, DueKey, HoldKey, HorizonKey, PastKey, Record as _, ReferenceKey,
+    ReleasedKey, RowKey as _, ShortenedKey, UsageKey, decode_row,
 };
 use crate::store::{KeyRange, MetaView, ScanDirection, StoreError, Table, successor};
 use cairn_common::chunk::ChunkAddress;
@@ -85,17 +85,21 @@ pub fn history_to_give_up(
     Ok(given_up)
 }
 
-/// Whether files that were removed wait for nothing but the end of a hold for this purpose.
-pub fn holds_back(view: &dyn MetaView, purpose: &str) -> Result<bool, QueryError> {
+/// Whether files that were removed, or forms that were retired, wait for nothing but the end of a hold for this purpose.
+pub fn holds_back(view: &dyn MetaView, purpose: &str, only_forms: bool) -> Result<bool, QueryError> {
     let holds = KeyRange::prefix(HoldKey::all());
     let mut holds = view.scan(HoldKey::TABLE, holds, ScanDirection::Forward)?;
     while let Some((_, hold)) = decode_row::<HoldKey>(&*holds)? {
         if hold.purpose == purpose {
-            let waiting = KeyRange { start: DueKey::from(hold.until), end: Some(DueKey::from(hold.until.next(1))) };
-            let first = view.scan(DueKey::TABLE, waiting, ScanDirection::Forward)?;
-            // Releases come before all else that is due at a stamp.
-            if decode_row::<DueKey>(&*first)?.is_some_and(|(key, _)| matches!(key.what, Due::Release(_))) {
-                return Ok(true);
+            let start = if only_forms { DueKey::forms_at(hold.until) } else { DueKey::from(hold.until) };
+            let waiting = KeyRange { start, end: Some(DueKey::from(hold.until.next(1))) };
+            let mut due = view.scan(DueKey::TABLE, waiting, ScanDirection::Forward)?;
+            // Releases of manifests come before all else that is due at a stamp, those of forms after a few others.
+            while let Some((key, _)) = decode_row::<DueKey>(&*due)? {
+                if key.what.is_release() {
+                    return Ok(true);
+                }
+                due.advance()?;
             }
         }
         holds.advance()?;
@@ -118,7 +122,7 @@ pub fn kept_history(view: &dyn MetaView, name: &BucketName) -> Result<KeptHistor
 
 /// Of each chunk, whether it is known that what referred to it was removed.
 pub fn released(view: &dyn MetaView, chunks: &[ChunkAddress]) -> Result<Vec<bool>, QueryError> {
-    let is_released = |address: &ChunkAddress| Ok(view.row(&ReleasedKey(ReferenceKey::of(*address)))?.is_some());
+    let is_released = |address: &ChunkAddress| Ok(view.row(&ReleasedKey(ReferenceKey::of(address.form())))?.is_some());
     chunks.iter().map(is_released).collect()
 }
 

@@ -50,6 +50,7 @@ fn is_change(command: &Command) -> bool {
         | Command::CloseWindow { .. }
         | Command::BeginStaging { .. }
         | Command::AppendSegment { .. }
+        | Command::AppendStripes(_)
         | Command::AbortStaging { .. }
         | Command::RunReleaseQueue
         | Command::ForgetMisplaced { .. }
@@ -116,6 +117,8 @@ fn is_change(command: &Command) -> bool {
         | Command::ImportFile(_)
         | Command::UpdateImportJob(_)
         | Command::SetBucketSetting(_)
+        | Command::SetCode(_)
+        | Command::Recode(_)
         | Command::TakeIn(_) => true,
     }
 }

@@ -69,10 +69,14 @@ impl MasterServer {
         Some(layout(&self.members().ok()?.membership, self.keyring.cluster_keys()))
     }
 
-    /// A digest of generation, feature level and the cluster's key. The log continues no backup that was made under another one.
+    /// A digest of generation, feature level, the cluster's key and its code. The log continues no backup that was made under another one.
     pub fn backup_basis(&self) -> Option<String> {
         let level = self.read(|view| Ok(view.row(&LevelKey)?)).ok()?;
-        let facts = encode(&(self.members().ok()?.membership.generation, level, self.keyring.cluster_key()));
+        let members = self.members().ok()?;
+        let mut facts = encode(&(members.membership.generation, level, self.keyring.cluster_key()));
+        // Backups are not converted: one that survives as much as the files replaces them, and holds the forms that are about to be retired.
+        let code = members.coding.as_ref().and_then(|coding| coding.code);
+        facts.extend(code.into_iter().flat_map(|code| [code.data(), code.parity()]));
         Some(hex::encode(&blake3::derive_key("cairn 2026 basis of a backup", &facts)[..16]))
     }
 

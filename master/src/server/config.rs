@@ -66,6 +66,8 @@ pub struct MasterSeams {
 pub struct Bootstrap {
     /// Replica count of buckets that set none; `None`: 1, rising to 3 when three chunkservers serve.
     pub replicas: Option<u8>,
+    /// How their chunks are stored.
+    pub code: cairn_common::coding::CodeSetting,
     /// Name of the first node.
     pub name: String,
     /// Its failure domain.

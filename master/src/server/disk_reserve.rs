@@ -207,6 +207,8 @@ fn brings(command: &Command) -> bool {
         | Command::RenameFile { .. }
         | Command::BeginStaging { .. }
         | Command::AppendSegment { .. }
+        | Command::AppendStripes(_)
+        | Command::Recode(_)
         | Command::BeginMultipart { .. }
         | Command::CommitPart(_)
         | Command::AppendPart(..)
@@ -240,6 +242,7 @@ fn brings(command: &Command) -> bool {
         | Command::SetNode { .. }
         | Command::RetireEpochs { .. }
         | Command::SetReplicas { .. }
+        | Command::SetCode(_)
         | Command::DeleteKey { .. }
         | Command::CreateJoinToken { .. }
         | Command::Init { .. }

@@ -6,6 +6,7 @@ mod api;
 mod backup_log;
 mod backup_status;
 mod cluster_metrics;
+mod coding;
 mod config;
 mod disk_reserve;
 mod fetches;
@@ -48,12 +49,15 @@ use crate::store::{MetaStore as _, MetaView, RocksMemory};
 use api::{KeptMetrics, Keyring, Policies};
 use arc_swap::ArcSwapOption;
 use cairn_common::auth::{ClusterKey, Secret};
+use cairn_common::coding::CodeSetting;
 use cairn_common::ids::{ClusterId, Generation, NodeId, SessionId, Stamp, TenantId};
 use cairn_common::lifecycle::DayLength;
 use cairn_common::limits::BARRIER_TIMEOUT_MS;
 use cairn_common::membership::NodeState;
 use cairn_common::net::handshake::PeerCredential;
 use cairn_common::seam::{Clock, Pool, Random, Transport};
+use cairn_common::wire::Extensible;
+use cairn_common::wire::coding::SetCode;
 use cairn_common::wire::command::{Command, CommandOutput, CommandResult, Envelope, Grant, KeyRecord, Refusal, Rights};
 use cairn_common::wire::feature_level;
 use cairn_common::wire::master::{Caller, MasterError};
@@ -133,6 +137,7 @@ pub struct MasterServer {
     pub(crate) reports: NodeReports,
     /// Chunks that an owner may have missed, while this master leads.
     unattested: Arc<unattested::Unattested>,
+    recode_search: coding::RecodeSearch,
     pub(crate) upgrade: UpgradeHold,
     pub(crate) inline_budget: InlineBudget,
     members: Arc<ArcSwapOption<MembershipIndex>>,
@@ -244,6 +249,7 @@ impl MasterServer {
             metrics: KeptMetrics::default(),
             reports: NodeReports::default(),
             unattested: Arc::default(),
+            recode_search: Default::default(),
             inline_budget: InlineBudget::new(inline_budget),
             upgrade,
             members,
@@ -287,7 +293,8 @@ impl MasterServer {
 
     /// Makes a new cluster. Repeating it after a crash in the middle resumes where it stopped.
     pub async fn bootstrap(&self, bootstrap: Bootstrap) -> Result<(), StartError> {
-        let Bootstrap { replicas, name, zone, weight, address, roles, admin: (access, secret), buckets } = bootstrap;
+        let Bootstrap { replicas, code, name, zone, weight, address, roles, admin: (access, secret), buckets } =
+            bootstrap;
         let sealed_secret = self.keyring.seal_key_secret(self.random.as_ref(), &access, &secret);
         let key = KeyRecord {
             access,
@@ -306,6 +313,8 @@ impl MasterServer {
             Command::SetLevel { level: feature_level() },
             Command::CreateKey(Box::new(key)),
         ];
+        let set_code = Command::SetCode(Extensible(SetCode { setting: code, compresses: None }));
+        commands.extend((code != CodeSetting::Replicas).then_some(set_code));
         commands.extend(buckets.into_iter().map(make));
         // The node last: a cluster that has a node has a key that opens it, and its buckets.
         commands.push(Command::AddNode { name, zone, weight, address, roles, join_token: None });

@@ -1,11 +1,10 @@
 //! What the cluster survives now, from the replicas and the voters that are confirmed.
 //!
 //! A node that has not confirmed its replicas counts as if it had failed already, and so does a voter that is not current. The nodes that
-//! hold a chunk are in as many zones as they can be, and each has it on one disk.
+//! hold a chunk are in as many zones as they can be, and each has it on one disk. Fragments are where their code's table says, each on a disk of its own.
 
 use super::MasterServer;
 use super::group_alarms::LAG_MAX;
-use crate::query;
 use cairn_common::ids::NodeId;
 use cairn_common::limits::AWAY_AFTER_MS;
 use cairn_common::seam::seeded_bug;
@@ -47,13 +46,31 @@ fn survival(facts: &Facts<'_>) -> Option<Survival> {
     if disks == 0 && facts.ring.iter().any(|(_, replicas)| *replicas == Replicas::Unconfirmed) {
         return None;
     }
+    Some(with_masters(facts, Survival { nodes: count(disks), disks: count(disks), zones: count(zones) }))
+}
+
+/// The same for stripes, of which the confirmed nodes' fragments survive `confirmed`.
+fn survival_of_stripes(facts: &Facts<'_>, confirmed: Option<Survival>) -> Option<Survival> {
+    let confirmed = confirmed.unwrap_or_default();
+    if facts.has_lost_chunks {
+        return Some(Survival::default());
+    }
+    let is_known = confirmed.disks > 0 || facts.ring.iter().all(|(_, replicas)| *replicas != Replicas::Unconfirmed);
+    is_known.then(|| with_masters(facts, confirmed))
+}
+
+/// What is left of what chunks survive, since files need a majority of the masters too.
+fn with_masters(facts: &Facts<'_>, chunks: Survival) -> Survival {
     let spare_voters = facts.current_voters.len().saturating_sub(facts.voters / 2 + 1);
-    let count = |count: usize| u8::try_from(count).unwrap_or(u8::MAX);
-    Some(Survival {
-        nodes: count(disks.min(spare_voters)),
-        disks: count(disks),
-        zones: count(zones.min(spare_zones(&facts.current_voters, spare_voters))),
+    chunks.least(Survival {
+        nodes: count(spare_voters),
+        disks: u8::MAX,
+        zones: count(spare_zones(&facts.current_voters, spare_voters)),
     })
+}
+
+fn count(count: usize) -> u8 {
+    u8::try_from(count).unwrap_or(u8::MAX)
 }
 
 /// How many zones, the largest first, have no more than `spare` of the voters.
@@ -84,12 +101,15 @@ impl MasterServer {
         let (members, unconfirmed, down) = (self.members()?, self.unconfirmed_nodes()?, self.orders()?.down);
         let membership = &members.membership;
         let in_ring = membership.ring().map_or(&[][..], |ring| &ring.members);
-        let mut copies = membership.replicas;
+        let written = members.coding.as_ref().and_then(|coding| coding.code);
+        let (mut copies, mut codes) = (None, BTreeSet::new());
         // Until a node has compared, the store would have to read all references for it, and the answer does not depend on it.
-        if copies > 1 && unconfirmed.len() < in_ring.len() {
-            let store = self.stores.current();
-            copies = self.scans.run(move || query::fewest_copies(&*store, copies)).await?;
+        if (membership.replicas > 1 || members.coding.is_some()) && unconfirmed.len() < in_ring.len() {
+            // A backup in an earlier form is replaced, not converted.
+            (copies, codes) = self.stored_chunks().await?.weakest(membership.replicas, members.coding.is_none());
         }
+        codes.extend(written);
+        let copies = copies.into_iter().chain(written.is_none().then_some(membership.replicas)).min();
         let replicas = |node: &NodeId| match (down.contains(node), unconfirmed.contains(node)) {
             (true, _) => Replicas::Down,
             (false, true) => Replicas::Unconfirmed,
@@ -102,13 +122,20 @@ impl MasterServer {
         let heartbeats = self.heartbeats.lock().unwrap_or_else(PoisonError::into_inner);
         let has_lost_chunks = heartbeats.values().any(|(_, heartbeat)| !heartbeat.upkeep.lost.is_empty());
         drop(heartbeats);
-        Ok(survival(&Facts {
-            copies,
+        let facts = Facts {
+            copies: copies.unwrap_or(0),
             has_lost_chunks,
             ring: in_ring.iter().map(|member| (member.zone.as_str(), replicas(&member.node))).collect(),
             voters: self.voters(),
             current_voters: current.map(|node| node.zone.as_str()).collect(),
-        }))
+        };
+        // Where disks are lacking, the next stripes lack fragments, even if all that exist are whole.
+        let (coding, lacks_disks) = (members.coding.clone().unwrap_or_default(), self.disks_alarm().is_some());
+        let holds = |node| replicas(&node) == Replicas::Confirmed;
+        let of_code =
+            |code| survival_of_stripes(&facts, coding.table(code).and_then(|it| it.survival(&coding.members, holds)));
+        let all = codes.into_iter().map(of_code).chain(copies.map(|_| survival(&facts)));
+        Ok(all.reduce(|least, other| Some(least?.least(other?))).flatten().filter(|_| !lacks_disks || has_lost_chunks))
     }
 }
 

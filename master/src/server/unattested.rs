@@ -7,9 +7,11 @@ use super::MasterServer;
 use crate::query::QueryError;
 use crate::state::MembershipIndex;
 use crate::store::MetaView;
-use crate::store::key::ReferenceKey;
+use crate::store::key::{AnyReference, AnyReferenceKey, ReferenceKey};
 use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::NodeId;
+use cairn_common::stripe::StripeId;
+use cairn_common::wire::coding::StripeReceipts;
 use cairn_common::wire::command::ChunkReceipts;
 use cairn_common::wire::master::MasterError;
 use cairn_common::wire::unattested::{BatchId, GetUnattested, UnattestedBatch};
@@ -78,14 +80,27 @@ impl Unattested {
     fn sort(&self, view: &dyn MetaView, members: &MembershipIndex, now: Duration) -> Result<(), QueryError> {
         let due = self.lock().take_due(now);
         for (address, attested) in due {
-            let row = view.row(&ReferenceKey::of(address)).inspect_err(|_| self.lock().nodes.clear())?;
-            let Some(copies) = row.map(|row| row.copies(members.membership.replicas)) else { continue };
-            for owner in members.owners(address.slot(), copies).into_iter().filter(|owner| !attested.contains(owner)) {
+            let row = view
+                .row(&AnyReferenceKey(ReferenceKey::of(address.form())))
+                .inspect_err(|_| self.lock().nodes.clear())?;
+            let owners = match row {
+                Some(AnyReference::Chunk(row)) => {
+                    members.owners(address.slot(), row.copies(members.membership.replicas))
+                }
+                Some(AnyReference::Stripe(_)) => Vec::from_iter(owner_of_fragment(members, &address)),
+                None => continue,
+            };
+            for owner in owners.into_iter().filter(|owner| !attested.contains(owner)) {
                 self.lock().assign(owner, address);
             }
         }
         Ok(())
     }
+}
+
+fn owner_of_fragment(members: &MembershipIndex, address: &ChunkAddress) -> Option<NodeId> {
+    let (stripe, number) = StripeId::split(address)?;
+    members.coding.as_ref()?.owner(stripe, number)
 }
 
 /// Queues the chunks of a command when it is dropped: a command may be applied although its caller has given up.
@@ -104,12 +119,20 @@ impl Drop for Committing<'_> {
 
 impl MasterServer {
     /// To be held while a command with these receipts is executed. A chunk without any has references already, and is looked after.
-    pub(crate) fn committing(&self, receipts: &[ChunkReceipts]) -> Committing<'_> {
+    pub(crate) fn committing(&self, receipts: &[ChunkReceipts], stripes: &[StripeReceipts]) -> Committing<'_> {
         let nodes =
             || self.members.load().as_ref().and_then(|it| it.membership.ring()).map_or(0, |ring| ring.members.len());
         let short = receipts.iter().filter(|chunk| !chunk.receipts.is_empty() && chunk.receipts.len() < nodes());
         let chunks = short.map(|chunk| (chunk.address, chunk.receipts.iter().map(|receipt| receipt.node).collect()));
-        Committing { server: self, chunks: chunks.collect() }
+        let fragments = stripes.iter().flat_map(|written| {
+            let (id, members) = (written.stripe.id(), self.members.load_full());
+            id.code().numbers().filter_map(move |number| {
+                let (address, holder) =
+                    (id.fragment(number), written.receipts.get(&number).map(|receipt| receipt.node));
+                (owner_of_fragment(members.as_ref()?, &address) != holder).then(|| (address, Vec::from_iter(holder)))
+            })
+        });
+        Committing { server: self, chunks: chunks.chain(fragments).collect() }
     }
 
     /// The chunks that `node` should look for.

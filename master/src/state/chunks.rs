@@ -13,20 +13,24 @@
 //! An upload that replaces a file may name chunks of it without any receipts. Such a chunk gets another reference based
 //! on its existing ones, as in a copy within Cairn. The API allows this only for callers that may read all of the
 //! tenant's data (P5).
+//!
+//! A chunk of a bucket without a replica count of its own may come as a stripe instead (`forms.rs`).
 
 use super::tx::{ApplyResult, Tx};
-use super::{MembershipIndex, window};
+use super::{MembershipIndex, forms, window};
 use crate::store::StoreError;
-use crate::store::key::{MisplacedKey, ReferenceKey, ReferenceRow, ReleasedKey};
+use crate::store::key::{AnyReference, AnyReferenceKey, Forms, MisplacedKey, ReferenceKey, ReferenceRow, ReleasedKey};
 use cairn_common::auth::Receipt;
 use cairn_common::chunk::ChunkAddress;
-use cairn_common::ids::{Domain, Epoch, ManifestId, NodeId, TenantId};
+use cairn_common::ids::{Domain, Epoch, ManifestId, NodeId, TenantId, WindowId};
 use cairn_common::limits::{INVENTORY_PAGE_MAX, RELEASED_FORGOTTEN_MAX, RELEASED_KEPT_MS};
 use cairn_common::manifest::{Entry, Extent, ManifestError};
 use cairn_common::quorum::write_quorum;
 use cairn_common::seam::seeded_bug;
 use cairn_common::wire::abandoned::ABANDONED_MAX;
+use cairn_common::wire::coding::StripeReceipts;
 use cairn_common::wire::command::{ChunkReceipts, CommandOutput, Refusal};
+use std::collections::BTreeMap;
 
 /// A bucket's replication requirements.
 #[derive(Clone, Copy, Debug)]
@@ -49,9 +53,13 @@ impl ReplicationPolicy {
         ReplicationPolicy { domain: tenant.domain(), replicas, asked, quorum }
     }
 
-    /// Whether a chunk's existing references already require this many replicas.
+    /// Whether a chunk's existing references already require this many replicas, or a stripe that does as well.
     fn is_met_by(&self, members: &MembershipIndex, row: &ReferenceRow) -> bool {
-        row.copies(members.membership.replicas) >= self.replicas
+        let code = members.coding.as_ref().and_then(|coding| coding.code).filter(|_| self.asked.is_none());
+        let spare = code.map_or(self.replicas - 1, |code| code.parity()).min(1);
+        let copies = row.copies(members.membership.replicas);
+        (row.forms.has_replicas() && copies >= self.replicas && copies > spare)
+            || (self.asked.is_none() && row.forms.listed_stripes().any(|stripe| stripe.id.code().parity() >= spare))
     }
 }
 
@@ -84,46 +92,80 @@ pub(super) fn add_references(
     policy: &ReplicationPolicy,
     manifest: ManifestId,
     entries: &[Entry],
-    receipts: &[ChunkReceipts],
+    (receipts, stripes): (&[ChunkReceipts], &[StripeReceipts]),
 ) -> ApplyResult<Option<u8>> {
     let runs = whole_chunks(policy, entries)?;
     let receipts = ByAddress::new(receipts);
+    let stripes = stripes.iter().filter(|_| policy.asked.is_none());
+    let stripes: BTreeMap<ChunkAddress, &StripeReceipts> =
+        stripes.map(|written| (written.stripe.chunk, written)).collect();
     let mut short = UnderQuorum::default();
     let mut copies: Option<u8> = None;
     for run in runs {
         let key = ReferenceKey::of(run.address);
-        let row = tx.get(&key)?;
-        if row.is_some_and(|row| row.length != run.length) {
+        let known = tx.get(&key)?;
+        let is_own = known.as_ref().is_some_and(|row| row.last == manifest);
+        let mut row = known.unwrap_or(ReferenceRow {
+            count: 0,
+            length: run.length,
+            last: manifest,
+            asked: 0,
+            follows: false,
+            forms: Forms::NONE,
+        });
+        if row.length != run.length {
             return Err(ManifestError::Entry { length: u64::from(run.length) }.into());
         }
-        if row.is_none_or(|row| row.last != manifest) {
-            let relied_on =
-                |row: &ReferenceRow| receipts.leave_out(&run.address) && policy.is_met_by(tx.members(), row);
-            let durable = if row.as_ref().is_some_and(relied_on) {
-                policy.quorum
-            } else {
-                let mut holders = ReceiptHolders::default();
-                holders.count(tx, &run, receipts.of(&run.address))?;
-                if !holders.suffice(tx, policy) {
-                    short.note(run.address, &holders);
-                    continue;
-                }
-                note_misplaced(tx, policy, key, &holders.nodes)?;
-                holders.nodes.len()
-            };
-            let durable = u8::try_from(durable).unwrap_or(u8::MAX);
-            copies = Some(copies.map_or(durable, |least| least.min(durable)));
+        let mut holders = ReceiptHolders::default();
+        let durable = match stripes.get(&run.address) {
+            Some(stripe) => add_stripe(tx, &mut row, stripe, &mut holders)?,
+            None if is_own => None,
+            None if receipts.leave_out(&run.address) && policy.is_met_by(tx.members(), &row) => Some(policy.quorum),
+            None => {
+                holders.count(tx, run.length, receipts.of(&run.address))?;
+                add_replicas(tx, policy, key, &mut row, &holders)?
+            }
+        };
+        if durable.is_none() && !is_own {
+            short.note(run.address, &holders);
+            continue;
         }
-        if row.is_none() && tx.get(&ReleasedKey(key))?.is_some() {
-            tx.delete(&ReleasedKey(key));
-        }
-        let count = row.map_or(0, |row| row.count) + 1;
-        let asked = row.map_or(0, |row| row.asked).max(policy.asked.unwrap_or(0));
-        let follows = row.is_some_and(|row| row.follows) || policy.asked.is_none();
-        tx.put(&key, &ReferenceRow { count, length: run.length, last: manifest, asked, follows });
+        let durable = durable.map(|durable| u8::try_from(durable).unwrap_or(u8::MAX));
+        copies = copies.into_iter().chain(durable).min();
+        (row.count, row.last) = (row.count + 1, manifest);
+        (row.asked, row.follows) = (row.asked.max(policy.asked.unwrap_or(0)), row.follows || policy.asked.is_none());
+        tx.put(&key, &row);
     }
     short.refuse()?;
     Ok(copies)
+}
+
+/// Lists a stripe if it has a quorum. Returns the replica count that would survive as many disks.
+fn add_stripe(
+    tx: &mut Tx<'_>,
+    row: &mut ReferenceRow,
+    written: &StripeReceipts,
+    holders: &mut ReceiptHolders,
+) -> ApplyResult<Option<usize>> {
+    let Some(fragments) = forms::durable_fragments(tx, written, row.length, holders)? else { return Ok(None) };
+    forms::list_written(tx, &mut row.forms, written)?;
+    Ok(Some(fragments + 1 - usize::from(written.stripe.code.data())))
+}
+
+/// Lists replicas if they are a quorum. Returns how many there are.
+fn add_replicas(
+    tx: &mut Tx<'_>,
+    policy: &ReplicationPolicy,
+    key: ReferenceKey,
+    row: &mut ReferenceRow,
+    holders: &ReceiptHolders,
+) -> Result<Option<usize>, StoreError> {
+    if !holders.suffice(tx, policy) {
+        return Ok(None);
+    }
+    note_misplaced(tx, policy.replicas, key, &holders.nodes)?;
+    forms::list_replicas(tx, key, &mut row.forms)?;
+    Ok(Some(holders.nodes.len()))
 }
 
 /// The runs of entries that must all be whole chunks of the bucket's domain.
@@ -176,35 +218,43 @@ impl<'a> ByAddress<'a> {
 
 /// The nodes whose receipts for a chunk count.
 #[derive(Default)]
-struct ReceiptHolders {
-    nodes: Vec<NodeId>,
+pub(super) struct ReceiptHolders {
+    pub(super) nodes: Vec<NodeId>,
     /// Whether a receipt was rejected because its window has ended.
     window_ended: bool,
+    /// The window that was last found open.
+    open: Option<WindowId>,
 }
 
 impl ReceiptHolders {
-    fn count<'r>(
+    /// Counts the receipts for the replicas of a chunk of `length` bytes.
+    pub(super) fn count<'r>(
         &mut self,
         tx: &Tx<'_>,
-        run: &Run,
+        length: u32,
         receipts: impl Iterator<Item = &'r Receipt>,
     ) -> Result<(), StoreError> {
-        let membership = &tx.members().membership;
-        let mut open = None;
         for receipt in receipts {
-            let live = membership.volume_is_live(receipt.node, receipt.volume, receipt.boot)
-                || seeded_bug("count-receipts-of-dead-volumes");
-            if !live || receipt.length != run.length || self.nodes.contains(&receipt.node) {
-                continue;
+            if !self.nodes.contains(&receipt.node) && self.counts(tx, receipt, length)? {
+                self.nodes.push(receipt.node);
             }
-            if open != Some(receipt.window) && !window::is_open(tx, receipt.window)? {
-                self.window_ended = true;
-                continue;
-            }
-            open = Some(receipt.window);
-            self.nodes.push(receipt.node);
         }
         Ok(())
+    }
+
+    /// Whether a receipt for something of `length` bytes counts.
+    pub(super) fn counts(&mut self, tx: &Tx<'_>, receipt: &Receipt, length: u32) -> Result<bool, StoreError> {
+        let live = tx.members().membership.volume_is_live(receipt.node, receipt.volume, receipt.boot)
+            || seeded_bug("count-receipts-of-dead-volumes");
+        if !live || receipt.length != length {
+            return Ok(false);
+        }
+        if self.open != Some(receipt.window) && !window::is_open(tx, receipt.window)? {
+            self.window_ended = true;
+            return Ok(false);
+        }
+        self.open = Some(receipt.window);
+        Ok(true)
     }
 
     fn suffice(&self, tx: &Tx<'_>, policy: &ReplicationPolicy) -> bool {
@@ -239,13 +289,13 @@ impl UnderQuorum {
 }
 
 /// Notes which of the nodes that hold a chunk do not own it in the newest ring: the last hint for readers.
-fn note_misplaced(
+pub(super) fn note_misplaced(
     tx: &mut Tx<'_>,
-    policy: &ReplicationPolicy,
+    replicas: u8,
     key: ReferenceKey,
     nodes: &[NodeId],
 ) -> Result<(), StoreError> {
-    let owners = tx.members().owners(key.slot, policy.replicas);
+    let owners = tx.members().owners(key.slot, replicas);
     let off: Vec<NodeId> = nodes.iter().copied().filter(|node| !owners.contains(node)).collect();
     if off.is_empty() {
         return Ok(());
@@ -305,8 +355,11 @@ pub(super) fn release_abandoned(tx: &mut Tx<'_>, chunks: &[ChunkAddress]) -> App
     if chunks.len() > ABANDONED_MAX {
         return Err(Refusal::Invalid(format!("at most {ABANDONED_MAX} chunks at a time")).into());
     }
-    for key in chunks.iter().copied().map(ReferenceKey::of) {
-        if tx.get(&key)?.is_none() {
+    for key in chunks.iter().map(|address| ReferenceKey::of(address.form())) {
+        if tx
+            .get(&AnyReferenceKey(key))?
+            .is_none_or(|row| matches!(row, AnyReference::Chunk(row) if row.forms.replicas.is_none()))
+        {
             tx.put(&ReleasedKey(key), &tx.stamp());
         }
     }
@@ -322,6 +375,12 @@ pub(super) fn drop_reference(tx: &mut Tx<'_>, address: ChunkAddress) -> Result<(
         return Ok(());
     }
     tx.delete(&key);
+    row.forms.stripes.iter().try_for_each(|stripe| forms::release_stripe(tx, stripe.id))?;
+    if row.forms.replicas.is_some() { release_replicas(tx, key) } else { Ok(()) }
+}
+
+/// Lets chunkservers collect the replicas of a chunk.
+pub(super) fn release_replicas(tx: &mut Tx<'_>, key: ReferenceKey) -> Result<(), StoreError> {
     if tx.all_have_level(3)? {
         tx.put(&ReleasedKey(key), &tx.stamp());
     }

@@ -41,7 +41,10 @@ pub(super) fn commit(tx: &mut Tx<'_>, commit: &CommitFile) -> ApplyResult<Comman
     let stored = match &commit.content {
         NewContent::Inline(bytes) => body::store_inline(tx, bytes, commit.root, commit.length)?,
         NewContent::Chunks(_) if without_bytes => body::expected(tx, commit.root, commit.length)?,
-        NewContent::Chunks(chunks) => staging::close(tx, &bucket, chunks, commit.root, commit.length)?,
+        NewContent::Chunks(chunks) => staging::close(tx, &bucket, (chunks, &[]), commit.root, commit.length)?,
+        NewContent::Striped(chunks, stripes) => {
+            staging::close(tx, &bucket, (chunks, stripes), commit.root, commit.length)?
+        }
     };
     let cause = if commit.posted { EventKind::Post } else { EventKind::Put };
     let committed = place.put(tx, &stored, commit.tag, acl::of_new(tx, &commit.attributes), cause)?;

@@ -1,7 +1,8 @@
 //! The membership, decoded once for each change of it instead of once for each command.
 
-use crate::store::key::{MembershipKey, MembershipStampKey};
+use crate::store::key::{CodingKey, MembershipKey, MembershipStampKey};
 use crate::store::{MetaView, StoreError};
+use cairn_common::coding::Coding;
 use cairn_common::ids::{Epoch, NodeId, Slot, Stamp};
 use cairn_common::membership::{Membership, NodeState};
 use cairn_common::ring::Ring;
@@ -13,6 +14,8 @@ use std::sync::Arc;
 pub struct MembershipIndex {
     /// The cluster's nodes.
     pub membership: Membership,
+    /// How chunks are coded; `None`: the cluster never had a code.
+    pub coding: Option<Arc<Coding>>,
     stamp: Stamp,
     /// Oldest first, as in the membership.
     rings: Vec<Arc<Ring>>,
@@ -31,10 +34,14 @@ impl MembershipIndex {
             return Ok(Some(Arc::clone(known)));
         }
         let membership = view.expect_row(&MembershipKey)?;
-        MembershipIndex::new(membership, stamp, known.map(Arc::as_ref)).map(|members| Some(Arc::new(members)))
+        let coding = view.row(&CodingKey)?.map(|row| row.0);
+        Ok(Some(Arc::new(MembershipIndex {
+            coding,
+            ..MembershipIndex::new(membership, stamp, known.map(Arc::as_ref))?
+        })))
     }
 
-    /// The membership as the command of `stamp` made it. Rings that `known` has are not built again.
+    /// The membership as the command of `stamp` made it, without its coding. Rings that `known` has are not built again.
     pub(crate) fn new(
         membership: Membership,
         stamp: Stamp,
@@ -48,7 +55,7 @@ impl MembershipIndex {
                 None => Ring::new(spec.clone()).map_err(|error| StoreError::Damaged(error.to_string()))?,
             });
         }
-        Ok(MembershipIndex { membership, stamp, rings })
+        Ok(MembershipIndex { membership, coding: None, stamp, rings })
     }
 
     /// The stamp of the command that last changed anything here.
@@ -79,6 +86,14 @@ impl MembershipIndex {
     /// The owners of a slot's chunks in the newest ring.
     pub fn owners(&self, slot: Slot, replicas: u8) -> Vec<NodeId> {
         self.ring().map_or_else(Vec::new, |ring| ring.owners(slot, usize::from(replicas)).collect())
+    }
+
+    /// All nodes that may hold anything.
+    pub fn chunkservers(&self) -> impl Iterator<Item = NodeId> {
+        let nodes = self.membership.nodes.values();
+        nodes
+            .filter(|node| node.roles.chunkserver && matches!(node.state, NodeState::Live | NodeState::Draining))
+            .map(|node| node.id)
     }
 
     /// Whether replicas on `nodes` are as far apart as a kept ring requires: over two zones, if it has two. Under the

@@ -23,9 +23,11 @@ mod certificates;
 mod check;
 mod chunks;
 mod cluster_keys;
+mod coding;
 mod collection;
 mod file;
 mod fork;
+mod forms;
 mod hold;
 mod inline_total;
 mod lifecycle;
@@ -220,8 +222,13 @@ fn dispatch(tx: &mut Tx<'_>, command: &Command) -> ApplyResult<CommandOutput> {
         Command::TakeBack(back) => dispatch_noted(tx, &back.to_command()),
         Command::BeginStaging { bucket, chunking } => staging::begin(tx, bucket, *chunking),
         Command::AppendSegment { staging, index, entries, receipts } => {
-            staging::append(tx, *staging, *index, entries, receipts)
+            staging::append(tx, *staging, *index, entries, (receipts, &[]))
         }
+        Command::AppendStripes(it) => {
+            staging::append(tx, it.staging, it.index, &it.entries, (&it.receipts, &it.stripes))
+        }
+        Command::SetCode(set) => coding::set(tx, set.0),
+        Command::Recode(recode) => forms::recode(tx, recode),
         Command::AbortStaging { staging } => staging::abort(tx, *staging),
         Command::BeginMultipart { path, attributes, checksum, length, condition } => {
             multipart::begin(tx, path, attributes, checksum, *length, condition)

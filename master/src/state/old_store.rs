@@ -209,6 +209,9 @@ pub(crate) fn named(command: &Command) -> Option<(&BucketName, Vec<&Key>)> {
         | Command::DeleteBucket { .. }
         | Command::BeginStaging { .. }
         | Command::AppendSegment { .. }
+        | Command::AppendStripes(_)
+        | Command::Recode(_)
+        | Command::SetCode(_)
         | Command::AbortStaging { .. }
         | Command::BeginMultipart { .. }
         | Command::CommitPart(_)

@@ -10,7 +10,7 @@
 
 use super::hold::HeldStamp;
 use super::tx::{ApplyResult, Tx};
-use super::{chunks, hold, inline_total, manifest, multipart, past, staging, window};
+use super::{chunks, forms, hold, inline_total, manifest, multipart, past, staging, window};
 use crate::store::key::{
     CollectionKey, Due, DueKey, FilePartsKey, FinishedKey, ManifestKey, RowKey, SegmentKey, StagingKey, TotalsKey,
     WindowKey,
@@ -26,7 +26,7 @@ use cairn_common::wire::command::CommandOutput;
 
 /// Rows that one step may change at most: for each entry of a segment its reference, the row that says it is misplaced,
 /// and the counter of those (or a manifest, its place in the queue, and that counter); then those of the segment, its
-/// manifest and the queue. On top of these come rows that say which chunks were released, one for each entry at most.
+/// manifest and the queue. On top of these come rows that say which chunks were released, one for each entry at most, and two for each stripe.
 const STEP_ROWS_MAX: usize = 3 * SEGMENT_ENTRIES + 16;
 
 // A change that is forgotten: its row, that of what was seen until then, and that of its body or its manifest's place in this queue;
@@ -139,7 +139,7 @@ fn step(tx: &mut Tx<'_>, key: &DueKey, left: Stamp, holds: &[HeldStamp]) -> Resu
         Due::Held(until) => {
             let waiting = KeyRange { start: DueKey::from(until), end: Some(DueKey::from(until.next(1))) };
             let waiting = tx.list::<DueKey>(waiting, HELD_AT_ONCE)?;
-            for (key, left) in waiting.iter().filter(|(key, _)| matches!(key.what, Due::Release(_))) {
+            for (key, left) in waiting.iter().filter(|(key, _)| key.what.is_release()) {
                 requeue(tx, key, *left, tx.stamp());
             }
             if waiting.len() == HELD_AT_ONCE {
@@ -147,6 +147,10 @@ fn step(tx: &mut Tx<'_>, key: &DueKey, left: Stamp, holds: &[HeldStamp]) -> Resu
             }
             tx.delete(key);
         }
+        Due::Form(form) => match forms::release_retired(tx, form, holds)? {
+            Some(until) => requeue(tx, key, left, until),
+            None => tx.delete(key),
+        },
         Due::ShorterGrace => return shorten_grace(tx, key, holds),
     }
     Ok(StepProgress::Done)
@@ -159,7 +163,7 @@ fn shorten_grace(tx: &mut Tx<'_>, key: &DueKey, holds: &[HeldStamp]) -> Result<S
     let waiting = KeyRange { start: DueKey::from(from), end: successor(&DueKey::all()) };
     let waiting = tx.list::<DueKey>(waiting, HELD_AT_ONCE)?;
     let mut moved = false;
-    for (release, left) in waiting.iter().filter(|(key, _)| matches!(key.what, Due::Release(_))) {
+    for (release, left) in waiting.iter().filter(|(key, _)| key.what.is_release()) {
         let due = left.plus_ms(grace_ms).max(tx.stamp());
         if due < release.due && !holds.iter().any(|held| held.until == release.due) {
             requeue(tx, release, *left, due);

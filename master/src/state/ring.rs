@@ -32,6 +32,16 @@ pub(super) fn renew(tx: &Tx<'_>, membership: &mut Membership) -> Result<bool, St
     if members == current {
         return Ok(true);
     }
+    add(tx, membership, members)
+}
+
+/// Adds a ring of the same members, since fragments get other owners only with a new epoch. Returns whether there was room for it.
+pub(super) fn repeat(tx: &Tx<'_>, membership: &mut Membership) -> Result<bool, StoreError> {
+    let members = membership.ring().map(|ring| ring.members.clone()).unwrap_or_default();
+    add(tx, membership, members)
+}
+
+fn add(tx: &Tx<'_>, membership: &mut Membership, members: Vec<Member>) -> Result<bool, StoreError> {
     if !anything_referenced(tx)? {
         let newest = membership.rings.pop();
         membership.rings.clear();

@@ -18,6 +18,7 @@ use cairn_common::ids::{ManifestId, UploadId};
 use cairn_common::limits::{FILE_MAX_BYTES, SEGMENT_ENTRIES, STAGED_UPLOAD_MS};
 use cairn_common::manifest::{Entry, ManifestError, Root, RootHasher};
 use cairn_common::name::BucketName;
+use cairn_common::wire::coding::StripeReceipts;
 use cairn_common::wire::command::{ChunkReceipts, CommandOutput, NewChunks, Refusal};
 
 pub(super) fn begin(tx: &mut Tx<'_>, bucket: &BucketName, chunking: Chunking) -> ApplyResult<CommandOutput> {
@@ -51,7 +52,7 @@ pub(super) fn append(
     upload: UploadId,
     index: u32,
     entries: &[Entry],
-    receipts: &[ChunkReceipts],
+    receipts: (&[ChunkReceipts], &[StripeReceipts]),
 ) -> ApplyResult<CommandOutput> {
     let mut row = find(tx, upload)?;
     if entries.len() != SEGMENT_ENTRIES {
@@ -129,7 +130,7 @@ pub(super) fn end(tx: &mut Tx<'_>, upload: UploadId, row: &StagingRow) -> Result
 pub(super) fn close(
     tx: &mut Tx<'_>,
     bucket: &BucketRow,
-    new: &NewChunks,
+    (new, stripes): (&NewChunks, &[StripeReceipts]),
     root: Root,
     length: u64,
 ) -> ApplyResult<StoredBody> {
@@ -142,7 +143,7 @@ pub(super) fn close(
     };
     let id = staged.as_ref().map_or(ManifestId(tx.stamp().0), |(key, _)| key.manifest());
     let policy = ReplicationPolicy::of(tx.members(), bucket.tenant, bucket.replicas);
-    let copies = chunks::add_references(tx, &policy, id, &new.tail, &new.receipts)?;
+    let copies = chunks::add_references(tx, &policy, id, &new.tail, (&new.receipts, stripes))?;
     let staged_copies = staged.as_ref().and_then(|(_, row)| row.copies);
     let hasher = staged.map_or_else(RootHasher::new, |(_, row)| row.hasher);
     let true_length = hasher.length() + manifest::length_of(&new.tail);

@@ -29,7 +29,8 @@ pub use overlay::Overlay;
 #[cfg(feature = "rocks")]
 pub use rocks::{COMPACTION_MAX_BYTES, RocksMemory, RocksStore};
 pub use scan::{Cursor, KeyRange, ScanDirection, successor};
-pub use slot_sums::SlotSums;
+pub(crate) use slot_sums::entry;
+pub use slot_sums::{Copies, Holding, SlotSums, Storage, StorageTotals};
 pub use versions::{
     LocatedFile, VersionLookup, ends_after, inherited, is_known, locate, noncurrent_key, read_through_fork,
 };

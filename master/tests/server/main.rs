@@ -83,6 +83,7 @@ async fn start_at(folder: &Path, address: &str) -> Arc<MasterServer> {
     if server.is_new().await.unwrap() {
         let roles = Roles { master: true, chunkserver: false, gateway: true };
         let bootstrap = Bootstrap {
+            code: Default::default(),
             replicas: None,
             name: "one".to_owned(),
             zone: "z1".to_owned(),

@@ -10,6 +10,7 @@ use cairn_common::bucket::BucketChange;
 use cairn_common::bucket::Tags;
 use cairn_common::bucket_setting::SettingKind;
 use cairn_common::chunk::Chunking;
+use cairn_common::coding::CodeSetting;
 use cairn_common::event::EventPosition;
 use cairn_common::file::{Attributes, Condition};
 use cairn_common::ids::{
@@ -30,6 +31,7 @@ use cairn_common::wire::Extensible;
 use cairn_common::wire::abandoned::AbandonChunks;
 use cairn_common::wire::appended::{AppendedChange, ChangeAppended, GetAppended};
 use cairn_common::wire::bucket_setting::{GetSetting, SetSetting};
+use cairn_common::wire::coding::{GetLostChunks, GetRecodeTokens, SetCode, StripedSegment};
 use cairn_common::wire::command::TakeIn;
 use cairn_common::wire::command::{
     AclChange, BatchItem, Command, CommitPart, CompleteMultipart, CopyFile, Grant, KeyRecord, MultipartRef, NewContent,
@@ -115,6 +117,8 @@ fn needs(request: &MasterRequest) -> Needs {
         | R::Website { .. }
         | R::ChangedNames { .. }
         | R::RunningImportJobs
+        | R::RecodeWork(_)
+        | R::RecodeTokens(_)
         | R::Encryption { .. } => Needs::Gateway,
         R::CreateKey { .. }
         | R::DeleteKey { .. }
@@ -140,13 +144,17 @@ fn needs(request: &MasterRequest) -> Needs {
         | R::Upgrade(UpgradeOrder::Hold | UpgradeOrder::Resume | UpgradeOrder::Finish)
         | R::Audit { .. } => Needs::Administrator,
         R::BeginBackup | R::BackupPage { .. } => Needs::Backup,
-        R::Status | R::ClusterStatus | R::HeartbeatsPage(_) | R::Metrics | R::Upgrade(UpgradeOrder::Show) => {
-            Needs::Monitor
-        }
+        R::Status
+        | R::CodeStatus(_)
+        | R::ClusterStatus
+        | R::HeartbeatsPage(_)
+        | R::Metrics
+        | R::Upgrade(UpgradeOrder::Show) => Needs::Monitor,
         R::Masters => Needs::Group,
         R::Join { .. } => Needs::Joiner,
         R::Heartbeat(_)
         | R::Unattested(_)
+        | R::LostChunks(_)
         | R::Certificate { .. }
         | R::NodeKeys { .. }
         | R::Compare(_)
@@ -168,6 +176,7 @@ fn command_needs(command: &Command) -> Needs {
         | C::OpenWindow
         | C::CloseWindow { .. }
         | C::AppendSegment { .. }
+        | C::AppendStripes(_)
         | C::AbortStaging { .. } => Needs::Someone,
         C::CreateBucket { .. } => Needs::Buckets,
         C::DeleteBucket { .. }
@@ -202,12 +211,13 @@ fn command_needs(command: &Command) -> Needs {
         C::Boot { .. } | C::ConfirmBoot { .. } | C::RetireVolume { .. } | C::TakeIn(_) => Needs::ThatNode,
         C::SetNode { .. }
         | C::SetReplicas { .. }
+        | C::SetCode(_)
         | C::SetMaster { .. }
         | C::SetVoters { .. }
         | C::SetCollection { .. }
         | C::DrainVolume { .. }
         | C::SetRebalance { .. } => Needs::Administrator,
-        C::UpdateImportJob(_) => Needs::Gateway,
+        C::UpdateImportJob(_) | C::Recode(_) => Needs::Gateway,
         C::SetHold { .. } => Needs::Backup,
         C::SetLevel { .. }
         | C::SetLost { .. }
@@ -353,6 +363,15 @@ fn commands(session: SessionId) -> Vec<Command> {
         Command::SetNode { node: THERE, weight: Some(9), zone: None },
         Command::RetireEpochs { before: Epoch(9) },
         Command::SetReplicas { replicas: 1, rise: false },
+        Command::SetCode(Extensible(SetCode { setting: CodeSetting::Auto, compresses: None })),
+        Command::Recode(Extensible::default()),
+        Command::AppendStripes(Box::new(StripedSegment {
+            staging: UploadId(1),
+            index: 0,
+            entries: vec![],
+            receipts: vec![],
+            stripes: vec![],
+        })),
         Command::CreateKey(Box::new(record)),
         Command::DeleteKey { access: ADMIN.to_owned() },
         Command::CreateJoinToken { id: text(), secret_hash: [0; 32], expires: Stamp::MAX },
@@ -514,6 +533,10 @@ fn requests(session: SessionId) -> Vec<MasterRequest> {
         MasterRequest::HeartbeatsPage(Extensible::default()),
         MasterRequest::CertificateNamesPage(Extensible::default()),
         MasterRequest::Time,
+        MasterRequest::CodeStatus(Extensible::default()),
+        MasterRequest::RecodeWork(Extensible::default()),
+        MasterRequest::RecodeTokens(Extensible(GetRecodeTokens { window: WindowId(1), domain: Domain(1) })),
+        MasterRequest::LostChunks(Extensible(GetLostChunks { lost: vec![] })),
         MasterRequest::Appended(Extensible(GetAppended { upload: MultipartRef { path: path(), upload: UploadId(1) } })),
         MasterRequest::Abandon(Extensible(AbandonChunks { node: THERE, token: forged_write_token(), chunks: vec![] })),
         MasterRequest::Unattested(Extensible::default()),
@@ -549,13 +572,13 @@ fn forged_write_token() -> WriteToken {
 /// That nothing was forgotten: numbers of variants on the wire have no gaps.
 fn check_complete(requests: &[MasterRequest]) {
     let kinds: BTreeSet<u8> = requests.iter().map(|request| encode(request)[1]).collect();
-    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..82).collect::<Vec<u8>>());
+    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..86).collect::<Vec<u8>>());
     let commands = requests.iter().filter_map(|request| match request {
         MasterRequest::Write { command, .. } => Some(encode(command)[1]),
         _ => None,
     });
     let kinds: BTreeSet<u8> = commands.collect();
-    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..74).collect::<Vec<u8>>());
+    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..77).collect::<Vec<u8>>());
 }
 
 /// Somebody, and what of all this somebody may do.

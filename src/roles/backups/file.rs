@@ -20,8 +20,6 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// What the bytes of a backup's files are held for.
-pub(super) const PURPOSE: &str = "a backup that chunkservers keep";
 /// A backup holds the bytes of its files until it is replaced. If that never happens, the hold expires.
 const HOLD: Duration = Duration::from_secs(30 * 24 * 3600);
 /// While a backup is written, its first and short hold is renewed so often.
@@ -63,7 +61,7 @@ pub(super) async fn write(
     };
     // Of one that failed nothing is held.
     let hold = if stored.is_ok() { HOLD } else { Duration::ZERO };
-    client.hold(of.stamp, hold, PURPOSE).await.context("holding the bytes of its files")?;
+    client.hold(of.stamp, hold, pieces::PURPOSE).await.context("holding the bytes of its files")?;
     Ok((of, stored.context("storing it")?.length))
 }
 

@@ -5,12 +5,13 @@
 //!
 //! A backup holds the bytes of its files. While the disks are short of space only the newest is kept, and the next is made as soon as removed
 //! files wait for nothing but it: they are freed with it. Full disks have space for backups (`RESERVE_PERCENT`).
+//! The forms that a conversion has retired do not wait for a shortage.
 
 use super::catalog::{self, Catalog, KeptBackup};
-use super::file::{self, PURPOSE};
-use super::{Backoff, Progress, TICK, Term, log};
+use super::{Backoff, Progress, TICK, Term, file, log};
 use anyhow::Context as _;
 use cairn_client::Client;
+use cairn_common::backup::pieces::PURPOSE;
 use std::time::Duration;
 
 /// The newest backup and the log since are read back again after so long.
@@ -56,7 +57,7 @@ fn is_due(term: &Term<'_>, progress: &Progress, schedule: &Schedule, now: Durati
     };
     let is_old = now >= schedule.old_at && progress.log_bytes > 0;
     let is_outgrown = progress.log_bytes > backup.bytes.max(LOG_BYTES_MIN);
-    let makes_room = || own.is_short_of_room() && own.holds_back(PURPOSE);
+    let makes_room = || own.holds_back_forms(PURPOSE) || (own.is_short_of_room() && own.holds_back(PURPOSE));
     own.backup_basis().is_some_and(|basis| basis != backup.basis)
         || (now >= schedule.rested_at && (is_old || is_outgrown || makes_room()))
 }

@@ -100,6 +100,7 @@ async fn bootstrap(
     let server = MasterServer::start(config, seams).await.unwrap();
     assert!(server.is_new().await.unwrap());
     let bootstrap = Bootstrap {
+        code: Default::default(),
         replicas: None,
         name: "node-1".to_owned(),
         zone: ZONE.to_owned(),

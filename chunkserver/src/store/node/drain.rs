@@ -1,10 +1,10 @@
-//! Draining a disk: its chunks move to the node's other disks.
+//! Moving chunks from a disk to the node's other disks: to drain it, or to level them.
 
 use super::super::index::{IndexError, ScanStart};
 use super::super::volume::{ReadError, RemoveOutcome, ReplicaTimes, Volume};
-use super::{DIGEST_ROWS, PutError, Store};
+use super::{DIGEST_ROWS, DiskChoice, PutError, Store, StoredCopy};
 use cairn_common::chunk::{ChunkAddress, VerifiedChunk};
-use cairn_common::ids::{Slot, Stamp};
+use cairn_common::ids::{Slot, Stamp, VolumeId};
 use std::sync::Arc;
 
 /// A chunk that was not moved.
@@ -44,6 +44,35 @@ impl Store {
         let volume = Arc::clone(from);
         let Some((chunk, touched)) = self.run(move || read(&volume, address, horizon)).await? else { return Ok(()) };
         let stored = self.put(chunk, touched).await?;
+        self.remove_moved(from, address, touched, stored).await
+    }
+
+    /// The same for a fragment, from any volume to `to`, unless that has another of its stripe. Returns whether it was tried.
+    pub(crate) async fn move_fragment(
+        &self,
+        (from, to): (&Arc<Volume>, VolumeId),
+        address: ChunkAddress,
+        horizon: Stamp,
+    ) -> Result<bool, MoveError> {
+        let excluded = self.volumes.iter().map(|volume| volume.id()).filter(|other| *other != to).collect();
+        let (volume, choice) = (Arc::clone(from), DiskChoice { excluded, ..DiskChoice::default() });
+        if !self.has_disk_for(address, 1, choice.clone()).await {
+            return Ok(false);
+        }
+        let Some((fragment, touched)) = self.run(move || read(&volume, address, horizon)).await? else {
+            return Ok(false);
+        };
+        let stored = self.put_fragment(fragment.cold(), touched, choice).await?;
+        self.remove_moved(from, address, touched, stored).await.map(|()| true)
+    }
+
+    async fn remove_moved(
+        &self,
+        from: &Volume,
+        address: ChunkAddress,
+        touched: Stamp,
+        stored: StoredCopy,
+    ) -> Result<(), MoveError> {
         let to = self.volumes.iter().find(|volume| volume.id() == stored.volume).cloned();
         let is_there = move || to.is_some_and(|to| to.is_serving() && to.find(&address).is_ok_and(|row| row.is_some()));
         // A writer that touched it meanwhile relies on this replica.
@@ -65,5 +94,5 @@ fn read(volume: &Volume, address: ChunkAddress, horizon: Stamp) -> Result<Option
     }
     let reader = volume.open(&address)?;
     let bytes = reader.read(0, reader.length())?;
-    Ok(VerifiedChunk::check(address, bytes).ok().map(|chunk| (chunk, touched)))
+    Ok(VerifiedChunk::check_with(address, reader.outboard().clone(), bytes).ok().map(|chunk| (chunk, touched)))
 }

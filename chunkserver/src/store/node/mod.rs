@@ -6,6 +6,9 @@
 
 mod drain;
 mod duplicates;
+mod fragments;
+
+pub(crate) use fragments::DiskChoice;
 
 use super::index::{ChunkRow, IndexError, ScanStart};
 use super::volume::{AppendError, ChunkReader, Prepared, ReadError, RemoveIf, RemoveOutcome, ScrubCursor, Volume};
@@ -32,6 +35,7 @@ pub struct Store {
     volumes: Vec<Arc<Volume>>,
     pool: Pool,
     checks: Semaphore,
+    stripe_locks: Arc<fragments::StripeLocks>,
 }
 
 /// A chunk that is durable on this node.
@@ -60,6 +64,9 @@ pub enum PutError {
     /// No volume is in service.
     #[error("no volume is in service")]
     NoVolume,
+    /// Every volume in service has another fragment of the stripe.
+    #[error("every disk in service has another fragment of the stripe")]
+    NoOtherVolume,
     /// The process or the machine is temporarily out of a resource.
     #[error(transparent)]
     Short(Shortage),
@@ -121,7 +128,7 @@ pub enum DedupScope {
 impl Store {
     /// A store of these volumes; blocking work runs on `pool`.
     pub fn new(volumes: Vec<Arc<Volume>>, pool: Pool) -> Store {
-        Store { volumes, pool, checks: Semaphore::new(REPORTED_CHECKS_MAX) }
+        Store { volumes, pool, checks: Semaphore::new(REPORTED_CHECKS_MAX), stripe_locks: Arc::default() }
     }
 
     /// The volumes, in service or not.
@@ -133,6 +140,9 @@ impl Store {
     /// the disk and hashed first, and replaced if it is bad. Dropping the future leaves it open whether the chunk is stored.
     pub async fn put(&self, chunk: VerifiedChunk, touched: Stamp) -> Result<StoredCopy, PutError> {
         let address = chunk.address();
+        if address.is_fragment() {
+            return self.put_fragment(chunk, touched, DiskChoice::default()).await;
+        }
         let volumes = self.volumes.clone();
         let (targets, mut failed) = self.pool.run(move || targets(&volumes, &address)).await;
         for WriteCandidate { volume, prepared } in targets {
@@ -416,18 +426,22 @@ fn targets(volumes: &[Arc<Volume>], address: &ChunkAddress) -> (Vec<WriteCandida
             }
         }
     }
-    if without.len() > 1 {
-        let free = |target: &WriteCandidate| target.volume.space().map_or(0, |space| space.free_bytes);
-        let slow: Vec<bool> = without.iter().map(|target| target.volume.is_slow()).collect();
-        let weights: Vec<u64> =
-            without.iter().zip(&slow).map(|(target, slow)| if *slow { 0 } else { free(target) }).collect();
-        let first = choose(address, &weights);
-        let mut order: Vec<usize> = (0..without.len()).collect();
-        order.sort_by_key(|index| (slow[*index], *index != first, std::cmp::Reverse(weights[*index])));
-        let mut slots: Vec<Option<WriteCandidate>> = without.into_iter().map(Some).collect();
-        without = order.into_iter().filter_map(|index| slots[index].take()).collect();
+    (best_first(address, without, |target| &target.volume), failed)
+}
+
+/// Volumes in the order in which to try them: one drawn by free space, then the emptiest, and slow ones last.
+fn best_first<T>(address: &ChunkAddress, targets: Vec<T>, volume: impl Fn(&T) -> &Volume) -> Vec<T> {
+    if targets.len() < 2 {
+        return targets;
     }
-    (without, failed)
+    let free = |target: &T| volume(target).space().map_or(0, |space| space.free_bytes);
+    let slow: Vec<bool> = targets.iter().map(|target| volume(target).is_slow()).collect();
+    let weights: Vec<u64> =
+        targets.iter().zip(&slow).map(|(target, slow)| if *slow { 0 } else { free(target) }).collect();
+    let first = choose(address, &weights);
+    let mut targets: Vec<(usize, T)> = targets.into_iter().enumerate().collect();
+    targets.sort_by_key(|(index, _)| (slow[*index], *index != first, std::cmp::Reverse(weights[*index])));
+    targets.into_iter().map(|(_, target)| target).collect()
 }
 
 /// Which of several volumes a chunk goes to: weighted by free space, decided by the chunk's address.

@@ -6,6 +6,7 @@ use crate::testing::{TestMaster, TestNode, chunk, put_request};
 use cairn_common::ids::Domain;
 use cairn_common::seam::PoolMode;
 use cairn_common::sim::disk::{DiskErrno, DiskFault, DiskOp};
+use cairn_common::stripe::PackedChunk;
 use cairn_common::wire::chunk::ChunkService;
 use futures::poll;
 use proptest::prelude::*;
@@ -32,6 +33,18 @@ async fn new_chunks_are_spread_over_the_volumes_and_found_again() {
     assert_eq!(used.len(), 3);
     let chunks: u64 = store.reports().iter().map(|report| report.chunks).sum();
     assert_eq!(chunks, 30);
+}
+
+#[tokio::test]
+async fn fragments_that_arrive_together_get_a_disk_each() {
+    let (_node, server) = started(&["/disk-1", "/disk-2", "/disk-3"]).await;
+    let store = server.service().store();
+    for number in 0..20 {
+        let stripe = PackedChunk::new(chunk(number, 1_000), false).stripe("2+2".parse().unwrap());
+        let stored = futures::future::join_all((0..4).map(|number| store.put(stripe.fragment(number), Stamp(1)))).await;
+        assert_eq!(BTreeSet::from_iter(stored.iter().flatten().map(|copy| copy.volume)).len(), 3);
+        assert_eq!(Vec::from_iter(stored.into_iter().filter_map(Result::err)), [PutError::NoOtherVolume]);
+    }
 }
 
 #[tokio::test]

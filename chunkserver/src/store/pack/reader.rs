@@ -2,6 +2,7 @@
 
 use super::{HEADER_BYTES, PackKey, RecordHeader};
 use bytes::Bytes;
+use cairn_common::chunk::ChunkAddress;
 use cairn_common::seam::DiskFile;
 use std::io;
 
@@ -9,6 +10,8 @@ use std::io;
 #[derive(Clone, Debug)]
 pub(crate) struct WholeRecord {
     pub(crate) header: RecordHeader,
+    /// The outboard of a chunk, or the head of a fragment.
+    pub(crate) proof: Bytes,
     pub(crate) body: Bytes,
 }
 
@@ -33,17 +36,18 @@ pub(crate) fn read_record(
     file: &dyn DiskFile,
     key: &PackKey,
     offset: u32,
+    address: &ChunkAddress,
     length: u32,
 ) -> Result<WholeRecord, RecordError> {
-    let record_bytes = RecordHeader::chunk_bytes(length);
+    let record_bytes = RecordHeader::chunk_bytes(address, length);
     let bytes = file.read_from_disk(record_bytes as usize, u64::from(offset))?;
     let header = RecordHeader::decode(&bytes, offset, key).map_err(|_| RecordError::Header)?;
-    if header.length != length {
+    if header.length != length || header.address != *address {
         return Err(RecordError::Header);
     }
     let (start, end) = header.body_range();
     if !header.matches(&bytes[HEADER_BYTES..start], &bytes[start..end]) {
         return Err(RecordError::Body);
     }
-    Ok(WholeRecord { header, body: bytes.slice(start..end) })
+    Ok(WholeRecord { header, proof: bytes.slice(HEADER_BYTES..start), body: bytes.slice(start..end) })
 }

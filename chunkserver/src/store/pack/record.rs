@@ -2,12 +2,13 @@
 //!
 //! The header is checked separately (a MAC under the pack's key), so that a record whose body is damaged is still known by
 //! name and length. The body is checked by the hash of the stored bytes, which for a plain chunk is its id, and the outboard
-//! by merging to it.
+//! by merging to it. A fragment has the head of its stripe in place of the outboard, and is checked by that.
 
 use super::{PackNumber, SECTOR_BYTES, round_up};
 use cairn_common::chunk::{ChunkAddress, ChunkId, Outboard, VerifiedChunk};
 use cairn_common::ids::{KeyId, Stamp, VolumeId};
 use cairn_common::limits::{CHUNK_MAX_BYTES, GROUP_BYTES};
+use cairn_common::stripe::{HEAD_MAX_BYTES, StripeHead};
 
 const MAGIC: &[u8; 8] = b"CAIRNREC";
 const FORMAT: u8 = 1;
@@ -21,10 +22,9 @@ pub(crate) const HEADER_BYTES: usize = CHECKED + 16;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum RecordKind {
-    /// A whole chunk.
+    /// A whole chunk, or a fragment: its address says which.
     Chunk = 1,
-    /// Every earlier record of this address on this volume is removed. 2 and 4 are reserved, for fragments of erasure codes and
-    /// for backups of the masters' state.
+    /// Every earlier record of this address on this volume is removed. 2 and 4 are not used.
     Tombstone = 3,
 }
 
@@ -67,17 +67,17 @@ pub struct RecordHeader {
     pub group_start: u32,
     /// Of which chunk.
     pub address: ChunkAddress,
-    /// Length of the chunk's plain bytes.
+    /// Length of the chunk's plain bytes, or of a fragment with its head.
     pub length: u32,
     /// Length of the body.
     pub stored_length: u32,
-    /// Length of the outboard.
+    /// Length of the outboard, or of a fragment's head.
     pub outboard_length: u32,
     /// Under which key the body is encrypted; 0: it is not.
     pub key: KeyId,
     /// Start of the upload window that wrote the chunk here: a touch that needs no index.
     pub touched: Stamp,
-    /// BLAKE3 of the body.
+    /// BLAKE3 of the body; of a fragment, its id.
     pub stored_hash: ChunkId,
 }
 
@@ -99,8 +99,8 @@ impl RecordHeader {
             group_start,
             address: chunk.address(),
             length: chunk.length(),
-            stored_length: chunk.length(),
-            outboard_length: Outboard::encoded_len(chunk.length()) as u32,
+            stored_length: chunk.data().len() as u32,
+            outboard_length: chunk.proof().len() as u32,
             key: KeyId(0),
             touched,
             stored_hash: chunk.address().id,
@@ -124,8 +124,9 @@ impl RecordHeader {
     }
 
     /// Bytes that a chunk of `length` bytes takes in a pack, with everything around it.
-    pub(crate) fn chunk_bytes(length: u32) -> u32 {
-        let whole = HEADER_BYTES as u64 + Outboard::encoded_len(length) as u64 + u64::from(length);
+    pub(crate) fn chunk_bytes(address: &ChunkAddress, length: u32) -> u32 {
+        let outboard = if address.is_fragment() { 0 } else { Outboard::encoded_len(length) };
+        let whole = HEADER_BYTES as u64 + outboard as u64 + u64::from(length);
         round_up(whole, SECTOR_BYTES) as u32
     }
 
@@ -190,8 +191,16 @@ impl RecordHeader {
             stored_hash: ChunkId(hash),
         };
         let fits = header.stored_length <= CHUNK_MAX_BYTES
-            && header.length <= CHUNK_MAX_BYTES
-            && header.outboard_length as usize == Outboard::encoded_len(header.length);
+            && match header.address.is_fragment() {
+                true => {
+                    header.outboard_length <= HEAD_MAX_BYTES
+                        && header.length == header.outboard_length + header.stored_length
+                }
+                false => {
+                    header.length <= CHUNK_MAX_BYTES
+                        && header.outboard_length as usize == Outboard::encoded_len(header.length)
+                }
+            };
         // A header that was written elsewhere and ended up here belongs to no record.
         if fits && header.offset == offset { Ok(header) } else { Err(HeaderError::NotARecord) }
     }
@@ -200,6 +209,11 @@ impl RecordHeader {
     pub(crate) fn matches(&self, outboard: &[u8], body: &[u8]) -> bool {
         if body.len() != self.stored_length as usize || outboard.len() != self.outboard_length as usize {
             return false;
+        }
+        if self.kind == RecordKind::Chunk && self.address.is_fragment() {
+            let head = StripeHead::parse(outboard.to_vec().into());
+            return head
+                .is_some_and(|head| head.id().number_of(&self.address).is_some_and(|it| head.matches(it, body)));
         }
         let hashed = Outboard::hash(body, |_| ());
         let of_address = self.kind == RecordKind::Tombstone || self.stored_hash == self.address.id;
@@ -307,7 +321,7 @@ mod tests {
             };
             prop_assert_eq!(RecordHeader::decode(&header.encode(&key()), sector * 512, &key()), Ok(header.clone()));
             prop_assert!(header.record_bytes().is_multiple_of(512) && header.record_bytes() >= length);
-            prop_assert_eq!(header.record_bytes(), RecordHeader::chunk_bytes(length));
+            prop_assert_eq!(header.record_bytes(), RecordHeader::chunk_bytes(&address, length));
         }
 
         #[test]

@@ -107,7 +107,7 @@ impl Appender {
                         Ok(Staged::Done) => Some(group),
                         Ok(Staged::NeedsRoom(job, bytes, purpose)) => {
                             self.commit(group);
-                            self.stage_with_room(job, bytes, purpose)
+                            self.stage_with_room(*job, bytes, purpose)
                         }
                         Err(error) => self.abandon(group, &error),
                     };

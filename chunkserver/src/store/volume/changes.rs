@@ -82,7 +82,7 @@ impl Changes {
                     self.leaves(&address, before);
                 }
                 let pack = self.pack(row.position.pack);
-                pack.live_bytes += u64::from(RecordHeader::chunk_bytes(row.length));
+                pack.live_bytes += u64::from(RecordHeader::chunk_bytes(&address, row.length));
                 pack.live_chunks += 1;
                 self.rows.insert(address, Some(row));
             }
@@ -178,7 +178,7 @@ impl Changes {
     /// A chunk is no longer stored at `row`.
     fn leaves(&mut self, address: &ChunkAddress, row: ChunkRow) {
         let pack = self.pack(row.position.pack);
-        pack.live_bytes = pack.live_bytes.saturating_sub(u64::from(RecordHeader::chunk_bytes(row.length)));
+        pack.live_bytes = pack.live_bytes.saturating_sub(u64::from(RecordHeader::chunk_bytes(address, row.length)));
         pack.live_chunks = pack.live_chunks.saturating_sub(1);
         self.moved.push(*address);
     }

@@ -113,7 +113,7 @@ impl Moving<'_> {
         }
         match read::check(shared, &header.address)? {
             Checked::Good(row, record) if row.position == at => {
-                let chunk = VerifiedChunk::check(record.header.address, record.body);
+                let chunk = VerifiedChunk::check_with(record.header.address, record.proof, record.body);
                 let Ok(chunk) = chunk else { return self.quarantine(header, at) };
                 self.copied_bytes += u64::from(header.record_bytes());
                 let (bytes, verified_ms) = (chunk.length() as usize, shared.clock.wall_ms());

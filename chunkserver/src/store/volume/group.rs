@@ -84,7 +84,7 @@ impl CommitGroup {
     /// Adds the record of a chunk, which fits; returns its position.
     pub(super) fn append_chunk(&mut self, chunk: &VerifiedChunk, touched: Stamp) -> Position {
         self.cold_bytes += if chunk.is_cold() { chunk.length() } else { 0 };
-        self.append(chunk.outboard().values(), Some(chunk.data()), |offset, start| {
+        self.append(chunk.proof(), Some(chunk.data()), |offset, start| {
             RecordHeader::chunk(chunk, touched, offset, start)
         })
     }

@@ -9,6 +9,8 @@ use cairn_common::ids::{BootCount, ClusterId, Generation, NodeId, Stamp, VolumeI
 const MAGIC: &[u8; 8] = b"CAIRNVOL";
 const CLEAN_MAGIC: &[u8; 8] = b"CAIRNCLN";
 const FORMAT: u8 = 1;
+/// The same bytes, of a volume that may hold fragments: releases that know none refuse it.
+const FORMAT_WITH_FRAGMENTS: u8 = 2;
 /// Bytes of an identity that its checksum covers.
 const CHECKED: usize = 88;
 
@@ -29,6 +31,8 @@ pub struct VolumeIdentity {
     pub touch_floor: Stamp,
     /// Secret of the volume, from which the keys of its packs are derived.
     pub salt: [u8; 32],
+    /// Whether it was ever given a fragment.
+    pub has_fragments: bool,
 }
 
 impl std::fmt::Debug for VolumeIdentity {
@@ -54,7 +58,7 @@ impl VolumeIdentity {
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(CHECKED + 32);
         bytes.extend_from_slice(MAGIC);
-        bytes.extend_from_slice(&[FORMAT, 0, 0, 0]);
+        bytes.extend_from_slice(&[if self.has_fragments { FORMAT_WITH_FRAGMENTS } else { FORMAT }, 0, 0, 0]);
         bytes.extend_from_slice(&self.cluster.0);
         bytes.extend_from_slice(&self.generation.0.to_be_bytes());
         bytes.extend_from_slice(&self.node.0.to_be_bytes());
@@ -68,7 +72,7 @@ impl VolumeIdentity {
     /// Reverse of [`VolumeIdentity::encode`].
     pub(crate) fn decode(bytes: &[u8]) -> Result<VolumeIdentity, IdentityBytesError> {
         let checked = unsealed(bytes, MAGIC).ok_or(IdentityBytesError::Damaged)?;
-        if checked[8] != FORMAT {
+        if ![FORMAT, FORMAT_WITH_FRAGMENTS].contains(&checked[8]) {
             return Err(IdentityBytesError::Newer(checked[8]));
         }
         let checked: &[u8; CHECKED] = checked.try_into().map_err(|_| IdentityBytesError::Damaged)?;
@@ -85,6 +89,7 @@ impl VolumeIdentity {
             boot: BootCount(number(44)),
             touch_floor: Stamp(long(48)),
             salt,
+            has_fragments: checked[8] == FORMAT_WITH_FRAGMENTS,
         })
     }
 }
@@ -143,6 +148,7 @@ mod tests {
             boot: BootCount(4),
             touch_floor: Stamp(0x0102_0304_0506_0708),
             salt: [0x5a; 32],
+            has_fragments: false,
         }
     }
 
@@ -188,8 +194,15 @@ mod tests {
     fn an_identity_of_a_newer_release_is_known_as_such() {
         let mut bytes = identity().encode();
         bytes.truncate(CHECKED);
-        bytes[8] = 2;
-        assert_eq!(VolumeIdentity::decode(&sealed(bytes)), Err(IdentityBytesError::Newer(2)));
+        bytes[8] = 3;
+        assert_eq!(VolumeIdentity::decode(&sealed(bytes)), Err(IdentityBytesError::Newer(3)));
+    }
+
+    #[test]
+    fn an_identity_with_fragments_has_a_format_that_earlier_releases_refuse() {
+        let identity = VolumeIdentity { has_fragments: true, ..identity() };
+        assert_eq!(identity.encode()[8], 2);
+        assert_eq!(VolumeIdentity::decode(&identity.encode()), Ok(identity));
     }
 
     #[test]

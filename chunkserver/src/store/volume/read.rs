@@ -12,6 +12,7 @@ use bytes::Bytes;
 use cairn_common::chunk::{ChunkAddress, Outboard};
 use cairn_common::limits::LOCATIONS_CACHED_MAX;
 use cairn_common::seam::{DiskErrorKind, DiskFile, Shortage};
+use cairn_common::stripe::{HEAD_MAX_BYTES, StripeHead};
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -48,12 +49,12 @@ pub(crate) struct ChunkReader {
 }
 
 impl ChunkReader {
-    /// Length of the chunk, in bytes.
+    /// Length of the chunk, or of a fragment's body, in bytes.
     pub(crate) fn length(&self) -> u32 {
-        self.location.row.length
+        self.location.body_length
     }
 
-    /// Chaining values of its groups, as they were stored.
+    /// Chaining values of its groups, or a fragment's head, as they were stored.
     pub(crate) fn outboard(&self) -> &Bytes {
         &self.location.outboard
     }
@@ -73,7 +74,7 @@ impl ChunkReader {
     /// Where in its pack a range of the chunk begins.
     fn offset(&self, start: u32, end: u32) -> u64 {
         let row = &self.location.row;
-        assert!(start <= end && end <= row.length, "{start}..{end} of {} bytes", row.length);
+        assert!(start <= end && end <= self.length(), "{start}..{end} of {} bytes", self.length());
         let body = u64::from(row.position.offset) + HEADER_BYTES as u64 + self.location.outboard.len() as u64;
         body + u64::from(start)
     }
@@ -83,6 +84,7 @@ impl ChunkReader {
 struct Location {
     row: ChunkRow,
     outboard: Bytes,
+    body_length: u32,
 }
 
 /// Locations of recently read chunks.
@@ -154,13 +156,25 @@ fn open_once(shared: &Shared, address: &ChunkAddress) -> Result<ChunkReader, Rea
     }
     let row = shared.ask_index(|index| index.get(address))?.ok_or(ReadError::Absent)?;
     let file = shared.file(row.position.pack)?;
-    let mut outboard = vec![0; Outboard::encoded_len(row.length)];
-    if !outboard.is_empty() {
-        file.read_exact_at(&mut outboard, u64::from(row.position.offset) + HEADER_BYTES as u64)?;
-    }
-    let location = Arc::new(Location { row, outboard: outboard.into() });
+    let outboard = read_proof(&*file, address, row.position.offset, row.length)?;
+    let body_length = row.length - if address.is_fragment() { outboard.len() as u32 } else { 0 };
+    let location = Arc::new(Location { row, outboard, body_length });
     shared.locations.remember(*address, Arc::clone(&location), forgettings);
     Ok(ChunkReader { location, file })
+}
+
+/// The outboard or the head of the record at `offset`, not checked. A head that is too damaged to have a length is empty, which readers notice.
+pub(super) fn read_proof(file: &dyn DiskFile, address: &ChunkAddress, offset: u32, length: u32) -> io::Result<Bytes> {
+    let most = if address.is_fragment() { length.min(HEAD_MAX_BYTES) as usize } else { Outboard::encoded_len(length) };
+    let mut proof = vec![0; most];
+    if !proof.is_empty() {
+        file.read_exact_at(&mut proof, u64::from(offset) + HEADER_BYTES as u64)?;
+    }
+    if address.is_fragment() {
+        proof.truncate(StripeHead::length_in(&proof).unwrap_or(0));
+        proof.shrink_to_fit();
+    }
+    Ok(proof.into())
 }
 
 /// What the disk says about a chunk.
@@ -214,6 +228,5 @@ pub(super) fn read_again(
 fn read_row(shared: &Shared, address: &ChunkAddress, row: &ChunkRow) -> Result<WholeRecord, RecordError> {
     let number: PackNumber = row.position.pack;
     let file = shared.file(number).inspect_err(|_| shared.forget_file(number))?;
-    let record = read_record(&*file, &shared.key(number), row.position.offset, row.length)?;
-    if record.header.address == *address { Ok(record) } else { Err(RecordError::Header) }
+    read_record(&*file, &shared.key(number), row.position.offset, address, row.length)
 }

@@ -62,6 +62,8 @@ pub(super) struct Shared {
     pub(super) groups: AtomicU64,
     /// Why the last probe of the disk failed.
     pub(super) unreadable: Mutex<Option<String>>,
+    /// Whether the identity on the disk says that it may hold fragments.
+    pub(super) has_fragments: Mutex<bool>,
     appended: AtomicU64,
     last_space: Mutex<Option<Space>>,
     scrubbed: Mutex<SlotScrubTimes>,
@@ -107,6 +109,7 @@ impl Shared {
         });
         let quarantine = Quarantine::new(rows.values().any(|row| row.bad > 0));
         Shared {
+            has_fragments: Mutex::new(identity.has_fragments),
             folder,
             identity,
             settings,

@@ -30,7 +30,7 @@ pub(super) enum Staged {
     /// It is in the group, or was answered.
     Done,
     /// It needs a pack with this much free space.
-    NeedsRoom(VolumeOp, u32, Purpose),
+    NeedsRoom(Box<VolumeOp>, u32, Purpose),
 }
 
 /// Puts a job into the group. An error leaves the group unusable: its records and its changes may not agree.
@@ -51,7 +51,7 @@ pub(super) fn stage(shared: &Shared, group: &mut CommitGroup, job: VolumeOp) -> 
         job => job,
     };
     if let Some((bytes, purpose)) = room_for(shared, group, &job, row.as_ref()) {
-        return Ok(Staged::NeedsRoom(job, bytes, purpose));
+        return Ok(Staged::NeedsRoom(Box::new(job), bytes, purpose));
     }
     match job {
         VolumeOp::Put { chunk, touched, verified_ms, trusted_from, answer, arrival } => {
@@ -125,9 +125,11 @@ pub(super) fn stage(shared: &Shared, group: &mut CommitGroup, job: VolumeOp) -> 
 fn room_for(shared: &Shared, group: &CommitGroup, job: &VolumeOp, row: Option<&ChunkRow>) -> Option<(u32, Purpose)> {
     let (bytes, purpose) = match job {
         VolumeOp::Put { trusted_from, .. } if row.is_some_and(|row| row.position >= *trusted_from) => return None,
-        VolumeOp::Put { chunk, .. } => (RecordHeader::chunk_bytes(chunk.length()), Purpose::of_chunk(chunk.address())),
+        VolumeOp::Put { chunk, .. } => {
+            (RecordHeader::chunk_bytes(&chunk.address(), chunk.length()), Purpose::of_chunk(chunk.address()))
+        }
         VolumeOp::Move { chunk, from, .. } if row.is_some_and(|row| row.position == *from) => {
-            (RecordHeader::chunk_bytes(chunk.length()), Purpose::Upkeep)
+            (RecordHeader::chunk_bytes(&chunk.address(), chunk.length()), Purpose::Upkeep)
         }
         VolumeOp::Remove { .. } | VolumeOp::KeepTombstone { .. } => (SECTOR_BYTES, Purpose::Upkeep),
         _ => return None,

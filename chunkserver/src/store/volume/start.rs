@@ -144,6 +144,7 @@ fn begin(
     folder.take_clean_mark_away().map_err(VolumeError::Write)?;
     let index = seams.indexes.open(&folder.index_path(), volume).map_err(RecoverError::from)?;
     let rows: PackRows = index.packs().map_err(RecoverError::from)?.into_iter().collect();
+    let has_fragments = before.as_ref().is_some_and(|before| before.has_fragments);
     let (salt, touch_floor) = match before {
         // The index has every touch only if it was flushed at the end of the last run, and is still that index.
         Some(before) if mark.is_some_and(|mark| mark.boot == before.boot && mark.end == end_of(&rows)) => {
@@ -157,7 +158,7 @@ fn begin(
             (salt, Stamp::ZERO)
         }
     };
-    let identity = VolumeIdentity { cluster, generation, node, volume, boot, touch_floor, salt };
+    let identity = VolumeIdentity { cluster, generation, node, volume, boot, touch_floor, salt, has_fragments };
     folder.write_identity(&identity).map_err(VolumeError::Write)?;
     let found = recover::recover(folder, &identity, &index, rows)?;
     Ok((identity, index, found))

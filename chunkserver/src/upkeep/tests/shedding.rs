@@ -113,7 +113,7 @@ struct NewsOnTheWay(Near, Arc<ClusterView>, Membership);
 
 impl ChunkserverConnector for NewsOnTheWay {
     fn at(&self, node: NodeId, address: &str) -> Arc<dyn ChunkService> {
-        self.1.set_membership(self.2.clone()).unwrap();
+        self.1.set_membership(self.2.clone(), None).unwrap();
         self.0.at(node, address)
     }
 }

@@ -92,7 +92,7 @@ impl World {
 
     pub(super) fn learn(&self, node: NodeId) {
         let membership = self.masters.state.lock().unwrap().membership.clone();
-        self.context(node).view.set_membership(membership).unwrap();
+        self.context(node).view.set_membership(membership, None).unwrap();
     }
 
     /// What upkeep of this node begins with when it is started again.

@@ -1,7 +1,7 @@
 //! What takes space besides files: why it is kept, and until when.
 
 use crate::moment;
-use cairn_common::wire::master::Status;
+use cairn_common::wire::master::ClusterStatus;
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -9,9 +9,9 @@ use serde::Serialize;
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 #[schemars(inline)]
 pub struct KeptRecord {
-    /// `versions`, `history`, `readers`, `backup` or `collection`.
+    /// `versions`, `history`, `readers`, `conversion`, `backup` or `collection`.
     pub kept: &'static str,
-    /// Its bytes, counting one replica of each, but all replicas for `collection`; `null`: not counted.
+    /// Its bytes, counting one replica of each, but all replicas for `conversion` and `collection`; `null`: not counted.
     pub bytes: Option<u64>,
     /// Until when.
     pub until: String,
@@ -21,7 +21,7 @@ pub struct KeptRecord {
 
 impl KeptRecord {
     /// All there is.
-    pub(crate) fn all(status: &Status) -> Vec<KeptRecord> {
+    pub(crate) fn all(ClusterStatus { status, details }: &ClusterStatus) -> Vec<KeptRecord> {
         let (usage, (paused, _, grace_ms)) = (&status.usage, status.collect);
         let unreferenced = status.heartbeats.values().map(|(_, heartbeat)| heartbeat.upkeep.unreferenced.bytes).sum();
         let record = |kept, bytes, until: &str, why: &str| KeptRecord {
@@ -46,6 +46,11 @@ impl KeptRecord {
                 status.releasing
             );
             all.push(record("readers", None, &until, &why));
+        }
+        if let Some(code) = details.code.as_ref().filter(|code| code.retired_bytes > 0) {
+            let until =
+                format!("{} s after they were converted, and no backup from before that is kept", grace_ms / 1000);
+            all.push(record("conversion", Some(code.retired_bytes), &until, "chunks in the form that they had before"));
         }
         for hold in &status.holds {
             all.push(record("backup", None, &moment(hold.until.ms()), &hold.purpose));

@@ -6,6 +6,7 @@ mod survival;
 pub use kept::KeptRecord;
 pub use survival::SurvivalRecord;
 
+use crate::code::CodeRecord;
 use crate::disks::VolumeRecord;
 use crate::nodes::{NodeRecord, node_name, silent_nodes};
 use crate::operation::{Needs, Route, operations};
@@ -37,7 +38,7 @@ impl Operation for GetCluster {
             alarms: alarms(status).collect(),
             nodes: NodeRecord::all(&whole),
             disks: VolumeRecord::all(status),
-            kept: KeptRecord::all(status),
+            kept: KeptRecord::all(&whole),
         })
     }
 }
@@ -80,6 +81,8 @@ pub struct ClusterRecord {
     pub replicas: u8,
     /// Whether the replica count rises as nodes join, up to 3.
     pub replicas_rise: bool,
+    /// The erasure code, and what it makes of the stored bytes. `null`: the cluster never had one, or has just started.
+    pub coding: Option<CodeRecord>,
     /// Number of buckets.
     pub buckets: u64,
     /// Number of files.
@@ -130,6 +133,7 @@ impl From<&ClusterStatus> for ClusterRecord {
             rings: membership.rings.len(),
             replicas: membership.replicas,
             replicas_rise: membership.replicas_rise,
+            coding: whole.details.code.as_ref().map(CodeRecord::from),
             buckets: status.buckets,
             files: status.usage.files,
             bytes: status.usage.bytes,
@@ -178,6 +182,8 @@ fn health(ClusterStatus { status, details }: &ClusterStatus) -> String {
     let eta = eta_seconds(status).map_or_else(String::new, |seconds| format!(", at least {seconds} s to go"));
     if has_lost_chunks(status) {
         "damaged: some chunks are good on no node".to_owned()
+    } else if details.lacks_disks {
+        "needs attention: there are too few disks for the erasure code".to_owned()
     } else if missing > 0 && status.membership.rings.len() > 1 && status.rebalance.paused {
         format!("moving: {missing} chunks have new owners, and moves are paused: cairn admin rebalance resume")
     } else if missing > 0 && status.membership.rings.len() > 1 {
@@ -194,6 +200,9 @@ fn health(ClusterStatus { status, details }: &ClusterStatus) -> String {
         format!("checking: master {name} has yet to confirm that it has caught up")
     } else if matches!(details.backup, BackupState::Pending | BackupState::Failing) {
         "checking: a backup of today's nodes, disks and keys has yet to be read back".to_owned()
+    } else if let Some(code) = details.code.as_ref().filter(|code| code.to_convert.chunks > 0) {
+        let waiting = code.waits_for.as_ref().map_or_else(String::new, |reason| format!(", and wait: {reason}"));
+        format!("converting: {} chunks are not stored as the code says{waiting}", code.to_convert.chunks)
     } else {
         "good".to_owned()
     }

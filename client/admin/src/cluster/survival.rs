@@ -20,12 +20,21 @@ pub struct SurvivalRecord {
 
 impl From<&ClusterStatus> for SurvivalRecord {
     fn from(ClusterStatus { status, details }: &ClusterStatus) -> SurvivalRecord {
-        let survival = details.survival;
+        let (survival, is_coded) = (details.survival, details.code.as_ref().is_some_and(|code| code.code.is_some()));
         let survives = match survival {
+            None if details.lacks_disks => {
+                "less than its code should, and perhaps nothing, until it has enough disks".to_owned()
+            }
             None if details.unconfirmed.is_empty() => "not known: the leading master does not say".to_owned(),
             None => "not known until more nodes have confirmed their replicas".to_owned(),
             Some(Survival { disks: 0, .. }) if super::has_lost_chunks(status) => {
                 "nothing: files are damaged already".to_owned()
+            }
+            Some(Survival { disks: 0, .. }) if is_coded && silent_nodes(status).next().is_some() => {
+                "nothing, and files may be unreadable until the silent nodes are back".to_owned()
+            }
+            Some(Survival { nodes: 0, disks: disks @ 1.., .. }) if is_coded => {
+                format!("{} without a master's state, but not the loss of a node", any(disks, "disk"))
             }
             Some(Survival { disks: 0, .. }) if silent_nodes(status).next().is_some() => {
                 "nothing: one more failed disk makes files unreadable".to_owned()

@@ -87,7 +87,8 @@ impl PatchNode {
     pub async fn preview(&self, client: &Client) -> Result<Option<Movement>, AdminError> {
         let status = client.status().await?;
         let (node, change) = (find_node(&status, &self.node)?.id, self.ring_change()?);
-        let movement = Pool::new(1).run(move || change.preview(&status.membership, node)).await;
+        let view = client.view();
+        let movement = Pool::new(1).run(move || change.preview(&status.membership, view.coding(), node)).await;
         Ok(movement.map_err(|error| MasterError::Bug(format!("a ring cannot be made: {error}")))?)
     }
 

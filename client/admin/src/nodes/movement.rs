@@ -1,9 +1,10 @@
 //! How many chunks would move if a node left, returned, or changed its place in the ring.
 
 use crate::nodes::node_name;
+use cairn_common::coding::{CodeMember, Coding};
 use cairn_common::ids::{Epoch, NodeId};
 use cairn_common::membership::Membership;
-use cairn_common::ring::{Member, Ring, RingError, movement};
+use cairn_common::ring::{self, Member, Ring, RingError, movement};
 use schemars::JsonSchema;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -58,12 +59,31 @@ pub(crate) enum RingChange {
 impl RingChange {
     /// What the change would do to each node, and how much it would move. `None`: no chunkserver serves yet. Computes for up to a second in a cluster
     /// of a hundred nodes.
-    pub(crate) fn preview(self, membership: &Membership, node: NodeId) -> Result<Option<Movement>, RingError> {
+    pub(crate) fn preview(
+        self,
+        membership: &Membership,
+        coding: Option<&Coding>,
+        node: NodeId,
+    ) -> Result<Option<Movement>, RingError> {
         let Some(spec) = membership.ring() else { return Ok(None) };
         let next = spec.followed_by(Epoch(spec.epoch.0 + 1), self.applied(spec.members.clone(), membership, node));
-        let (old, new) = (Ring::new(spec.clone())?, Ring::new(next)?);
-        let replicas = usize::from(membership.replicas);
-        let (before, after) = (old.shares(replicas), new.shares(replicas));
+        let (before, after, moved) = match coding.and_then(Coding::written_table) {
+            Some(old) => {
+                let new =
+                    old.followed_by(&CodeMember::all(&Membership { rings: vec![next], ..membership.clone() }), true);
+                let (before, after) = (old.shares(), new.shares());
+                let minimum = after
+                    .iter()
+                    .map(|(node, share)| (share - before.get(node).unwrap_or(&0.0)).max(0.0))
+                    .fold(0.0, |all, more| all + more);
+                (before, after, ring::Movement { moved: old.moved_by(&new), minimum })
+            }
+            None => {
+                let (old, new, replicas) =
+                    (Ring::new(spec.clone())?, Ring::new(next)?, usize::from(membership.replicas));
+                (old.shares(replicas), new.shares(replicas), movement(&old, &new, replicas))
+            }
+        };
         let nodes: BTreeSet<NodeId> = before.keys().chain(after.keys()).copied().collect();
         let percent = |shares: &BTreeMap<NodeId, f64>, node: &NodeId| 100.0 * shares.get(node).copied().unwrap_or(0.0);
         let share = |node: &NodeId| ShareRecord {
@@ -71,7 +91,6 @@ impl RingChange {
             share_percent: percent(&before, node),
             new_share_percent: percent(&after, node),
         };
-        let moved = movement(&old, &new, replicas);
         let moved = MovementRecord { moved_percent: 100.0 * moved.moved, minimum_percent: 100.0 * moved.minimum };
         Ok(Some(Movement { movement: moved, shares: nodes.iter().map(share).collect() }))
     }

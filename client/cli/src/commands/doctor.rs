@@ -10,10 +10,12 @@ use crate::transfer::{ItemOutcome, Tally};
 use crate::units::{printable, size};
 use cairn_admin::nodes::silent_nodes;
 use cairn_client::Client;
+use cairn_common::coding::Coding;
 use cairn_common::error::ErrorKind;
 use cairn_common::limits::{CLOCK_SKEW_MS, PACK_MIN_BYTES};
 use cairn_common::membership::{Node, NodeState};
 use cairn_common::quorum::write_quorum;
+use cairn_common::stripe::Code;
 use cairn_common::wire::master::{BucketInfo, Status};
 use futures::stream::{self, StreamExt as _};
 use serde::Serialize;
@@ -200,7 +202,10 @@ impl Doctor<'_> {
             answering += usize::from(answers && holds_chunks(node));
         }
         let there = membership.nodes.values().filter(|node| holds_chunks(node)).count();
-        let (found, advice) = copies((answering, there), membership.replicas);
+        let (found, advice) = match view.coding().and_then(|coding| Some((coding, coding.code?))) {
+            Some((coding, code)) => fragments((answering, there), coding, code),
+            None => copies((answering, there), membership.replicas),
+        };
         self.tell("copies", "", found, advice.map(str::to_owned))?;
         self.key_and_disks(probe, client).await
     }
@@ -314,6 +319,28 @@ fn copies((answering, there): (usize, usize), replicas: u8) -> ((CheckState, Str
     };
     let found = if answering == there { there.to_string() } else { format!("{answering} of {there}") };
     ((state, format!("{found} chunkservers answer, for {wanted} replicas")), advice)
+}
+
+/// The same for a cluster that writes `code`.
+fn fragments(
+    (answering, there): (usize, usize),
+    coding: &Coding,
+    code: Code,
+) -> ((CheckState, String), Option<&'static str>) {
+    let disks = coding.disks();
+    let (state, advice) = match answering {
+        0 => (CheckState::Fail, Some("start a chunkserver, or look why it does not join: cairn admin node ls")),
+        _ if answering < there => {
+            (CheckState::Warn, Some("new files survive less until the others answer: see above why they do not"))
+        }
+        _ if disks < code.numbers().count() => {
+            (CheckState::Warn, Some("each fragment needs a disk: add disks, or run cairn admin code set auto"))
+        }
+        _ if code.parity() == 0 => (CheckState::Warn, Some("without parity a disk failure loses files: add a disk")),
+        _ => (CheckState::Ok, None),
+    };
+    let found = if answering == there { there.to_string() } else { format!("{answering} of {there}") };
+    ((state, format!("{found} chunkservers answer, with {disks} disks for the code {code}")), advice)
 }
 
 fn room(free: u64, capacity: u64) -> (CheckState, String, Option<&'static str>) {

@@ -11,11 +11,14 @@ use cairn_client::Client;
 use cairn_common::ids::NodeId;
 use cairn_common::manifest::Extent;
 use cairn_common::membership::Membership;
+use cairn_common::stripe::Code;
 use cairn_common::wire::chunk::{ChunkError, ChunkStat};
+use cairn_common::wire::coding::PageStripes;
 use cairn_common::wire::master::{ChunkLocation, ChunkLocationsPage};
 use clap::Args;
 use futures::stream::{self, StreamExt as _};
 use serde::Serialize;
+use std::collections::BTreeSet;
 
 /// Chunks whose nodes are queried concurrently.
 const CHUNKS_AT_ONCE: usize = 32;
@@ -55,7 +58,7 @@ struct LossRecord {
     short: u64,
     /// Chunks of which no copy would be left.
     gone: u64,
-    /// Replicas that would be left of the chunk with the fewest; absent: the masters keep the bytes.
+    /// Replicas that would be left of the chunk with the fewest, where k fragments count as one and each further one as another; absent: the masters keep the bytes.
     fewest_copies: Option<usize>,
     readable: bool,
 }
@@ -85,10 +88,9 @@ impl LossRecord {
 
     /// Counts a chunk by the replicas that its nodes report.
     fn count(&mut self, chunk: &ChunkRecord) {
-        let present = chunk.copies.iter().filter(|copy| copy.state == "present");
-        let left = present.clone().filter(|copy| copy.node != self.lost).count();
+        let left = chunk.copies_without(Some(&self.lost));
         self.chunks += 1;
-        self.short += u64::from(left < present.count());
+        self.short += u64::from(left < chunk.copies_without(None));
         self.gone += u64::from(left == 0);
         self.fewest_copies = Some(self.fewest_copies.map_or(left, |fewest| fewest.min(left)));
         self.readable &= left > 0;
@@ -103,6 +105,9 @@ struct LocationRecord {
     etag: String,
     /// Replica count of its bucket.
     replicas: u8,
+    /// The erasure code of its first chunk; absent: that has whole replicas.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    code: Option<String>,
     /// Whether the masters keep the bytes themselves.
     inline: bool,
     manifest: Option<u64>,
@@ -117,7 +122,7 @@ impl OutputRecord for LocationRecord {
         let kept = if self.inline { "masters" } else { "chunkservers" };
         vec![
             size(self.size, exact),
-            self.replicas.to_string(),
+            self.code.clone().unwrap_or_else(|| self.replicas.to_string()),
             kept.to_owned(),
             self.epoch.to_string(),
             self.etag.clone(),
@@ -140,6 +145,32 @@ struct ChunkRecord {
     /// Nodes off the ring that are known to hold a copy.
     misplaced: Vec<String>,
     copies: Vec<CopyRecord>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    stripes: Vec<StripeRecord>,
+}
+
+/// A stripe of a chunk.
+#[derive(Serialize)]
+struct StripeRecord {
+    #[serde(serialize_with = "as_text")]
+    code: Code,
+    /// Bytes of each fragment.
+    fragment_length: u32,
+    fragments: Vec<FragmentRecord>,
+}
+
+fn as_text<S: serde::Serializer>(code: &Code, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_str(code)
+}
+
+/// What one node says about a fragment.
+#[derive(Serialize)]
+struct FragmentRecord {
+    number: u8,
+    /// The name of its disk, if it is present.
+    disk: Option<String>,
+    #[serde(flatten)]
+    copy: CopyRecord,
 }
 
 /// What one node says about its copy.
@@ -167,7 +198,14 @@ impl OutputRecord for ChunkRecord {
             "present" => copy.node.clone(),
             state => format!("{}({state})", copy.node),
         };
-        let copies: Vec<String> = self.copies.iter().map(copy).collect();
+        let mut copies: Vec<String> = self.copies.iter().map(copy).collect();
+        for stripe in &self.stripes {
+            copies.push(format!("{}:", stripe.code));
+            copies.extend(stripe.fragments.iter().map(|fragment| match &fragment.disk {
+                Some(disk) => format!("{}/{}", fragment.copy.node, printable(disk)),
+                None => copy(&fragment.copy),
+            }));
+        }
         let (offset, length) = (self.offset.to_string(), self.length.to_string());
         vec![offset, length, self.chunk.clone(), self.read_back().unwrap_or("-").to_owned(), copies.join(" ")]
     }
@@ -176,8 +214,20 @@ impl OutputRecord for ChunkRecord {
 impl ChunkRecord {
     /// The oldest verification time among the replicas; `None`: one was not verified since it was written.
     fn read_back(&self) -> Option<&str> {
-        let present = self.copies.iter().filter(|copy| copy.state == "present");
+        let fragments = self.stripes.iter().flat_map(|stripe| &stripe.fragments).map(|fragment| &fragment.copy);
+        let present = self.copies.iter().chain(fragments).filter(|copy| copy.state == "present");
         present.map(|copy| copy.verified.as_deref()).min().flatten()
+    }
+
+    /// How many losses it takes to lose the chunk, once a node is gone.
+    fn copies_without(&self, lost: Option<&str>) -> usize {
+        let is_left = |copy: &CopyRecord| copy.state == "present" && Some(copy.node.as_str()) != lost;
+        let of_stripe = |stripe: &StripeRecord| {
+            let numbers: BTreeSet<u8> =
+                stripe.fragments.iter().filter(|it| is_left(&it.copy)).map(|it| it.number).collect();
+            (numbers.len() + 1).saturating_sub(stripe.code.data().into())
+        };
+        self.stripes.iter().map(of_stripe).fold(self.copies.iter().filter(|copy| is_left(copy)).count(), usize::max)
     }
 }
 
@@ -204,18 +254,19 @@ pub(crate) async fn run(session: &CommandContext, args: LocateArgs) -> Result<Ta
 async fn file(session: &CommandContext, remote: &Remote) -> Result<ItemOutcome, Failure> {
     let client = session.clients.of(remote).await?;
     let path = remote.file()?;
-    let mut page = client.locate(&path, 0).await?;
+    let (mut page, mut stripes) = client.locate_stripes(&path, 0).await?;
     let length = page.info.length;
-    session.out.record(&location(remote, &client, &page))?;
+    session.out.record(&location(remote, &client, &page, &stripes))?;
     loop {
         let next = page.entries.last().map(|last| last.offset + last.entry.length);
-        let records = page.entries.into_iter().map(|entry| chunk(&client, remote, entry));
+        let records = page.entries.into_iter().map(|entry| chunk(&client, remote, entry, &stripes));
         let mut records = stream::iter(records).buffered(CHUNKS_AT_ONCE);
         while let Some(record) = records.next().await {
             session.out.record(&record)?;
         }
+        drop(records);
         match next.filter(|_| page.more) {
-            Some(offset) => page = client.locate(&path, offset).await?,
+            Some(offset) => (page, stripes) = client.locate_stripes(&path, offset).await?,
             None => return Ok(ItemOutcome::Done(length)),
         }
     }
@@ -225,7 +276,7 @@ async fn file(session: &CommandContext, remote: &Remote) -> Result<ItemOutcome, 
 async fn without(session: &CommandContext, remote: &Remote, lost: &str) -> Result<ItemOutcome, Failure> {
     let client = session.clients.of(remote).await?;
     let path = remote.file()?;
-    let mut page = client.locate(&path, 0).await?;
+    let (mut page, mut stripes) = client.locate_stripes(&path, 0).await?;
     let known = client.view().membership().nodes.values().any(|node| node.name == lost);
     if !known {
         let failure = Failure::new(Exit::NotFound, "there is no node of this name").at(lost);
@@ -235,13 +286,14 @@ async fn without(session: &CommandContext, remote: &Remote, lost: &str) -> Resul
     loop {
         let next = page.entries.last().map(|last| last.offset + last.entry.length);
         let whole = page.entries.into_iter().filter(|entry| matches!(entry.entry.extent, Extent::Chunk { .. }));
-        let records = whole.map(|entry| chunk(&client, remote, entry));
+        let records = whole.map(|entry| chunk(&client, remote, entry, &stripes));
         let mut records = stream::iter(records).buffered(CHUNKS_AT_ONCE);
         while let Some(record) = records.next().await {
             left.count(&record);
         }
+        drop(records);
         match next.filter(|_| page.more) {
-            Some(offset) => page = client.locate(&path, offset).await?,
+            Some(offset) => (page, stripes) = client.locate_stripes(&path, offset).await?,
             None => break,
         }
     }
@@ -254,19 +306,20 @@ async fn without(session: &CommandContext, remote: &Remote, lost: &str) -> Resul
     }
 }
 
-fn location(remote: &Remote, client: &Client, page: &ChunkLocationsPage) -> LocationRecord {
+fn location(remote: &Remote, client: &Client, page: &ChunkLocationsPage, stripes: &PageStripes) -> LocationRecord {
     LocationRecord {
         path: remote.to_string(),
         size: page.info.length,
         etag: page.info.tags.native(),
         replicas: page.replicas,
+        code: stripes.get(&0).and_then(|stripes| stripes.first()).map(|stripe| stripe.id.code().to_string()),
         inline: page.inline,
         manifest: page.manifest.map(|manifest| manifest.0),
         epoch: client.view().epoch().0,
     }
 }
 
-async fn chunk(client: &Client, remote: &Remote, entry: ChunkLocation) -> ChunkRecord {
+async fn chunk(client: &Client, remote: &Remote, entry: ChunkLocation, stripes: &PageStripes) -> ChunkRecord {
     let copies = client.copies(&entry).await;
     let view = client.view();
     let membership = view.membership();
@@ -275,7 +328,19 @@ async fn chunk(client: &Client, remote: &Remote, entry: ChunkLocation) -> ChunkR
         Extent::Chunk { address, .. } => (address.id.to_string(), address.slot().0),
         Extent::Range { .. } | Extent::Hole => ("-".to_owned(), 0),
     };
+    let mut records = Vec::new();
+    for stripe in stripes.get(&entry.offset).into_iter().flatten() {
+        let fragments = client.fragments(stripe).await.into_iter();
+        let fragments = fragments
+            .map(|(number, node, said)| {
+                let volume = said.as_ref().ok().and_then(|stat| membership.nodes.get(&node)?.volumes.get(&stat.volume));
+                FragmentRecord { number, disk: volume.map(|it| it.label.clone()), copy: copy(membership, node, said) }
+            })
+            .collect();
+        records.push(StripeRecord { code: stripe.id.code(), fragment_length: stripe.fragment_length, fragments });
+    }
     ChunkRecord {
+        stripes: records,
         path: remote.to_string(),
         offset: entry.offset,
         length: entry.entry.length,
@@ -335,8 +400,18 @@ mod tests {
         let cells = |copies| {
             let (path, chunk) = ("cairn://b/k".to_owned(), "c0ffee".to_owned());
             let (owners, owner_ids, misplaced) = (Vec::new(), Vec::new(), Vec::new());
-            let record =
-                ChunkRecord { path, offset: 0, length: 5, chunk, slot: 1, owners, owner_ids, misplaced, copies };
+            let record = ChunkRecord {
+                path,
+                offset: 0,
+                length: 5,
+                chunk,
+                slot: 1,
+                owners,
+                owner_ids,
+                misplaced,
+                copies,
+                stripes: Vec::new(),
+            };
             record.cells(false)[3..].to_vec()
         };
         let copies = vec![copy("a", "present", 9_000), copy("b", "present", 7_000), copy("c", "absent", 0)];

@@ -7,6 +7,7 @@ use axum::response::Response;
 use cairn_common::ids::NodeId;
 use cairn_common::manifest::Extent;
 use cairn_common::name::FilePath;
+use cairn_common::wire::coding::PageStripes;
 use cairn_common::wire::master::ChunkLocationsPage;
 use http::StatusCode;
 use serde::Serialize;
@@ -32,7 +33,10 @@ struct Chunk {
     size: u64,
     /// BLAKE3 of the chunk; `null` for a range of zeros.
     id: Option<String>,
-    /// Nodes that should hold it.
+    /// Its erasure code; left out if it has whole replicas only.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    code: Option<String>,
+    /// Nodes that should hold it, or fragments of it.
     owners: Vec<Holder>,
     /// Nodes off the ring that are known to hold it.
     misplaced: Vec<Holder>,
@@ -47,7 +51,7 @@ struct Holder {
 }
 
 /// The answer to `?where`.
-pub(crate) fn answer(call: &Call, path: &FilePath, page: &ChunkLocationsPage) -> Response {
+pub(crate) fn answer(call: &Call, path: &FilePath, (page, stripes): &(ChunkLocationsPage, PageStripes)) -> Response {
     let view = call.client.view();
     let admin = call.identity.key.principal.cluster_admin;
     let holder = |id: &NodeId| {
@@ -65,6 +69,7 @@ pub(crate) fn answer(call: &Call, path: &FilePath, page: &ChunkLocationsPage) ->
             Extent::Chunk { address, .. } => Some(address.id.to_string()),
             Extent::Range { .. } | Extent::Hole => None,
         },
+        code: stripes.get(&entry.offset).and_then(|stripes| stripes.first()).map(|stripe| stripe.id.code().to_string()),
         owners: entry.owners.iter().map(holder).collect(),
         misplaced: entry.misplaced.iter().map(holder).collect(),
     });

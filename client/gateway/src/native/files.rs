@@ -254,6 +254,6 @@ pub(crate) async fn locate(call: Call, path: FilePath) -> Outcome<Response> {
         None => 0,
         Some(text) => text.parse().map_err(|_| bad_request("offset is a number of bytes."))?,
     };
-    let page = call.client.locate(&path, offset).await?;
+    let page = call.client.locate_stripes(&path, offset).await?;
     Ok(super::chunk_locations::answer(&call, &path, &page))
 }

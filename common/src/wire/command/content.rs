@@ -10,6 +10,7 @@ use crate::manifest::{Entry, Root};
 use crate::name::{BucketName, FilePath};
 use crate::version::VersionSelector;
 use crate::wire::bounded::up_to_one_over;
+use crate::wire::coding::{self, StripeReceipts};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -42,6 +43,29 @@ pub enum NewContent {
     Inline(Bytes),
     /// Chunks that chunkservers hold.
     Chunks(NewChunks),
+    /// The same where some are stored as stripes.
+    Striped(NewChunks, Vec<StripeReceipts>),
+}
+
+impl NewContent {
+    /// Chunks with these stripes, in the oldest form that can say so.
+    pub fn of_chunks(chunks: NewChunks, stripes: Vec<StripeReceipts>) -> NewContent {
+        if stripes.is_empty() { NewContent::Chunks(chunks) } else { NewContent::Striped(chunks, stripes) }
+    }
+
+    /// Its chunks and their stripes; `None`: it is inline.
+    pub fn chunks(&self) -> Option<(&NewChunks, &[StripeReceipts])> {
+        match self {
+            NewContent::Inline(_) => None,
+            NewContent::Chunks(chunks) => Some((chunks, &[])),
+            NewContent::Striped(chunks, stripes) => Some((chunks, stripes)),
+        }
+    }
+
+    /// The feature level that it needs.
+    pub(super) fn level(&self) -> u16 {
+        if matches!(self, NewContent::Striped(..)) { coding::LEVEL } else { 1 }
+    }
 }
 
 /// Chunks of a new version.

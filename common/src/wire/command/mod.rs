@@ -47,6 +47,7 @@ use crate::wire::Extensible;
 use crate::wire::abandoned::AbandonedChunks;
 use crate::wire::bounded::up_to_one_over;
 use crate::wire::bucket_setting::SetSetting;
+use crate::wire::coding;
 use serde::{Deserialize, Serialize};
 
 /// A command and what makes its retry exact.
@@ -569,6 +570,12 @@ pub enum Command {
     AppendPart(Box<CommitPart>, Extensible<super::appended::AppendAt>),
     /// Changes an upload that is appended to. Answer: [`CommandOutput::Nothing`].
     ChangeAppended(Extensible<super::appended::ChangeAppended>),
+    /// Chooses the cluster's code.
+    SetCode(Extensible<coding::SetCode>),
+    /// Appends a segment with stripes.
+    AppendStripes(Box<coding::StripedSegment>),
+    /// Converts chunks to the wanted form.
+    Recode(Extensible<coding::Recode>),
 }
 
 impl Command {
@@ -579,6 +586,13 @@ impl Command {
         match self {
             Command::SetLevel { level } => *level,
             Command::SetBucketSetting(set) => set.level(),
+            Command::SetCode(_) | Command::AppendStripes(_) | Command::Recode(_) => coding::LEVEL,
+            Command::CommitFile(commit) => commit.content.level(),
+            Command::CommitPart(part) => part.content.level(),
+            Command::ImportFile(import) => match &import.change {
+                ImportedChange::Commit(commit) => commit.content.level().max(3),
+                ImportedChange::Complete(_) | ImportedChange::Delete { .. } => 3,
+            },
             Command::TakeIn(_)
             | Command::ReleaseAbandoned(_)
             | Command::PurgeUnchanged(_)
@@ -595,7 +609,6 @@ impl Command {
             | Command::ForgetNode { .. }
             | Command::SetOldStore { .. }
             | Command::EndOldStore { .. }
-            | Command::ImportFile(_)
             | Command::UpdateImportJob(_) => 3,
             Command::OpenSession { .. }
             | Command::RenewSession { .. }
@@ -605,7 +618,6 @@ impl Command {
             | Command::CloseWindow { .. }
             | Command::CreateBucket { .. }
             | Command::DeleteBucket { .. }
-            | Command::CommitFile(_)
             | Command::DeleteFiles { .. }
             | Command::CopyFile(_)
             | Command::RenameFile { .. }
@@ -613,7 +625,6 @@ impl Command {
             | Command::AppendSegment { .. }
             | Command::AbortStaging { .. }
             | Command::BeginMultipart { .. }
-            | Command::CommitPart(_)
             | Command::CopyPart { .. }
             | Command::CompleteMultipart(_)
             | Command::AbortMultipart { .. }

@@ -28,6 +28,7 @@ use crate::wire::Extensible;
 use crate::wire::abandoned::AbandonChunks;
 use crate::wire::appended::{AppendedInfo, GetAppended};
 use crate::wire::bucket_setting::GetSetting;
+use crate::wire::coding;
 use crate::wire::command::{CertificateName, Command, CommandOutput, Grant, SessionSequence};
 use crate::wire::damage::{DamagePage, FindDamage};
 use crate::wire::repair::{self, CompareSlots, LeaderDirectives, ReferencePage, SlotsDiff};
@@ -632,4 +633,12 @@ requests! {
 
     /// An upload that is appended to. Masters of 0.2.0 refuse it as one that they cannot read.
     Appended(Extensible<GetAppended>) -> AppendedInfo { R::Appended(info) => info.0 }
+    /// How chunks are stored, and how far their conversion is.
+    CodeStatus(Extensible<coding::GetCodeStatus>) -> coding::CodeStatus { R::CodeStatus(status) => status.0 }
+    /// Chunks to convert.
+    RecodeWork(Extensible<coding::GetRecodeWork>) -> coding::RecodeWork { R::RecodeWork(work) => work.0 }
+    /// The right to write them, for each chunkserver.
+    RecodeTokens(Extensible<coding::GetRecodeTokens>) -> Vec<(NodeId, WriteToken)> { R::WriteTokens { tokens } => tokens }
+    /// The chunks of replicas and fragments that are lost.
+    LostChunks(Extensible<coding::GetLostChunks>) -> Vec<ChunkAddress> { R::LostChunks(lost) => lost.0.chunks }
 }

@@ -89,6 +89,10 @@ impl MasterRequest {
             | MasterRequest::Certificate { .. }
             | MasterRequest::Masters
             | MasterRequest::Compare(_)
+            | MasterRequest::CodeStatus(_)
+            | MasterRequest::RecodeWork(_)
+            | MasterRequest::RecodeTokens(_)
+            | MasterRequest::LostChunks(_)
             | MasterRequest::References { .. }
             | MasterRequest::Placement { .. }
             | MasterRequest::Audit { .. }

@@ -31,7 +31,7 @@ pub use call::MasterRequest;
 pub use context::{CallContext, CallOptions, ServedRequest, Subject};
 pub use error::MasterError;
 pub use listing_details::{EntryDetails, ListingDetails, ListingPage};
-pub use notes::{NotedReply, ReplyNotes};
+pub use notes::{NotedReply, ReplyNotes, newer_membership};
 pub use reply::{
     BackupPage, BucketAccess, BucketInfo, BucketsPage, ChangesPage, ChunkLocation, ChunkLocationsPage, EventsPage,
     FileContent, FileEvent, FilePartsPage, FilesPage, GatewayEncryption, KeptHistory, ListedFile, ManifestPage,

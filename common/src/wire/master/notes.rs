@@ -1,12 +1,21 @@
 //! What masters say beside a reply whose type is closed. Only callers of level 4 get it; others get the reply in its released form.
 
-use super::{MasterReply, Opened, ReadOutcome};
+use super::{
+    Actor, Call as _, CallContext, Caller, ChunkLocationsPage, ManifestPage, Master, MasterCall, MasterError,
+    MasterReply, Opened, ReadOutcome, call,
+};
+use crate::auth::ReadToken;
+use crate::coding::Coding;
 use crate::file::FileInfo;
+use crate::ids::NodeId;
+use crate::membership::Membership;
 use crate::name::FilePath;
 use crate::system_attributes::SystemAttributes;
 use crate::wire::Extensible;
+use crate::wire::coding::PageStripes;
 use crate::wire::command::CommandOutput;
 use serde::{Deserialize, Serialize};
+use std::sync::Arc;
 
 /// The notes. They follow the rules of [`Extensible`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,11 +31,28 @@ pub struct ReplyNotes {
     /// With the outcome of a command: the budget of inline bodies is used up, and small files should be stored as chunks.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub inline_full: bool,
+    /// With the membership: the cluster's coding, if it has one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub coding: Option<Arc<Coding>>,
+    /// With entries of a manifest: the stripes of their chunks.
+    #[serde(skip_serializing_if = "PageStripes::is_empty")]
+    pub stripes: PageStripes,
 }
 
 impl ReplyNotes {
     /// The feature level that brought them.
     pub const LEVEL: u16 = 4;
+}
+
+/// Asks for the membership and the coding that belongs to it, once. `None`: there is none newer than `revision`.
+pub async fn newer_membership(
+    master: &dyn Master,
+    caller: &Caller,
+    revision: u64,
+) -> Result<Option<(Membership, Option<Arc<Coding>>)>, MasterError> {
+    let (actor, request) = (Some(Actor::Context(CallContext::default())), call::Membership { revision }.into());
+    let (reply, notes) = master.call(caller, MasterCall { actor, request }).await?.without_notes();
+    Ok(call::Membership::reply(reply)?.map(|membership| (*membership, notes.and_then(|notes| notes.coding))))
 }
 
 /// The replies that can have notes. As any [`MasterReply`], one could be nested in another without end.
@@ -38,6 +64,14 @@ pub enum NotedReply {
     File(Box<ReadOutcome<FileInfo>>),
     /// [`MasterReply::Opened`].
     Opened(Box<ReadOutcome<Opened>>),
+    /// [`MasterReply::Membership`].
+    Membership(Option<Box<Membership>>),
+    /// [`MasterReply::Page`].
+    Page(ManifestPage),
+    /// [`MasterReply::ReadTokens`].
+    ReadTokens(Vec<(NodeId, ReadToken)>),
+    /// [`MasterReply::ChunkLocations`].
+    ChunkLocations(Box<ChunkLocationsPage>),
 }
 
 impl MasterReply {
@@ -47,6 +81,10 @@ impl MasterReply {
             MasterReply::Done(output) => NotedReply::Done(output),
             MasterReply::File(found) => NotedReply::File(found),
             MasterReply::Opened(opened) => NotedReply::Opened(opened),
+            MasterReply::Membership(membership) => NotedReply::Membership(membership),
+            MasterReply::Page(page) => NotedReply::Page(page),
+            MasterReply::ReadTokens(tokens) => NotedReply::ReadTokens(tokens),
+            MasterReply::ChunkLocations(page) => NotedReply::ChunkLocations(Box::new(page)),
             other => return other.with_released(&notes),
         };
         MasterReply::Noted(Box::new((reply, Extensible(notes))))
@@ -60,6 +98,10 @@ impl MasterReply {
             NotedReply::Done(output) => MasterReply::Done(output),
             NotedReply::File(found) => MasterReply::File(found),
             NotedReply::Opened(opened) => MasterReply::Opened(opened),
+            NotedReply::Membership(membership) => MasterReply::Membership(membership),
+            NotedReply::Page(page) => MasterReply::Page(page),
+            NotedReply::ReadTokens(tokens) => MasterReply::ReadTokens(tokens),
+            NotedReply::ChunkLocations(page) => MasterReply::ChunkLocations(*page),
         };
         (reply, Some(Box::new(notes)))
     }

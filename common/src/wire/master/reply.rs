@@ -203,6 +203,12 @@ pub enum MasterReply {
     CertificateNamesPage(Vec<(NodeId, Vec<CertificateName>)>, Extensible<super::NodeCursor>),
     /// An upload that is appended to.
     Appended(Extensible<crate::wire::appended::AppendedInfo>),
+    /// To `CodeStatus`.
+    CodeStatus(Extensible<crate::wire::coding::CodeStatus>),
+    /// To `RecodeWork`.
+    RecodeWork(Extensible<crate::wire::coding::RecodeWork>),
+    /// To `LostChunks`.
+    LostChunks(Extensible<crate::wire::coding::LostChunks>),
 }
 
 /// How far the history of a bucket goes back.

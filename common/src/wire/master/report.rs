@@ -76,6 +76,10 @@ pub struct StatusDetails {
     pub backup: BackupState,
     /// Where the heartbeats go on, if the status has not all of them.
     pub more_heartbeats: NodeCursor,
+    /// How chunks are stored; `None`: the cluster never had a code.
+    pub code: Option<crate::wire::coding::CodeStatus>,
+    /// Whether the cluster has too few disks for its code, so that fragments cannot be restored.
+    pub lacks_disks: bool,
 }
 
 /// A place in a list with a row for each node, which is ordered by id.

@@ -65,6 +65,9 @@ impl MasterReply {
             | MasterReply::Certificate { .. }
             | MasterReply::Masters(_)
             | MasterReply::Compared(_)
+            | MasterReply::CodeStatus(_)
+            | MasterReply::RecodeWork(_)
+            | MasterReply::LostChunks(_)
             | MasterReply::References(_)
             | MasterReply::Placement(_)
             | MasterReply::Audited(_)

@@ -13,3 +13,14 @@ pub struct Survival {
     /// Whole zones.
     pub zones: u8,
 }
+
+impl Survival {
+    /// What both survive.
+    pub fn least(self, other: Survival) -> Survival {
+        Survival {
+            nodes: self.nodes.min(other.nodes),
+            disks: self.disks.min(other.disks),
+            zones: self.zones.min(other.zones),
+        }
+    }
+}

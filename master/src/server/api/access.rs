@@ -313,6 +313,8 @@ pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Requireme
         | MasterRequest::Website { .. }
         | MasterRequest::ChangedNames { .. }
         | MasterRequest::RunningImportJobs
+        | MasterRequest::RecodeWork(_)
+        | MasterRequest::RecodeTokens(_)
         | MasterRequest::Encryption { .. } => return Requirement::Gateway,
         MasterRequest::OldStore { bucket } | MasterRequest::ImportJob { bucket } => {
             return Requirement::GatewayOr(Demand::configure(bucket, ADMIN));
@@ -349,6 +351,7 @@ pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Requireme
         | MasterRequest::TransferLeader { .. } => return Requirement::ClusterAdmin,
         MasterRequest::Status
         | MasterRequest::ClusterStatus
+        | MasterRequest::CodeStatus(_)
         | MasterRequest::HeartbeatsPage(_)
         | MasterRequest::Metrics
         | MasterRequest::Upgrade(UpgradeOrder::Show) => return Requirement::Monitor,
@@ -359,6 +362,7 @@ pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Requireme
         | MasterRequest::Certificate { .. }
         | MasterRequest::NodeKeys { .. }
         | MasterRequest::Compare(_)
+        | MasterRequest::LostChunks(_)
         | MasterRequest::References { .. }
         | MasterRequest::Released { .. }
         | MasterRequest::Running { .. }
@@ -478,12 +482,14 @@ fn need_of_command(command: &Command, stated: Option<Action>) -> Requirement<'_>
             let rewrite = Command::Purge { bucket: import.path().bucket, keys: Vec::new() };
             return Requirement::Each(vec![import.to_command(), rewrite]);
         }
-        Command::UpdateImportJob(_) => return Requirement::Gateway,
+        Command::UpdateImportJob(_) | Command::Recode(_) => return Requirement::Gateway,
         Command::BeginStaging { bucket, .. } => {
             vec![Demand::new(bucket, Scope::Any, &[Action::PutObject])]
         }
         // A staged upload belongs to its creator; that is checked with the upload itself.
-        Command::AppendSegment { .. } | Command::AbortStaging { .. } => return Requirement::Session,
+        Command::AppendSegment { .. } | Command::AppendStripes(_) | Command::AbortStaging { .. } => {
+            return Requirement::Session;
+        }
         Command::BeginMultipart { path, attributes, condition, .. } => {
             let write = Demand::write(path, Some(attributes));
             [write].into_iter().chain(Demand::test_current(path, condition)).collect()
@@ -506,6 +512,7 @@ fn need_of_command(command: &Command, stated: Option<Action>) -> Requirement<'_>
         }
         Command::SetNode { .. }
         | Command::SetReplicas { .. }
+        | Command::SetCode(_)
         | Command::SetMaster { .. }
         | Command::SetVoters { .. }
         | Command::SetCollection { .. }

@@ -22,6 +22,7 @@ use cairn_common::membership::NodeState;
 use cairn_common::net::RemoteChunkserver;
 use cairn_common::net::handshake::PeerCredential;
 use cairn_common::ring::SLOTS;
+use cairn_common::stripe::StripeId;
 use cairn_common::wire::chunk::{ChunkError, ChunkService as _, ConfirmChunk, HeldChunk};
 use cairn_common::wire::master::{AuditCursor, AuditFinding, AuditPage, Caller, MasterError, UnreferencedReplica};
 use cairn_common::wire::repair::{ReferencePage, ReferencedChunk};
@@ -46,7 +47,7 @@ type Looked = (ReferencedChunk, u8, Vec<(NodeId, ReplicaState)>);
 /// Who holds what in a slot.
 type SlotHolders = BTreeMap<(ChunkAddress, NodeId), HeldChunk>;
 
-/// A page of what should be in a slot, and who should have it.
+/// A page of what should be in a slot, and who should have each replica or fragment of it.
 type SlotReferences = (ReferencePage, Vec<Option<ChunkOwners>>);
 
 /// What is found in a slot before it is evaluated.
@@ -175,8 +176,14 @@ impl AuditRun<'_> {
         let members = self.server.members()?;
         let look_up = move |view: &dyn MetaView| {
             let page = query::references(view, &members, slot, after, limit)?;
-            let asked: Vec<ChunkAddress> = page.references.iter().map(|chunk| chunk.address).collect();
-            Ok((page, query::place_chunks(view, &members, &asked)?.1))
+            let asked: Vec<ChunkAddress> =
+                page.references.iter().flat_map(|chunk| chunk.pieces()).map(|it| it.address).collect();
+            let mut placed = query::place_chunks(view, &members, &asked)?.1;
+            for (piece, owners) in asked.iter().zip(&mut placed).filter(|_| members.coding.is_some()) {
+                // Nothing depends on a form that is retired.
+                *owners = owners.take().filter(|_| !matches!(query::listed_chunk(view, piece), Ok(None)));
+            }
+            Ok((page, placed))
         };
         self.server.read_on_pool(look_up).await
     }
@@ -205,11 +212,14 @@ impl AuditRun<'_> {
         placed: Vec<Option<ChunkOwners>>,
         mut holders: SlotHolders,
     ) {
-        let mut copies = Vec::new();
+        let references: Vec<ReferencedChunk> = references.into_iter().flat_map(ReferencedChunk::pieces).collect();
+        let (mut copies, mut disks) = (Vec::new(), BTreeSet::new());
         for (chunk, owned) in references.iter().zip(placed) {
             let Some(ChunkOwners { copies: wanted, owners, .. }) = owned else { continue };
             let copy = |owner: NodeId| {
-                let is_held = holders.contains_key(&(chunk.address, owner)) && !self.silent.contains(&owner);
+                let held = holders.get(&(chunk.address, owner)).filter(|_| !self.silent.contains(&owner));
+                // Of two fragments on one disk only one counts (C5).
+                let is_held = held.is_some_and(|held| disks.insert((chunk.address.form(), held.volume)));
                 (owner, if is_held { ReplicaState::Good } else { ReplicaState::Bad })
             };
             copies.push((*chunk, wanted, owners.into_iter().map(copy).collect::<Vec<(NodeId, ReplicaState)>>()));
@@ -217,7 +227,7 @@ impl AuditRun<'_> {
         if self.options.deep {
             copies = self.read_back(copies).await;
         }
-        for (chunk, wanted, copies) in copies {
+        for (chunk, wanted, copies) in by_form(copies) {
             self.judge(&chunk, wanted, copies);
         }
         let referenced: BTreeSet<ChunkAddress> = references.iter().map(|chunk| chunk.address).collect();
@@ -347,6 +357,25 @@ impl AuditRun<'_> {
             () = self.server.clock.sleep(Duration::from_millis(AUDIT_WAIT_MS)) => None,
         }
     }
+}
+
+/// The fragments of each stripe as one, as if they were its replicas.
+fn by_form(pieces: Vec<Looked>) -> Vec<Looked> {
+    let mut forms: Vec<Looked> = Vec::with_capacity(pieces.len());
+    for (piece, wanted, copies) in pieces {
+        let (address, stripe) = (piece.address.form(), StripeId::of(&piece.address));
+        match forms.last_mut().filter(|(last, ..)| last.address == address) {
+            Some((_, all_wanted, all)) => {
+                *all_wanted += wanted;
+                all.extend(copies);
+            }
+            None => {
+                let length = piece.length * stripe.map_or(1, |stripe| stripe.code().data().into());
+                forms.push((ReferencedChunk { address, length, ..piece }, wanted, copies));
+            }
+        }
+    }
+    forms
 }
 
 fn unreferenced(((address, node), held): ((ChunkAddress, NodeId), HeldChunk)) -> UnreferencedReplica {

@@ -5,12 +5,15 @@
 
 use crate::query::{self, Shown, SuspectPage, Suspects};
 use crate::server::MasterServer;
+use crate::store::MetaView;
 use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::NodeId;
 use cairn_common::limits::{LOST_NAMED_MAX, READ_TOKEN_TTL_MS};
 use cairn_common::net::RemoteChunkserver;
 use cairn_common::net::handshake::PeerCredential;
+use cairn_common::stripe::gather;
 use cairn_common::wire::chunk::{ChunkError, ChunkService as _, StatChunk};
+use cairn_common::wire::coding::PlacedStripe;
 use cairn_common::wire::damage::{DamagePage, FindDamage};
 use cairn_common::wire::master::MasterError;
 use futures::StreamExt as _;
@@ -23,14 +26,14 @@ const ASKED_AT_ONCE: usize = 32;
 /// A node that takes longer to answer is not asked again for this page.
 const PATIENCE: Duration = Duration::from_secs(2);
 
-/// What the nodes say of a chunk.
-#[derive(Clone, Copy, PartialEq, Eq)]
+/// What the nodes say of a chunk, the best first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Presence {
     Held,
-    /// Every node denies it.
-    Lost,
     /// Those that answer deny it.
     Unknown,
+    /// Every node denies it.
+    Lost,
 }
 
 /// The questions of one page.
@@ -96,16 +99,44 @@ impl MasterServer {
         let nodes = members.membership.nodes.values().filter(|node| node.roles.chunkserver);
         let links = nodes.map(|node| (node.id, self.chunkserver_at(&node.address, PeerCredential::anonymous())));
         let inquiry = &Inquiry { server: self, links: links.collect(), silent: Mutex::new(down) };
-        let (_, placed) = self.read_on_pool(move |view| query::place_chunks(view, &members, &asked)).await?;
+        let forms =
+            move |view: &dyn MetaView| asked.into_iter().map(|chunk| query::all_forms(view, &members, chunk)).collect();
+        let (placed, members): (Vec<_>, _) = (self.read_on_pool(forms).await?, self.members()?);
         let questions = chunks.into_iter().zip(placed).filter_map(|(address, placed)| {
-            let nodes = placed?.nodes;
-            Some(async move { (address, inquiry.presence(address, nodes).await) })
+            let (nodes, stripes) = placed?;
+            let stripes = self.readable(stripes, Some(&members));
+            Some(async move { (address, inquiry.of_any_form(address, nodes, stripes).await) })
         });
         Ok(futures::stream::iter(questions.collect::<Vec<_>>()).buffer_unordered(ASKED_AT_ONCE).collect().await)
     }
 }
 
 impl Inquiry<'_> {
+    async fn of_any_form(&self, address: ChunkAddress, nodes: Vec<NodeId>, stripes: Vec<PlacedStripe>) -> Presence {
+        let mut presence = self.presence(address, nodes).await;
+        for stripe in stripes {
+            if presence != Presence::Held {
+                presence = presence.min(self.of_stripe(&stripe).await);
+            }
+        }
+        presence
+    }
+
+    async fn of_stripe(&self, stripe: &PlacedStripe) -> Presence {
+        let ask = |number, node| async move {
+            match self.presence(stripe.id.fragment(number), vec![node]).await {
+                Presence::Held => Ok(()),
+                Presence::Lost => Err(ChunkError::Absent),
+                Presence::Unknown => Err(ChunkError::Unavailable(String::new())),
+            }
+        };
+        match gather(stripe.id.code(), None, stripe.candidates(), ask, |_| std::future::pending()).await {
+            Ok(_) => Presence::Held,
+            Err(failures) if failures.iter().all(|(_, error)| *error == ChunkError::Absent) => Presence::Lost,
+            Err(_) => Presence::Unknown,
+        }
+    }
+
     async fn presence(&self, address: ChunkAddress, mut nodes: Vec<NodeId>) -> Presence {
         // The first owner once more: the chunk may have moved there from a node that was asked later.
         nodes.extend(nodes.first().copied().filter(|_| nodes.len() > 1));

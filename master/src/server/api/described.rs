@@ -36,13 +36,25 @@ impl MasterServer {
     pub(super) fn show(
         &self,
         request: &Request<'_>,
+        file: (&FilePath, VersionSelector),
+        described: Described,
+    ) -> Result<MasterReply, MasterError> {
+        self.show_with(request, file, described, ReplyNotes::default())
+    }
+
+    /// The same with notes of its stripes.
+    pub(super) fn show_with(
+        &self,
+        request: &Request<'_>,
         (path, version): (&FilePath, VersionSelector),
         Described(mut reply, system): Described,
+        mut notes: ReplyNotes,
     ) -> Result<MasterReply, MasterError> {
-        let mut notes = ReplyNotes::default();
         notes.system = system;
         sealed::reduce(request, &mut reply, &mut notes)?;
-        let Some(system) = &mut notes.system else { return Ok(reply) };
+        let Some(system) = &mut notes.system else {
+            return Ok(if notes.stripes.is_empty() { reply } else { reply.with_notes(notes) });
+        };
         // A gateway needs it for copies, and shows it only in answer to GetObjectAcl.
         let is_direct = request.call.subject == Subject::Caller;
         if is_direct && system.acl().is_some() && !self.may(request, path, &Demand::read_acl(path, version))? {

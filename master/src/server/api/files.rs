@@ -2,8 +2,10 @@
 
 use super::described::Described;
 use super::request::Request;
+use super::stripes::StripeNotes;
 use crate::query::{self, ExtentPage, FileBytes, FileExtent, FileLocations, OpenedFile, PageLimits};
 use crate::server::MasterServer;
+use crate::state::MembershipIndex;
 use crate::store::MetaView;
 use cairn_common::auth::{OpenTicket, ReadToken};
 use cairn_common::file::Condition;
@@ -13,6 +15,7 @@ use cairn_common::manifest::Extent;
 use cairn_common::name::{BucketName, FilePath};
 use cairn_common::policy::{Action, Context, Resource, Scope, authorize};
 use cairn_common::version::{VersionId, VersionSelector};
+use cairn_common::wire::command::Refusal;
 use cairn_common::wire::master::{
     BucketInfo, BucketsPage, ChunkLocation, ChunkLocationsPage, FileContent, GatewayEncryption, GetRange, ManifestPage,
     MasterError, MasterReply, Opened, PlacedEntry, ReadOutcome,
@@ -21,6 +24,9 @@ use cairn_common::wire::master::{
 /// Entries of an answer about where a file is.
 const WHERE_ENTRIES_MAX: usize = 1000;
 const PAGE: PageLimits = PageLimits { entries: PAGE_ENTRIES_MAX, nodes: PAGE_NODES_MAX };
+
+/// In a larger cluster, `where` asks only the owners of fragments: each node takes a token for each chunk of a page.
+const LOCATED_NODES_MAX: usize = 16;
 
 impl MasterServer {
     pub(super) async fn stat(
@@ -52,8 +58,9 @@ impl MasterServer {
     ) -> Result<MasterReply, MasterError> {
         let members = self.members()?;
         let open = |view: &dyn MetaView| query::open(view, &members, file, condition, range, PAGE);
-        let found = self.read(|view| Described::new(view, file, self.opened(open(view)?)))?;
-        self.show(request, file, found)
+        let mut stripes = StripeNotes::new(request);
+        let found = self.read(|view| Described::new(view, file, self.opened(open(view)?, &mut stripes)?))?;
+        self.show_with(request, file, found, stripes.into_notes())
     }
 
     pub(super) fn file_parts(
@@ -71,9 +78,9 @@ impl MasterServer {
         self.show(request, file, found)
     }
 
-    fn opened(&self, found: ReadOutcome<OpenedFile>) -> MasterReply {
+    fn opened(&self, found: ReadOutcome<OpenedFile>, stripes: &mut StripeNotes) -> Result<MasterReply, Refusal> {
         let opened = match found {
-            ReadOutcome::NotModified(info) => return MasterReply::Opened(Box::new(ReadOutcome::NotModified(info))),
+            ReadOutcome::NotModified(info) => return Ok(MasterReply::Opened(Box::new(ReadOutcome::NotModified(info)))),
             ReadOutcome::Here(opened) => opened,
         };
         let OpenedFile { info, range, parts, bytes } = opened;
@@ -83,26 +90,40 @@ impl MasterServer {
             FileBytes::Chunks { manifest, domain, head, page } => {
                 let expires_ms = self.clock.wall_ms() + OPEN_TICKET_TTL_MS;
                 let ticket = self.keyring.ticket(manifest, domain, expires_ms);
-                FileContent::Chunks { ticket, head, page: self.with_tokens(page) }
+                FileContent::Chunks { ticket, head, page: self.with_tokens(page, stripes, None)? }
             }
         };
-        MasterReply::Opened(Box::new(ReadOutcome::Here(Opened { info, range, parts, content })))
+        Ok(MasterReply::Opened(Box::new(ReadOutcome::Here(Opened { info, range, parts, content }))))
     }
 
-    pub(super) fn page(&self, ticket: &OpenTicket, offset: u64, end: u64) -> Result<MasterReply, MasterError> {
+    pub(super) fn page(
+        &self,
+        request: &Request<'_>,
+        ticket: &OpenTicket,
+        offset: u64,
+        end: u64,
+    ) -> Result<MasterReply, MasterError> {
         self.check_ticket(ticket)?;
         let members = self.members()?;
         let page = self.read(|view| query::page(view, &members, ticket.manifest, offset, end, PAGE))?;
-        Ok(MasterReply::Page(self.with_tokens(page)))
+        let mut stripes = StripeNotes::new(request);
+        let page = self.with_tokens(page, &mut stripes, None)?;
+        Ok(stripes.beside(MasterReply::Page(page)))
     }
 
-    pub(super) fn read_tokens(&self, ticket: &OpenTicket, offset: u64) -> Result<MasterReply, MasterError> {
+    pub(super) fn read_tokens(
+        &self,
+        request: &Request<'_>,
+        ticket: &OpenTicket,
+        offset: u64,
+    ) -> Result<MasterReply, MasterError> {
         self.check_ticket(ticket)?;
         let members = self.members()?;
         let every = PageLimits { entries: 1, nodes: usize::MAX };
         let page = self.read(|view| query::page(view, &members, ticket.manifest, offset, offset + 1, every))?;
-        let page = self.with_tokens(page);
-        Ok(MasterReply::ReadTokens(page.entries.into_iter().next().map(|entry| entry.replicas).unwrap_or_default()))
+        let mut stripes = StripeNotes::new(request);
+        let entry = self.with_tokens(page, &mut stripes, Some(&members))?.entries.pop();
+        Ok(stripes.beside(MasterReply::ReadTokens(entry.map(|entry| entry.replicas).unwrap_or_default())))
     }
 
     pub(super) fn chunk_locations(
@@ -114,27 +135,33 @@ impl MasterServer {
         let members = self.members()?;
         let limits = PageLimits { entries: WHERE_ENTRIES_MAX, nodes: usize::MAX };
         let locate = |view: &dyn MetaView| query::chunk_locations(view, &members, file, offset, limits);
-        let found = self.read(|view| Described::new(view, file, self.located(locate(view)?)))?;
-        self.show(request, file, found)
+        let mut stripes = StripeNotes::new(request);
+        let found = self.read(|view| Described::new(view, file, self.located(locate(view)?, &mut stripes)?))?;
+        self.show_with(request, file, found, stripes.into_notes())
     }
 
-    fn located(&self, file: FileLocations) -> MasterReply {
+    fn located(&self, file: FileLocations, notes: &mut StripeNotes) -> Result<MasterReply, Refusal> {
         let expires_ms = self.clock.wall_ms() + READ_TOKEN_TTL_MS;
-        let entries = file.stretches.into_iter().map(|stretch| ChunkLocation {
-            offset: stretch.offset,
-            tokens: self.tokens(&stretch.entry.extent, stretch.nodes, expires_ms),
-            entry: stretch.entry,
-            owners: stretch.owners,
-            misplaced: stretch.misplaced,
+        // A fragment that was handed off may be on any node.
+        let members = self.members().ok().filter(|members| members.chunkservers().nth(LOCATED_NODES_MAX).is_none());
+        let entries = file.stretches.into_iter().map(|stretch| {
+            notes.add(stretch.offset, self.readable(stretch.stripes, members.as_deref()), !stretch.nodes.is_empty())?;
+            Ok(ChunkLocation {
+                offset: stretch.offset,
+                tokens: self.tokens(&stretch.entry.extent, stretch.nodes, expires_ms),
+                entry: stretch.entry,
+                owners: stretch.owners,
+                misplaced: stretch.misplaced,
+            })
         });
-        MasterReply::ChunkLocations(ChunkLocationsPage {
+        Ok(MasterReply::ChunkLocations(ChunkLocationsPage {
             info: file.info,
             replicas: file.replicas,
-            entries: entries.collect(),
+            entries: entries.collect::<Result<_, Refusal>>()?,
             more: file.more,
             inline: file.manifest.is_none(),
             manifest: file.manifest,
-        })
+        }))
     }
 
     /// Buckets of the caller's tenant in which the caller has any right.
@@ -171,14 +198,18 @@ impl MasterServer {
         self.keyring.check_ticket(ticket, self.clock.wall_ms()).map_err(|_| MasterError::BadTicket)
     }
 
-    fn with_tokens(&self, page: ExtentPage) -> ManifestPage {
+    fn with_tokens(
+        &self,
+        page: ExtentPage,
+        notes: &mut StripeNotes,
+        everywhere: Option<&MembershipIndex>,
+    ) -> Result<ManifestPage, Refusal> {
         let expires_ms = self.clock.wall_ms() + READ_TOKEN_TTL_MS;
-        let entries = page.stretches.into_iter().map(|FileExtent { offset, entry, nodes }| PlacedEntry {
-            offset,
-            replicas: self.tokens(&entry.extent, nodes, expires_ms),
-            entry,
+        let entries = page.stretches.into_iter().map(|FileExtent { offset, entry, nodes, stripes }| {
+            notes.add(offset, self.readable(stripes, everywhere), !nodes.is_empty())?;
+            Ok(PlacedEntry { offset, replicas: self.tokens(&entry.extent, nodes, expires_ms), entry })
         });
-        ManifestPage { entries: entries.collect(), expires_ms }
+        Ok(ManifestPage { entries: entries.collect::<Result<_, Refusal>>()?, expires_ms })
     }
 
     fn tokens(&self, extent: &Extent, nodes: Vec<NodeId>, expires_ms: u64) -> Vec<(NodeId, ReadToken)> {

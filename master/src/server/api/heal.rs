@@ -4,7 +4,7 @@ use super::request::Request;
 use crate::query::{self, ChunkOwners};
 use crate::server::MasterServer;
 use cairn_common::chunk::ChunkAddress;
-use cairn_common::ids::{NodeId, Slot};
+use cairn_common::ids::{NodeId, Slot, Stamp};
 use cairn_common::limits::{COMPARED_SLOTS_MAX, INVENTORY_PAGE_MAX, PLACEMENT_MAX, READ_TOKEN_TTL_MS};
 use cairn_common::wire::Extensible;
 use cairn_common::wire::master::{Caller, MasterError, MasterReply};
@@ -55,14 +55,16 @@ impl MasterServer {
         let (moment, owned) = self.read_on_pool(move |view| query::place_chunks(view, &members, &asked)).await?;
         let expires_ms = self.clock.wall_ms() + READ_TOKEN_TTL_MS;
         let place = |(address, owned): (&ChunkAddress, Option<ChunkOwners>)| {
-            let ChunkOwners { copies, owners, nodes } = owned?;
+            let ChunkOwners { copies, owners, nodes, siblings } = owned?;
             let owner = owners.contains(&node);
             let nodes = if owner {
                 let others = nodes.into_iter().filter(|other| *other != node);
                 others.map(|other| (other, self.keyring.read_token(other, address, expires_ms))).collect()
             } else {
                 let confirm = |owner| (owner, self.keyring.confirm_token(owner, address, moment.stamp, expires_ms));
-                owners.into_iter().map(confirm).collect()
+                let ask = |other| (other, self.keyring.confirm_token(other, &address.form(), Stamp::ZERO, expires_ms));
+                let siblings = siblings.into_iter().filter(|_| !owners.is_empty()).map(ask);
+                owners.iter().copied().map(confirm).chain(siblings).collect()
             };
             Some(ChunkPlacement { copies, owner, nodes })
         };

@@ -34,6 +34,7 @@ mod request;
 mod sealed;
 mod sessions;
 mod settings;
+mod stripes;
 mod switch;
 mod upgrade;
 mod webhooks;
@@ -196,7 +197,7 @@ impl MasterServer {
                 let done = MasterReply::Done(self.write(request, session, command).await?);
                 Ok(if let Some(notes) = notes { done.with_notes(notes) } else { done })
             }
-            MasterRequest::Membership { revision } => self.membership(revision),
+            MasterRequest::Membership { revision } => self.membership(request, revision),
             MasterRequest::WriteTokens { window, bucket } => self.write_tokens(request, window, &bucket),
             MasterRequest::Abandon(abandoned) => self.abandon(abandoned.0).await,
             MasterRequest::Bucket { name } => {
@@ -209,8 +210,8 @@ impl MasterServer {
             MasterRequest::Open { path, version, condition, range } => {
                 self.open(request, (&path, version), &condition, range)
             }
-            MasterRequest::Page { ticket, offset, end } => self.page(&ticket, offset, end),
-            MasterRequest::ReadTokens { ticket, offset } => self.read_tokens(&ticket, offset),
+            MasterRequest::Page { ticket, offset, end } => self.page(request, &ticket, offset, end),
+            MasterRequest::ReadTokens { ticket, offset } => self.read_tokens(request, &ticket, offset),
             MasterRequest::List(_)
             | MasterRequest::ListVersions(_)
             | MasterRequest::Uploads { .. }
@@ -317,6 +318,12 @@ impl MasterServer {
             MasterRequest::Metrics => self.metrics().await,
             MasterRequest::TransferLeader { to } => self.hand_over(request, to),
             MasterRequest::Unattested(asked) => self.unattested_chunks(request, asked.0).await,
+            MasterRequest::CodeStatus(get) => {
+                Ok(MasterReply::CodeStatus(Extensible(self.code_status(get.what_if).await?)))
+            }
+            MasterRequest::RecodeWork(_) => self.recode_work().await,
+            MasterRequest::RecodeTokens(get) => self.tokens_of_domain(request, get.window, get.domain, true),
+            MasterRequest::LostChunks(get) => self.lost_chunks(get.0).await,
             MasterRequest::Compare(asked) => self.compare(request, asked).await,
             MasterRequest::References { slot, after } => self.references(slot, after).await,
             MasterRequest::Placement { chunks } => self.placement(request, chunks).await,

@@ -10,7 +10,8 @@ use cairn_common::membership::{Membership, Node, NodeState, Roles, check_name};
 use cairn_common::name::is_access_key;
 use cairn_common::wire::command::{Command, CommandOutput, Grant, KeyRecord, Refusal, SecretChange};
 use cairn_common::wire::master::{
-    Caller, Credential, Heartbeat, JoinResponse, KeyCursor, MasterError, MasterReply, NodeReport, Status, StatusDetails,
+    Caller, Credential, Heartbeat, JoinResponse, KeyCursor, MasterError, MasterReply, NodeReport, ReplyNotes, Status,
+    StatusDetails,
 };
 use cairn_common::wire::{self, Extensible};
 use std::collections::BTreeMap;
@@ -31,10 +32,13 @@ pub(super) struct NewKey {
 }
 
 impl MasterServer {
-    pub(super) fn membership(&self, revision: u64) -> Result<MasterReply, MasterError> {
+    pub(super) fn membership(&self, request: &Request<'_>, revision: u64) -> Result<MasterReply, MasterError> {
         let members = self.members()?;
         let newer = members.membership.revision > revision;
-        Ok(MasterReply::Membership(newer.then(|| Box::new(members.membership.clone()))))
+        let (reply, mut notes) =
+            (MasterReply::Membership(newer.then(|| Box::new(members.membership.clone()))), ReplyNotes::default());
+        notes.coding = members.coding.clone().filter(|_| newer && request.call.level >= ReplyNotes::LEVEL);
+        Ok(if notes.coding.is_some() { reply.with_notes(notes) } else { reply })
     }
 
     pub(super) fn heard(&self, request: &Request<'_>, heartbeat: Heartbeat) -> Result<MasterReply, MasterError> {
@@ -78,6 +82,10 @@ impl MasterServer {
         details.survival = self.survival().await?;
         (details.unconfirmed, details.voters_behind) = (self.unconfirmed_nodes()?, self.voters_behind());
         details.backup = self.backup_state();
+        if self.members()?.coding.is_some() && self.has_been_compared() {
+            details.code = Some(self.code_status(None).await?);
+        }
+        details.lacks_disks = self.disks_alarm().is_some();
         Ok(details)
     }
 

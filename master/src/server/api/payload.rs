@@ -4,8 +4,10 @@
 
 use cairn_common::bucket::Tags;
 use cairn_common::file::Attributes;
+use cairn_common::manifest::Entry;
 use cairn_common::name::FilePath;
 use cairn_common::version::VersionSelector;
+use cairn_common::wire::coding::StripeReceipts;
 use cairn_common::wire::command::{BatchItem, ChunkReceipts, Command, CommitFile, ImportedChange, NewContent};
 
 /// What a command brings.
@@ -17,6 +19,10 @@ pub(super) struct Payload<'a> {
     pub(super) tags: Option<&'a Tags>,
     /// Chunks that it refers to, with their receipts.
     pub(super) receipts: &'a [ChunkReceipts],
+    /// The same for those that come as stripes.
+    pub(super) stripes: &'a [StripeReceipts],
+    /// The entries that name them.
+    pub(super) entries: &'a [Entry],
     /// Whether it claims that bytes are encrypted. A copy can only claim what is true of its source.
     pub(super) is_encrypted: bool,
     /// Versions whose bytes get another key or a place in an upload.
@@ -35,9 +41,13 @@ impl<'a> Payload<'a> {
             },
             Command::BeginMultipart { path, attributes, .. } => Payload::of_version(path, attributes),
             Command::CommitPart(part) | Command::AppendPart(part, _) => {
-                Payload { receipts: receipts(&part.content), is_encrypted: part.salt.is_some(), ..none }
+                Payload { is_encrypted: part.salt.is_some(), ..none }.with(&part.content)
             }
-            Command::AppendSegment { receipts, .. } => Payload { receipts, ..none },
+            Command::AppendSegment { receipts, entries, .. } => Payload { receipts, entries, ..none },
+            Command::AppendStripes(it) => {
+                Payload { receipts: &it.receipts, stripes: &it.stripes, entries: &it.entries, ..none }
+            }
+            Command::Recode(recode) => Payload { receipts: &recode.replicas, stripes: &recode.stripes, ..none },
             Command::CopyFile(copy) => {
                 let given = copy.attributes.as_ref().map_or(none, |given| Payload::of_version(&copy.to, given));
                 // A restore in place is no copy.
@@ -79,6 +89,7 @@ impl<'a> Payload<'a> {
             | Command::SetNode { .. }
             | Command::RetireEpochs { .. }
             | Command::SetReplicas { .. }
+            | Command::SetCode(_)
             | Command::CreateKey(_)
             | Command::DeleteKey { .. }
             | Command::CreateJoinToken { .. }
@@ -123,7 +134,12 @@ impl<'a> Payload<'a> {
     }
 
     fn of_commit(commit: &'a CommitFile) -> Payload<'a> {
-        Payload { receipts: receipts(&commit.content), ..Payload::of_version(&commit.path, &commit.attributes) }
+        Payload::of_version(&commit.path, &commit.attributes).with(&commit.content)
+    }
+
+    fn with(self, content: &'a NewContent) -> Payload<'a> {
+        let Some((chunks, stripes)) = content.chunks() else { return self };
+        Payload { receipts: &chunks.receipts, stripes, entries: &chunks.tail, ..self }
     }
 
     fn of_version(path: &'a FilePath, attributes: &'a Attributes) -> Payload<'a> {
@@ -133,12 +149,5 @@ impl<'a> Payload<'a> {
             is_encrypted: attributes.encryption.is_some(),
             ..Payload::default()
         }
-    }
-}
-
-fn receipts(content: &NewContent) -> &[ChunkReceipts] {
-    match content {
-        NewContent::Inline(_) => &[],
-        NewContent::Chunks(chunks) => &chunks.receipts,
     }
 }

@@ -85,6 +85,9 @@ fn version_in(reply: &mut MasterReply) -> Option<(&mut FileInfo, Option<&mut Opt
         | MasterReply::Certificate { .. }
         | MasterReply::Masters(_)
         | MasterReply::Compared(_)
+        | MasterReply::CodeStatus(_)
+        | MasterReply::RecodeWork(_)
+        | MasterReply::LostChunks(_)
         | MasterReply::References(_)
         | MasterReply::Placement(_)
         | MasterReply::Audited(_)

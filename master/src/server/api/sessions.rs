@@ -4,7 +4,7 @@ use super::request::Request;
 use crate::query;
 use crate::server::MasterServer;
 use crate::store::key::{TotalsKey, WindowStartKey};
-use cairn_common::ids::{SessionId, Stamp, TenantId, WindowId};
+use cairn_common::ids::{Domain, SessionId, Stamp, TenantId, WindowId};
 use cairn_common::limits::{SESSIONS_MAX, WINDOW_LIMIT_BYTES, WINDOW_MAX_MS};
 use cairn_common::membership::NodeState;
 use cairn_common::name::BucketName;
@@ -78,14 +78,24 @@ impl MasterServer {
         bucket: &BucketName,
     ) -> Result<MasterReply, MasterError> {
         let members = self.members()?;
+        let domain = self.read(|view| query::bucket(view, &members, bucket))?.tenant.domain();
+        self.tokens_of_domain(request, window, domain, self.has_by_name(request, domain)?)
+    }
+
+    /// Write tokens for a window of the caller. `finds`: they allow dedup.
+    pub(super) fn tokens_of_domain(
+        &self,
+        request: &Request<'_>,
+        window: WindowId,
+        domain: Domain,
+        finds: bool,
+    ) -> Result<MasterReply, MasterError> {
+        let members = self.members()?;
         let session = self.read(|view| Ok(view.row(&WindowStartKey(window))?))?.ok_or(Refusal::WindowEnded)?;
         self.check_owner(request.caller, session)?;
-        let tenant = self.read(|view| query::bucket(view, &members, bucket))?.tenant;
-        let domain = tenant.domain();
         let expires_ms = Stamp(window.0).ms() + WINDOW_MAX_MS;
         let nodes = members.membership.nodes.values();
         let writable = nodes.filter(|node| node.roles.chunkserver && node.state == NodeState::Live);
-        let finds = self.has_by_name(request, domain)?;
         let tokens = writable.map(|node| {
             let token = self.keyring.write_token(node.id, domain, window, WINDOW_LIMIT_BYTES, expires_ms);
             (node.id, if finds { self.keyring.with_dedup(node.id, token) } else { token })

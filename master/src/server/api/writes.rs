@@ -56,7 +56,8 @@ impl MasterServer {
         self.check_encryption(request.caller, request.call, &payload)?;
         self.check_copies(request, &payload)?;
         self.check_receipts(request, payload.receipts)?;
-        let _committing = self.committing(payload.receipts);
+        self.check_stripes(request, &payload)?;
+        let _committing = self.committing(payload.receipts, payload.stripes);
         if let Command::AtomicBatch { .. } = &command
             && wire::encode(&command).len() > CHANGES_MAX_BYTES
         {

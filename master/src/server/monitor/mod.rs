@@ -146,7 +146,7 @@ async fn look(server: &MasterServer) -> Result<(), MasterError> {
     let members = server.members()?;
     let decision = server.with_facts(|facts| decide(&members.membership, facts, server.watch.limits))?;
     let Decision { drain, emptied, retire_before, forget, lost, alarms } = decision;
-    server.watch.set_alarms(alarms);
+    server.watch.set_alarms(alarms.into_iter().chain(server.disks_alarm()).chain(server.placement_alarms()).collect());
     if let Some(before) = retire_before {
         tracing::info!(%before, "every chunk is with its owners; earlier rings are retired");
         server.execute(Command::RetireEpochs { before }).await?;
@@ -199,7 +199,7 @@ impl MasterServer {
     fn with_facts<T>(&self, judge: impl FnOnce(&ClusterFacts<'_>) -> T) -> Result<T, MasterError> {
         let (lost, left_silent) = (self.read(query::lost)?, self.read(query::left_silent)?);
         let replaced: Vec<NodeId> = self.read(query::replaced_nodes)?.into_iter().map(|(old, _)| old).collect();
-        let now = self.clock.monotonic();
+        let (now, widest_code) = (self.clock.monotonic(), self.widest_code());
         let since = self.leading_since(now);
         let heartbeats = self.heartbeats.lock().unwrap_or_else(PoisonError::into_inner);
         let heard = heartbeats.iter().map(|(node, (when, heartbeat))| {
@@ -212,6 +212,7 @@ impl MasterServer {
             lost: &lost,
             left_silent: &left_silent,
             replaced: &replaced,
+            widest_code,
         }))
     }
 
@@ -228,7 +229,13 @@ impl MasterServer {
 
     /// Whether deleted files use space only because of a hold for this purpose.
     pub fn holds_back(&self, purpose: &str) -> bool {
-        self.read(|view| query::holds_back(view, purpose)).unwrap_or(false)
+        self.read(|view| query::holds_back(view, purpose, false)).unwrap_or(false)
+    }
+
+    /// The same for retired forms alone.
+    pub fn holds_back_forms(&self, purpose: &str) -> bool {
+        let has_coding = self.members().is_ok_and(|members| members.coding.is_some());
+        has_coding && self.read(|view| query::holds_back(view, purpose, true)).unwrap_or(false)
     }
 
     /// Whether a node has been unresponsive long enough to count as down. A master that has not fully started is heard as a master.

@@ -46,6 +46,8 @@ pub(super) struct RoomKeeper {
     coming: VecDeque<(Duration, u64)>,
     /// What the disks had collected at the last check.
     collected: u64,
+    /// The most that retired forms took lately, in bytes, and until when that may not be free yet.
+    retired: (u64, Duration),
     next_look: Duration,
 }
 
@@ -75,6 +77,7 @@ impl RoomKeeper {
         }
         self.coming.retain(|(until, _)| *until > now);
         let coming: u64 = self.coming.iter().map(|(_, bytes)| bytes).sum();
+        let coming = coming + self.retired_lately(server, now).await?;
         let missing = wanted.saturating_sub(room.free.saturating_add(coming));
         let floor_ms = u64::try_from(policy.history_floor.as_millis()).unwrap_or(u64::MAX);
         let floor = server.stamp_now().minus_ms(floor_ms);
@@ -82,16 +85,30 @@ impl RoomKeeper {
         let gives_way = missing == 0 || next.is_some() || !self.coming.is_empty();
         server.watch.note_room(Some(alarm(100 - room.free_percent(), policy, gives_way, &held)));
         let Some(HeldByBucket { bucket, .. }) = next else { return Ok(()) };
-        let copies = u64::from(server.members()?.membership.replicas.max(1));
-        let look = move |view: &dyn MetaView| query::history_to_give_up(view, bucket, floor, missing / copies);
+        let members = server.members()?;
+        let code = members.coding.as_ref().and_then(|coding| coding.code);
+        let (stored, plain) = code.map_or((members.membership.replicas.max(1), 1), |code| (code.width(), code.data()));
+        let (stored, plain) = (u64::from(stored), u64::from(plain));
+        let look = move |view: &dyn MetaView| query::history_to_give_up(view, bucket, floor, missing / stored * plain);
         if let Some((to, bytes)) = server.read_on_pool(look).await? {
             tracing::info!(%bucket, bytes, "the disks are nearly full: history is shortened");
             server.execute(Command::ShortenHistory { bucket, to }).await?;
             let until = now + Duration::from_millis(GIVEN_UP_GRACE_MS) + COLLECTED_WITHIN;
-            self.coming.push_back((until, bytes * copies));
+            self.coming.push_back((until, bytes * stored / plain));
             self.next_look = now + STEP_PAUSE;
         }
         Ok(())
+    }
+
+    /// A conversion fills the disks for a time, and must not cost history: the forms that it has retired count as free.
+    async fn retired_lately(&mut self, server: &MasterServer, now: Duration) -> Result<u64, MasterError> {
+        let members = server.members()?;
+        let Some(coding) = &members.coding else { return Ok(0) };
+        let bytes = server.stored_chunks().await?.status(&members, coding).retired_bytes;
+        if bytes >= self.retired.0 || now >= self.retired.1 {
+            self.retired = (bytes, now + COLLECTED_WITHIN);
+        }
+        Ok(self.retired.0)
     }
 
     /// What has been collected is free, or in use again: it is no longer pending.

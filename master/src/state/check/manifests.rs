@@ -4,13 +4,16 @@ use super::tally::{Counted, Tally};
 use super::{Violation, Violations, each};
 use crate::state::chunks;
 use crate::store::key::{
-    Due, DueKey, FilePartsKey, FilePartsRow, HoldersKey, ManifestKey, ManifestRow, ReferenceKey, RowKey, SegmentKey,
-    SegmentRow, StagingKey,
+    AnyReference, AnyReferenceKey, Due, DueKey, FilePartsKey, FilePartsRow, Forms, HoldersKey, ManifestKey,
+    ManifestRow, ReferenceKey, RowKey, SegmentKey, SegmentRow, StagingKey, StripeCounts, StripeCountsKey, StripeKey,
+    StripeRow,
 };
 use crate::store::{EntryWalk, MetaView, StoreError, Table};
+use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::ManifestId;
 use cairn_common::limits::SEGMENT_ENTRIES;
 use cairn_common::manifest::{Entry, Extent, RootHasher};
+use cairn_common::stripe::StripeId;
 use std::collections::BTreeSet;
 
 /// What the pass has counted so far.
@@ -145,12 +148,44 @@ impl ManifestTotals<'_> {
     }
 
     fn references(&mut self, violations: &mut Violations) -> Result<(), StoreError> {
-        each::<ReferenceKey>(self.view, Vec::new(), |key, row| {
-            self.tally.expect(Counted::Chunk(key.address), row.count);
-            if row.count == 0 || key.slot != key.address.slot() {
+        let mut stripes = StripeCounts::new();
+        each::<AnyReferenceKey>(self.view, Vec::new(), |AnyReferenceKey(key), row| {
+            let is_right = match (StripeId::of(&key.address), row) {
+                (None, AnyReference::Chunk(row)) => {
+                    self.tally.expect(Counted::Chunk(key.address), row.count);
+                    row.count > 0 && self.has_its_forms(key.address, &row.forms)?
+                }
+                (Some(id), AnyReference::Stripe(row)) => {
+                    *stripes.entry(id.code()).or_default() += 1;
+                    self.view
+                        .row(&ReferenceKey::of(row.chunk))?
+                        .is_some_and(|chunk| chunk.forms.state(&key.address).is_some())
+                }
+                _ => false,
+            };
+            if !is_right || key.slot != key.address.slot() {
                 violations.push(Violation::Orphan { table: Table::References, key: hex::encode(key.encode()) });
             }
             Ok(())
-        })
+        })?;
+        let stored = self.view.row(&StripeCountsKey)?.unwrap_or_default();
+        if stored != stripes {
+            violations.push(Violation::Total {
+                name: "stripes",
+                stored: stored.values().sum(),
+                counted: stripes.values().sum(),
+            });
+        }
+        Ok(())
+    }
+
+    /// Whether a form of a chunk counts, and each of its stripes has its row.
+    fn has_its_forms(&self, chunk: ChunkAddress, forms: &Forms) -> Result<bool, StoreError> {
+        let mut is_right = forms.has_replicas() || forms.listed_stripes().next().is_some();
+        for stripe in &forms.stripes {
+            is_right &= self.view.row(&StripeKey(stripe.id))?
+                == Some(StripeRow { chunk, fragment_length: stripe.fragment_length });
+        }
+        Ok(is_right)
     }
 }

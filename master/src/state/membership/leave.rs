@@ -6,8 +6,8 @@
 //! whether the others have *free space*; the leader checks that before it proposes.
 
 use super::{find_node, ring, write};
-use crate::state::authorization;
 use crate::state::tx::{ApplyResult, Tx};
+use crate::state::{authorization, coding};
 use crate::store::StoreError;
 use crate::store::key::SilentKey;
 use cairn_common::ids::{NodeId, VolumeId};
@@ -36,6 +36,9 @@ pub(in crate::state) fn drain(tx: &mut Tx<'_>, id: NodeId, undo: bool) -> ApplyR
     }
     if !ring::renew(tx, &mut membership)? {
         return Err(Refusal::TooManyEpochs.into());
+    }
+    if !undo {
+        coding::check_disks(tx, &membership)?;
     }
     let epoch = membership.epoch();
     write(tx, membership)?;
@@ -78,6 +81,9 @@ pub(in crate::state) fn drain_volume(
     let state = if undo { VolumeState::Live } else { VolumeState::Draining };
     if found.state != state {
         found.state = state;
+        if !undo {
+            coding::check_disks(tx, &membership)?;
+        }
         write(tx, membership)?;
     }
     Ok(CommandOutput::Nothing)

@@ -12,14 +12,17 @@ pub(super) use leave::{drain, drain_volume, forget_node, remove_node};
 pub(super) use take_in::take_in;
 
 use super::tx::{ApplyResult, Tx};
-use super::{MembershipIndex, authorization, bucket, ring};
+use super::{MembershipIndex, authorization, bucket, coding, ring};
 use crate::store::StoreError;
-use crate::store::key::{JoinTokenKey, JoinTokenRow, LevelKey, MembershipKey, MembershipStampKey};
+use crate::store::key::{CodingKey, JoinTokenKey, JoinTokenRow, LevelKey, MembershipKey, MembershipStampKey};
+use cairn_common::coding::Coding;
 use cairn_common::ids::{BootCount, ClusterId, Epoch, Generation, NodeId, VolumeId};
 use cairn_common::limits::{NODES_MAX, TEXT_MAX_BYTES, VOTERS_DEFAULT};
 use cairn_common::membership::{Membership, Node, NodeState, Roles, VolumeState};
+use cairn_common::wire::Extensible;
 use cairn_common::wire::command::{CommandOutput, Refusal};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// Characters kept of a replaced node's name, so that with its suffix it fits the name length limit.
 const REPLACED_NAME_CHARS: usize = 50;
@@ -46,11 +49,25 @@ pub(super) fn init(tx: &mut Tx<'_>, cluster: ClusterId, replicas: u8, rise: bool
 
 /// Makes a changed membership the current one.
 pub(super) fn write(tx: &mut Tx<'_>, mut membership: Membership) -> Result<(), StoreError> {
+    let coding = coding::follow(tx, &mut membership)?;
+    write_with(tx, membership, coding)
+}
+
+/// The same with the coding that belongs to it.
+pub(super) fn write_with(
+    tx: &mut Tx<'_>,
+    mut membership: Membership,
+    coding: Option<Arc<Coding>>,
+) -> Result<(), StoreError> {
     membership.revision += 1;
     tx.put(&MembershipKey, &membership);
     tx.put(&MembershipStampKey, &tx.stamp());
     let known = tx.members_if_any();
-    let members = MembershipIndex::new(membership, tx.stamp(), known.as_deref())?;
+    let mut members = MembershipIndex::new(membership, tx.stamp(), known.as_deref())?;
+    if let Some(changed) = coding.as_ref().filter(|_| known.is_none_or(|known| known.coding != coding)) {
+        tx.put(&CodingKey, &Extensible(Arc::clone(changed)));
+    }
+    members.coding = coding;
     tx.set_members(members);
     Ok(())
 }

@@ -15,7 +15,7 @@ use cairn_common::limits::{APPENDED_PARTS_MAX, PART_CHECKSUMS_MAX_BYTES, PART_MA
 use cairn_common::manifest::RootHasher;
 use cairn_common::name::FilePath;
 use cairn_common::version::VersionId;
-use cairn_common::wire::command::{CommandOutput, CommitPart, MultipartRef, NewContent, Refusal};
+use cairn_common::wire::command::{CommandOutput, CommitPart, MultipartRef, Refusal};
 use std::collections::BTreeMap;
 
 pub(in crate::state) fn commit_part(tx: &mut Tx<'_>, part: &CommitPart) -> ApplyResult<CommandOutput> {
@@ -45,7 +45,7 @@ pub(super) fn store(
         return Err(Refusal::Invalid("a part is encrypted if its upload is, and only then".to_owned()).into());
     }
     check_length(part.length)?;
-    let NewContent::Chunks(chunks) = &part.content else {
+    let Some(chunks) = part.content.chunks() else {
         // A file is inline as a whole or not at all: manifests refer to chunks only.
         return Err(Refusal::Unsupported("parts are kept in chunks".to_owned()).into());
     };

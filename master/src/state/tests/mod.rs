@@ -10,6 +10,7 @@ mod encryption;
 mod events;
 mod files;
 mod forks;
+mod forms;
 mod inline_total;
 mod judged;
 mod lifecycle;

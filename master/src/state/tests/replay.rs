@@ -44,7 +44,7 @@ impl Drop for History {
 
 fn read_log(name: &str) -> Vec<(String, Vec<Step>)> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../tests/compat/logs/{name}.zst"));
-    let mut reader = ruzstd::decoding::StreamingDecoder::new(std::fs::File::open(path).unwrap()).unwrap();
+    let mut reader = zstd::Decoder::new(std::fs::File::open(path).unwrap()).unwrap();
     let mut bytes = Vec::new();
     reader.read_to_end(&mut bytes).unwrap();
     decode(&bytes).unwrap()

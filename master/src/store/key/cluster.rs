@@ -43,6 +43,14 @@ single_row!(
     MembershipKey => Membership, Membership
 );
 single_row!(
+    /// The cluster's coding, which changes only together with the membership; no row if it never had a code.
+    CodingKey => wire::Extensible<std::sync::Arc<cairn_common::coding::Coding>>, Coding
+);
+single_row!(
+    /// How many stripes each code has; no row if there are none.
+    StripeCountsKey => super::StripeCounts, StripeCounts
+);
+single_row!(
     /// Collection settings.
     CollectionKey => Collection, Collection
 );

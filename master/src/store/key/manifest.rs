@@ -165,7 +165,7 @@ impl ReferenceKey {
 }
 
 /// A chunk's references. While the row exists, no chunkserver may collect the chunk (P4).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReferenceRow {
     /// How many runs of it all manifests have. A run is adjacent entries with the same chunk in one segment.
     pub count: u64,
@@ -177,14 +177,15 @@ pub struct ReferenceRow {
     pub asked: u8,
     /// Whether a bucket that follows the cluster default referred to it.
     pub follows: bool,
+    /// How it is stored.
+    pub forms: super::Forms,
 }
 
 impl ReferenceRow {
     /// The target replica count, given the cluster default `cluster`. Never falls while anything refers to the chunk: a
     /// replica too many costs space, one too few costs the file.
     pub fn copies(&self, cluster: u8) -> u8 {
-        let following = if self.follows { cluster } else { 0 };
-        self.asked.max(following).max(1)
+        crate::store::Copies::of(self).count(cluster)
     }
 }
 
@@ -268,4 +269,4 @@ impl ScannedKey for ReleasedKey {
     }
 }
 
-postcard_records!(ManifestRow, SegmentRow, FilePartsRow, ReferenceRow, Vec<NodeId>);
+postcard_records!(ManifestRow, SegmentRow, FilePartsRow, Vec<NodeId>);

@@ -12,6 +12,7 @@ mod attributes;
 mod bucket;
 mod cluster;
 mod file;
+mod forms;
 mod manifest;
 mod noncurrent;
 mod old_store;
@@ -31,14 +32,15 @@ pub use bucket::{
     PolicyKey, PolicyRow, PublicKey, QuotaKey, SharingKey, TenantKey, TenantRow, UsageKey,
 };
 pub use cluster::{
-    AccessKeyKey, CertificateNamesKey, ClockKey, ClusterKeysKey, ClusterKeysRow, Collection, CollectionKey, JoinSecret,
-    JoinTokenKey, JoinTokenRow, LevelKey, LostKey, MembershipKey, MembershipStampKey, RaftMembers, RaftMembersKey,
-    RebalanceKey, RevokedKey, SilentKey, Totals, TotalsKey,
+    AccessKeyKey, CertificateNamesKey, ClockKey, ClusterKeysKey, ClusterKeysRow, CodingKey, Collection, CollectionKey,
+    JoinSecret, JoinTokenKey, JoinTokenRow, LevelKey, LostKey, MembershipKey, MembershipStampKey, RaftMembers,
+    RaftMembersKey, RebalanceKey, RevokedKey, SilentKey, StripeCountsKey, Totals, TotalsKey,
 };
 pub use file::{
     AttributesKey, BodyLocation, CurrentKey, CurrentRow, HoldersKey, InlineId, InlineKey, InlineRow, InlineTotal,
     InlineTotalKey,
 };
+pub use forms::{AnyReference, AnyReferenceKey, FormState, Forms, StripeCounts, StripeForm, StripeKey, StripeRow};
 pub use manifest::{
     EMBEDDED_ENTRIES_MAX, FilePartsKey, FilePartsRow, ManifestKey, ManifestRow, MisplacedKey, ReferenceKey,
     ReferenceRow, ReleasedKey, SegmentKey, SegmentRow,
@@ -184,6 +186,8 @@ pub(crate) enum SystemKind {
     ImportJob = 53,
     InlineTotal = 54,
     AppendState = 55,
+    Coding = 56,
+    StripeCounts = 57,
 }
 
 /// First byte of the keys of [`Table::Sessions`]. Numbers are never reused.

@@ -2,6 +2,7 @@
 
 use super::{KeyBytes, KeyReader, KeyWriter, RowKey, ScannedKey, SystemKind, postcard_records};
 use crate::store::Table;
+use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::{BucketId, ManifestId, SessionId, Stamp, UploadId, WindowId};
 use serde::{Deserialize, Serialize};
 
@@ -35,9 +36,23 @@ pub enum Due {
     Held(Stamp),
     /// The grace for readers was lowered: releases that wait for longer are brought forward. Value: the due stamp that is looked at next.
     ShorterGrace,
+    /// Releases a form that was retired: the replicas of a chunk, or a stripe. Value: when it was retired.
+    Form(ChunkAddress),
+}
+
+impl Due {
+    /// Whether it waits for the grace of readers and for holds.
+    pub fn is_release(self) -> bool {
+        matches!(self, Due::Release(_) | Due::Form(_))
+    }
 }
 
 impl DueKey {
+    /// What the keys of the forms begin with that are due at a stamp. They come after all else that is.
+    pub fn forms_at(due: Stamp) -> Vec<u8> {
+        [&DueKey::from(due)[..], &[12]].concat()
+    }
+
     /// Key prefix of the whole queue.
     pub(crate) fn all() -> Vec<u8> {
         KeyWriter::system(SystemKind::Due).prefix()
@@ -67,6 +82,7 @@ impl RowKey for DueKey {
             Due::Past(bucket) => writer.byte(9).u64(bucket.0),
             Due::Held(until) => writer.byte(10).u64(until.0),
             Due::ShorterGrace => writer.byte(11),
+            Due::Form(form) => writer.byte(12).last(&form.to_bytes()),
         }
         .finish()
     }
@@ -86,6 +102,7 @@ impl ScannedKey for DueKey {
             9 => Due::Past(BucketId(reader.u64()?)),
             10 => Due::Held(Stamp(reader.u64()?)),
             11 => Due::ShorterGrace,
+            12 => Due::Form(ChunkAddress::from_bytes(reader.array()?)?),
             _ => return None,
         };
         reader.end(DueKey { due, what })

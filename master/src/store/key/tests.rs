@@ -192,8 +192,11 @@ fn values_that_every_command_touches_are_pinned() {
     let version = Some(VersionId::At(Stamp(300)));
     let committed = Committed { stamp: Stamp(300), version, length: 5, tags, replicas_durable: 2, replaced: true };
     pin(CommandResult::Ok(CommandOutput::Committed(committed)), &format!("010004ac020101ac0205{root}020201"));
-    let reference = ReferenceRow { count: 2, length: 300, last: ManifestId(7), asked: 4, follows: true };
-    pin(reference, "0102ac02070401");
+    let forms = Forms::default();
+    let reference = ReferenceRow { count: 2, length: 300, last: ManifestId(7), asked: 4, follows: true, forms };
+    pin(reference.clone(), "0102ac02070401");
+    let forms = Forms { replicas: Some(FormState::Retired(Stamp(5))), stripes: Vec::new() };
+    pin(ReferenceRow { forms, ..reference }, "0202ac0207040101010500");
 }
 
 #[test]

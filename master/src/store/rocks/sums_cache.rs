@@ -1,7 +1,7 @@
 //! The sums of slots, kept in memory from the first query on and updated with each batch. So the rounds of chunkservers read no references, however many there
-//! are. They are no part of the state: a restart reads each slot once. Memory: about 100 bytes a slot.
+//! are. They are no part of the state: a restart reads each slot once. Memory: 200 to 600 bytes a slot.
 
-use crate::store::key::{Record as _, ReferenceKey, ReferenceRow, ScannedKey as _};
+use crate::store::key::{AnyReference, AnyReferenceKey, Record as _, ReferenceKey, ScannedKey as _};
 use crate::store::{MetaView, SlotSums, StoreError, Table, WriteBatch};
 use cairn_common::ids::Slot;
 use std::collections::BTreeMap;
@@ -44,9 +44,9 @@ impl SumsCache {
             let Some(kept) = slots.get_mut(&key.slot) else { return Ok(()) };
             kept.writes += 1;
             if let Some(sums) = &mut kept.sums {
-                let after = batch.get(Table::References, bytes).cloned().flatten().map(ReferenceRow::from_bytes);
+                let after = batch.get(Table::References, bytes).cloned().flatten().map(AnyReference::from_bytes);
                 let after = after.transpose().map_err(|reason| StoreError::row(Table::References, bytes, reason))?;
-                sums.change(key.slot, &key.address, now.row(&key)?, after);
+                sums.change(key, now.row(&AnyReferenceKey(key))?, after);
             }
             Ok(())
         };

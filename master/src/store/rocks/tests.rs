@@ -292,14 +292,23 @@ fn settled_rows_take_a_bounded_room() {
 fn kept_sums_of_slots_follow_every_batch_while_they_are_asked_for() {
     use crate::store::key::{Record as _, ReferenceKey, ReferenceRow, RowKey as _};
     let Temporary { store, _folder } = temporary();
-    let wanted = |sums: SlotSums| [0, 1, 2, 3].map(|place| sums.wanted(place, 3));
+    let wanted = |sums: SlotSums| {
+        [0, 1, 2, 3].map(|place| sums.wanted(|holding| matches!(holding, crate::store::slot_sums::Holding::Replicas(copies) if copies.count(3) > place)))
+    };
     for slot in (0..50).map(Slot) {
         std::thread::scope(|scope| {
             scope.spawn(|| (0..20).for_each(|_| drop(store.slot_sums(slot).unwrap())));
             for step in 0..40_u8 {
                 let key = ReferenceKey { slot, address: crate::state::tests::address((step % 7).into()) }.encode();
                 let last = cairn_common::ids::ManifestId(1);
-                let row = ReferenceRow { count: 1, length: 1, last, asked: step % 5, follows: step % 2 == 0 };
+                let row = ReferenceRow {
+                    count: 1,
+                    length: 1,
+                    last,
+                    asked: step % 5,
+                    follows: step % 2 == 0,
+                    forms: Default::default(),
+                };
                 let mut batch = WriteBatch::new();
                 match step % 3 {
                     0 => batch.delete(Table::References, key),

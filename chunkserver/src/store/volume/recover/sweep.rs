@@ -18,7 +18,8 @@ impl Recovery<'_> {
                 after = ScanStart::Chunk(last.slot(), *last);
                 let mut changes = self.changes();
                 for (address, row) in page {
-                    let end = u64::from(row.position.offset) + u64::from(RecordHeader::chunk_bytes(row.length));
+                    let end =
+                        u64::from(row.position.offset) + u64::from(RecordHeader::chunk_bytes(&address, row.length));
                     if self.lost_from.get(&row.position.pack).is_some_and(|from| end > *from) {
                         tracing::error!(volume = %self.identity.volume, %address, "a chunk is lost with its pack");
                         changes.lost(address, row);

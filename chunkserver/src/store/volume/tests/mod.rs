@@ -258,10 +258,10 @@ fn check_counts(index: &dyn ChunkIndex) {
     use cairn_common::ids::Slot;
     let rows = index.scan(super::super::index::ScanStart::SlotStart(Slot(0)), Slot(u16::MAX), usize::MAX).unwrap();
     let mut counted: BTreeMap<PackNumber, (u32, u64)> = BTreeMap::new();
-    for (_, row) in rows {
+    for (address, row) in rows {
         let pack = counted.entry(row.position.pack).or_default();
         pack.0 += 1;
-        pack.1 += u64::from(super::super::pack::RecordHeader::chunk_bytes(row.length));
+        pack.1 += u64::from(super::super::pack::RecordHeader::chunk_bytes(&address, row.length));
     }
     for (number, row) in index.packs().unwrap() {
         let (chunks, bytes) = counted.remove(&number).unwrap_or_default();

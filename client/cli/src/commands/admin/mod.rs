@@ -6,6 +6,7 @@ mod audit;
 mod backup;
 mod certificate;
 mod cluster_key;
+mod code;
 mod collect;
 mod damaged;
 mod disk;
@@ -64,6 +65,11 @@ pub(crate) enum AdminVerb {
     /// Notifications name a webhook by its ARN (docs/s3.md).
     #[command(subcommand)]
     Webhook(webhook::WebhookVerb),
+    /// Show or choose the erasure code and compression
+    ///
+    /// See docs/erasure-coding.md.
+    #[command(subcommand)]
+    Code(code::CodeVerb),
     /// Control garbage collection of data that no file references
     #[command(subcommand)]
     Collect(collect::CollectVerb),
@@ -91,6 +97,7 @@ pub(crate) async fn run(session: &CommandContext, verb: AdminVerb) -> Result<Tal
         AdminVerb::Disk(verb) => disk::run(session, verb).await,
         AdminVerb::Master(verb) => master::run(session, verb).await,
         AdminVerb::Upgrade(verb) => upgrade::run(session, verb).await,
+        AdminVerb::Code(verb) => code::run(session, verb).await,
         AdminVerb::Collect(verb) => collect::run(session, verb).await,
         AdminVerb::Rebalance(verb) => rebalance::run(session, verb).await,
         AdminVerb::Audit(args) => audit::run(session, args).await,

@@ -45,6 +45,12 @@ pub(super) fn sentences(session: &CommandContext, status: &Cluster) -> Result<()
     let mut text = wrapped("health    ", &totals.health)
         + &wrapped("survives  ", &totals.survival.survives)
         + &wrapped("stored    ", &stored);
+    if let Some(coding) = &totals.coding {
+        let [plain, compressed, stored] = [coding.plain_bytes, coding.compressed_bytes, coding.stored_bytes]
+            .map(|bytes| size(bytes, session.out.is_exact()));
+        let bytes = format!("{plain} of chunks after dedup, {compressed} compressed, {stored} on disks");
+        text += &wrapped("code      ", &format!("{}: {bytes}", super::code::name(coding)));
+    }
     if !status.alarms.is_empty() {
         text.push_str("\nATTENTION\n");
         text.extend(status.alarms.iter().map(|alarm| wrapped("- ", alarm)));

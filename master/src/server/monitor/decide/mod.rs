@@ -5,9 +5,11 @@ mod lost;
 mod room;
 
 use cairn_common::chunk::ChunkAddress;
+use cairn_common::coding::CodeMember;
 use cairn_common::ids::{Epoch, NodeId, VolumeId};
 use cairn_common::limits::EPOCHS_KEPT_MAX;
 use cairn_common::membership::{Membership, Node, NodeState, VolumeState};
+use cairn_common::stripe::Code;
 use cairn_common::wire::master::{Heartbeat, VolumeReport};
 pub(crate) use room::DiskRoom;
 pub(super) use room::DrainSpace;
@@ -40,6 +42,8 @@ pub(super) struct ClusterFacts<'a> {
     pub(super) left_silent: &'a [NodeId],
     /// Nodes that another one has replaced.
     pub(super) replaced: &'a [NodeId],
+    /// The widest code that has stripes or is written.
+    pub(super) widest_code: Option<Code>,
 }
 
 /// What is to be done.
@@ -114,6 +118,10 @@ fn dead(membership: &Membership, facts: &ClusterFacts<'_>, limits: SilenceLimits
     for node in gone {
         let obstacle = if others < usize::from(membership.replicas) {
             Some(format!("{} replicas are required and only {others} nodes are up", membership.replicas))
+        } else if let Some(code) =
+            facts.widest_code.filter(|code| disks_without(membership, node) < code.width().into())
+        {
+            Some(format!("stripes of {code} need {} disks, which the others do not have", code.width()))
         } else if others * 3 < live.len() * 2 {
             Some(format!("only {others} of {} nodes are up", live.len()))
         } else if !DrainSpace::without(membership, facts, limits, node).is_enough() {
@@ -128,11 +136,20 @@ fn dead(membership: &Membership, facts: &ClusterFacts<'_>, limits: SilenceLimits
         match obstacle {
             None => decision.drain = Some(node.id),
             Some(reason) => decision.alarms.push(format!(
-                "node {} is silent and stays in the ring: {reason}. Its chunks have one replica fewer; start it, or add a node",
-                node.name
+                "node {} is silent and stays in the ring: {reason}. {}; start it, or add a node",
+                node.name,
+                if facts.widest_code.is_some() {
+                    "Stripes lack its fragments"
+                } else {
+                    "Its chunks have one replica fewer"
+                }
             )),
         }
     }
+}
+
+fn disks_without(membership: &Membership, node: &Node) -> usize {
+    CodeMember::all(membership).iter().filter(|other| other.node != node.id).map(|other| usize::from(other.disks)).sum()
 }
 
 /// Draining disks that are empty, as reported by a node that knows they are draining.

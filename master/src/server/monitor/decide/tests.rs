@@ -97,6 +97,7 @@ impl Scene {
             lost: &self.lost,
             left_silent: &self.left_silent,
             replaced: &self.replaced,
+            widest_code: None,
         }
     }
 

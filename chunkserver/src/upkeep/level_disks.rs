@@ -1,0 +1,107 @@
+//! Levelling: fragments move from the fullest disk of a node to the emptiest.
+//!
+//! Replicas need none, since any disk with space takes them. A stripe needs as many disks as the node has fragments of it: without levelling, a
+//! new disk beside six full ones would make no room at all.
+
+use super::Context;
+use super::round::RoundError;
+use crate::store::index::ScanStart;
+use crate::store::volume::Volume;
+use cairn_common::ids::Slot;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Disks whose fill differs by less, in parts of a thousand, are level enough.
+const UNEVEN_PERMILLE: u64 = 50;
+/// Time after which a pass ends early: what is missing comes first.
+const PASS_MAX: Duration = Duration::from_secs(60);
+/// Pauses between rounds that follow a pass in which nothing could move, as where the emptiest disk has every stripe already.
+const FRUITLESS_PAUSES: u32 = 10;
+
+/// Live bytes, and what a disk may hold. What was moved away counts as free, though only compaction makes it so.
+fn fill(volume: &Volume) -> (u64, u64) {
+    (volume.packs().iter().map(|(_, _, live)| live).sum(), volume.report().capacity_bytes)
+}
+
+/// Bytes to move from one disk to another, so that neither passes the fill of all. Disks go by their place in `fills`.
+fn next_move(fills: &[(u64, u64)], tried: &[usize]) -> Option<(usize, usize, u64)> {
+    let permille = |disk: &usize| fills[*disk].0 / (fills[*disk].1 / 1000).max(1);
+    let from = (0..fills.len()).filter(|disk| !tried.contains(disk)).max_by_key(permille)?;
+    let to = (0..fills.len()).min_by_key(permille)?;
+    let (live, capacity) = fills.iter().fold((0, 0), |sum, (live, capacity)| (sum.0 + live, sum.1 + capacity));
+    let fair = |disk: usize| (u128::from(fills[disk].1) * u128::from(live) / u128::from(capacity.max(1))) as u64;
+    let bytes = fills[from].0.saturating_sub(fair(from)).min(fair(to).saturating_sub(fills[to].0));
+    (permille(&from).saturating_sub(permille(&to)) >= UNEVEN_PERMILLE && bytes > 0).then_some((from, to, bytes))
+}
+
+impl Context {
+    /// Moves fragments until the disks are level, or time is up. Returns the pause before it is worth trying again.
+    pub(super) async fn level_disks(&self) -> Result<Duration, RoundError> {
+        let takes = |volume: &&Arc<Volume>| volume.is_serving() && !volume.is_draining() && fill(volume).1 > 0;
+        let volumes: Vec<&Arc<Volume>> = self.store.volumes().iter().filter(takes).collect();
+        if self.view.coding().is_none() || self.view.orders().rebalance.paused {
+            return Ok(Duration::ZERO);
+        }
+        let (end, mut tried, mut has_moved) = (self.clock.monotonic() + PASS_MAX, Vec::new(), false);
+        while self.clock.monotonic() < end
+            && let Some((from, to, bytes)) =
+                next_move(&Vec::from_iter(volumes.iter().map(|volume| fill(volume))), &tried)
+        {
+            has_moved |= self.move_fragments((volumes[from], volumes[to]), bytes, end).await? > 0;
+            tried.push(from);
+        }
+        Ok(if tried.is_empty() || has_moved { Duration::ZERO } else { self.settings.pause * FRUITLESS_PAUSES })
+    }
+
+    /// Returns the bytes that were moved.
+    async fn move_fragments(
+        &self,
+        (from, to): (&Arc<Volume>, &Volume),
+        bytes: u64,
+        end: Duration,
+    ) -> Result<u64, RoundError> {
+        let (mut after, mut moved) = (ScanStart::SlotStart(Slot(0)), 0);
+        loop {
+            let chunks = self.store.chunks_of(from, after).await?;
+            let Some((last, _)) = chunks.last() else { return Ok(moved) };
+            after = ScanStart::Chunk(last.slot(), *last);
+            let horizon = self.peers.placement(Vec::new()).await?.horizon;
+            for (address, length) in chunks.into_iter().filter(|(address, _)| address.is_fragment()) {
+                if moved >= bytes || self.clock.monotonic() >= end {
+                    return Ok(moved);
+                }
+                match self.store.move_fragment((from, to.id()), address, horizon).await {
+                    Ok(false) => {}
+                    Ok(true) => {
+                        moved += u64::from(length);
+                        self.fetching.spend(u64::from(length)).await;
+                    }
+                    Err(error) => {
+                        tracing::debug!(%address, %error, "a fragment stays on a disk that is fuller than another")
+                    }
+                }
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_new_disk_gets_an_equal_part_of_each_other_and_no_more() {
+        let mut fills = vec![(700_000, 1_000_000); 6];
+        fills.push((0, 1_000_000));
+        let mut moved = 0;
+        while let Some((from, to, bytes)) = next_move(&fills, &[]) {
+            (fills[from].0, fills[to].0, moved) = (fills[from].0 - bytes, fills[to].0 + bytes, moved + bytes);
+        }
+        assert_eq!((moved, fills), (600_000, vec![(600_000, 1_000_000); 7]));
+    }
+
+    #[test]
+    fn disks_of_other_sizes_are_level_at_the_same_share() {
+        assert_eq!(next_move(&[(500_000, 1_000_000), (2_100_000, 4_000_000)], &[]), None);
+    }
+}

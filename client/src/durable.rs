@@ -1,0 +1,356 @@
+//! Making one chunk durable, as replicas ([`crate::replicas`]) or as a stripe ([`crate::stripes`]): under an upload window, with its tokens, by
+//! the newest view of the cluster, and through the relay if there is one.
+
+use crate::budget::MemoryPermit;
+use crate::client::{Asker, ClientInner};
+use crate::cluster::ClusterView;
+use crate::error::PutError;
+use crate::relay::Relay;
+use crate::replicas::{self, QuorumWrite, ReplicaOp};
+use crate::session::{TokenScope, Window};
+use crate::stripes::StripeWrite;
+use cairn_common::auth::{ReadToken, Receipt, WriteToken};
+use cairn_common::chunk::{ChunkAddress, VerifiedChunk};
+use cairn_common::ids::NodeId;
+use cairn_common::quorum::write_quorum;
+use cairn_common::ring::Ring;
+use cairn_common::seam::seeded_bug;
+use cairn_common::stripe::Failures;
+use cairn_common::wire::chunk::ChunkError;
+use cairn_common::wire::coding::StripeReceipts;
+use cairn_common::wire::command::ChunkReceipts;
+use cairn_common::wire::master::MasterError;
+use cairn_common::wire::relay::{self, QuorumReceipts, WrittenForm};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// Nodes beyond the owners for which a relay gets tokens, to hand a chunk off to. All tokens are in one header, of which proxies take 8 KiB.
+const RELAYED_STAND_INS: usize = 8;
+
+/// What the chunks of one upload have in common.
+#[derive(Clone)]
+pub(crate) struct WriteTarget {
+    pub(crate) scope: TokenScope,
+    /// Who stores them.
+    pub(crate) asker: Asker,
+    /// The replica count.
+    pub(crate) replicas: u8,
+    /// Whether they become stripes, where the cluster has a code.
+    pub(crate) takes_stripes: bool,
+    /// Whether compressing them would be in vain.
+    pub(crate) is_encrypted: bool,
+}
+
+impl WriteTarget {
+    fn writes_stripes(&self, view: &ClusterView) -> bool {
+        self.takes_stripes && view.coding().is_some_and(|coding| coding.code.is_some())
+    }
+
+    /// A conversion gives up other forms, so no quorum is enough for it.
+    fn needs_all(&self) -> bool {
+        matches!(self.scope, TokenScope::Recoding(_))
+    }
+}
+
+/// The receipts for one form of a chunk. Those beyond the quorum are added as they come.
+#[derive(Clone)]
+pub(crate) enum Receipts {
+    Replicas(Arc<Mutex<Vec<Receipt>>>),
+    Stripe(Arc<Mutex<StripeReceipts>>),
+}
+
+impl Receipts {
+    fn now(&self) -> QuorumReceipts {
+        match self {
+            Receipts::Replicas(all) => {
+                QuorumReceipts::Replicas(all.lock().unwrap_or_else(PoisonError::into_inner).clone())
+            }
+            Receipts::Stripe(all) => {
+                QuorumReceipts::Stripe(all.lock().unwrap_or_else(PoisonError::into_inner).clone().into())
+            }
+        }
+    }
+}
+
+impl From<QuorumReceipts> for Receipts {
+    fn from(receipts: QuorumReceipts) -> Receipts {
+        match receipts {
+            QuorumReceipts::Replicas(all) => Receipts::Replicas(Arc::new(Mutex::new(all))),
+            QuorumReceipts::Stripe(all) => Receipts::Stripe(Arc::new(Mutex::new(*all))),
+        }
+    }
+}
+
+/// A chunk that a write quorum holds.
+pub(crate) struct DurableChunk {
+    pub(crate) address: ChunkAddress,
+    pub(crate) length: u32,
+    /// Whether its quorum was there before, so that no bytes were needed for it.
+    pub(crate) found: bool,
+    /// The address of its stripe, or its own.
+    form: ChunkAddress,
+    receipts: Receipts,
+    /// Keeps the window open until the receipts were used. `None`: there are none.
+    window: Option<Arc<Window>>,
+}
+
+/// All receipts that are there by now, for the first form of each different chunk; none where the references that a chunk has are enough.
+pub(crate) fn receipts_of(written: &[DurableChunk]) -> (Vec<ChunkReceipts>, Vec<StripeReceipts>) {
+    let (mut seen, mut replicas, mut stripes) = (BTreeSet::new(), Vec::new(), Vec::new());
+    for chunk in written.iter().filter(|chunk| seen.insert(chunk.address)) {
+        match chunk.receipts.now() {
+            QuorumReceipts::Replicas(receipts) => replicas.push(ChunkReceipts { address: chunk.address, receipts }),
+            QuorumReceipts::Stripe(stripe) => stripes.push(*stripe),
+        }
+    }
+    (replicas, stripes)
+}
+
+/// The masters have accepted a command with [`receipts_of`] these chunks.
+pub(crate) fn note_committed(written: &[DurableChunk]) {
+    let mut first = BTreeMap::new();
+    for chunk in written.iter().filter(|chunk| *first.entry(chunk.address).or_insert(chunk.form) == chunk.form) {
+        chunk.window.iter().for_each(|window| window.note_committed(&chunk.form));
+    }
+}
+
+/// Writes a chunk to a quorum. Where the client's dedup probe says so, nodes are asked for it first, and those that have it are not sent its
+/// bytes. `holders`: where the version that is being replaced has its replicas, if it has this chunk.
+pub(crate) async fn write(
+    inner: &Arc<ClientInner>,
+    target: &WriteTarget,
+    (chunk, held): (VerifiedChunk, Arc<MemoryPermit>),
+    holders: Option<Vec<(NodeId, ReadToken)>>,
+) -> Result<DurableChunk, PutError> {
+    let (address, length, is_reused) = (chunk.address(), chunk.length(), holders.is_some());
+    // A stripe is asked for by its own name: one that another has written may be false.
+    if let Some(holders) = holders.filter(|_| !target.writes_stripes(&inner.view()))
+        && replicas::are_still_there(inner, target.replicas, &chunk, holders).await
+    {
+        let receipts = Receipts::Replicas(Arc::default());
+        return Ok(DurableChunk { address, length, found: true, form: address, receipts, window: None });
+    }
+    let Some(scout) = inner.scout.as_ref().filter(|scout| scout.asks() || is_reused) else {
+        return reach_quorum(inner, target, (address, length), &ReplicaOp::Put(chunk, held), None).await;
+    };
+    let sent = Arc::new(AtomicBool::new(false));
+    let job = ReplicaOp::PutIfMissing(chunk, held, Arc::clone(&sent));
+    let written = reach_quorum(inner, target, (address, length), &job, None).await?;
+    let found = !sent.load(Ordering::Relaxed);
+    scout.learn(found);
+    Ok(DurableChunk { found, ..written })
+}
+
+/// Gets new receipts for a chunk that was written before, without its bytes. Each disk reads and verifies what it has for that.
+pub(crate) async fn touch(
+    inner: &Arc<ClientInner>,
+    target: &WriteTarget,
+    chunk: &DurableChunk,
+) -> Result<DurableChunk, PutError> {
+    let stripe = if let QuorumReceipts::Stripe(stripe) = chunk.receipts.now() { Some(stripe) } else { None };
+    reach_quorum(inner, target, (chunk.address, chunk.length), &ReplicaOp::Touch, stripe.as_deref()).await
+}
+
+/// `stripe`: the one that is to be touched.
+async fn reach_quorum(
+    inner: &Arc<ClientInner>,
+    target: &WriteTarget,
+    (address, length): (ChunkAddress, u32),
+    job: &ReplicaOp,
+    stripe: Option<&StripeReceipts>,
+) -> Result<DurableChunk, PutError> {
+    let (mut fresh_window, mut fresh_view) = (false, false);
+    loop {
+        let window = inner.sessions.window(inner).await?;
+        let view = inner.view();
+        let Some(ring) = view.ring() else {
+            return Err(MasterError::Unavailable("no chunkserver serves yet".to_owned()).into());
+        };
+        let mut tokens = window.tokens(inner, &target.asker, &target.scope, false).await?;
+        if !ring.spec().members.iter().all(|member| tokens.contains_key(&member.node)) {
+            tokens = window.tokens(inner, &target.asker, &target.scope, true).await?;
+        }
+        let form = match stripe {
+            Some(stripe) => WrittenForm::KnownStripe(stripe.clone().into()),
+            None if job.chunk().is_some() && target.writes_stripes(&view) => {
+                WrittenForm::Stripe { is_encrypted: target.is_encrypted }
+            }
+            None => WrittenForm::Replicas(target.replicas),
+        };
+        let (needs_all, tokens, relay) = (target.needs_all(), &*tokens, inner.directory.relay());
+        let attempt =
+            Attempt { inner, view: &view, ring, address, length, form, tokens, window: Some(&window), needs_all };
+        let outcome = match relay {
+            Some(relay) => attempt.through(relay, job).await,
+            None => attempt.direct(job).await,
+        };
+        let (copies, wanted) = (usize::from(target.replicas), attempt.wanted());
+        match outcome {
+            Ok(receipts) => {
+                let form = match &receipts {
+                    Receipts::Replicas(_) => address,
+                    Receipts::Stripe(all) => all.lock().unwrap_or_else(PoisonError::into_inner).stripe.id().address(),
+                };
+                return Ok(DurableChunk { address, length, found: false, form, receipts, window: Some(window) });
+            }
+            // The window's time or its byte limit is over: once more under a new one.
+            Err(failures) if !fresh_window && failures.iter().any(|(_, error)| is_over(error)) => {
+                fresh_window = true;
+                inner.sessions.give_up_window(&window).await;
+            }
+            Err(_) if relay.is_none() && inner.directory.fall_back() => {}
+            // The caller cuts it into pieces.
+            Err(failures) if relay.is_some_and(|relay| relay.refuses(length)) => {
+                return Err(PutError::ShortOfQuorum { address, durable: 0, wanted, failures });
+            }
+            // Nodes may have come since the view was taken, as they do while a cluster begins.
+            Err(_) if !fresh_view && inner.refresh().await.is_ok() && places_otherwise(&inner.view(), &view) => {
+                fresh_view = true
+            }
+            Err(failures) => {
+                if relay.is_some() {
+                    // If the relay is gone or refuses the key, no node is to blame.
+                    inner.refresh().await?;
+                }
+                let durable = copies.min(view.membership().nodes.len()).saturating_sub(failures.len()).min(wanted);
+                return Err(PutError::ShortOfQuorum { address, durable, wanted, failures });
+            }
+        }
+    }
+}
+
+pub(crate) fn is_over(error: &ChunkError) -> bool {
+    matches!(error, ChunkError::Token(_) | ChunkError::LimitReached)
+}
+
+fn places_otherwise(view: &ClusterView, before: &ClusterView) -> bool {
+    view.epoch() != before.epoch() || view.coding() != before.coding()
+}
+
+/// What a relay does for its client: the same write, with that client's tokens. Without a chunk the nodes are asked for it.
+pub(crate) async fn write_for_client(
+    inner: &Arc<ClientInner>,
+    write: relay::QuorumWrite,
+    chunk: Option<(VerifiedChunk, Arc<MemoryPermit>)>,
+) -> relay::QuorumOutcome {
+    let relay::QuorumWrite { address, length, form, tokens } = write;
+    let (tokens, view) = (&BTreeMap::from_iter(tokens), inner.view());
+    let knows_nodes = view.ring().is_some_and(|ring| tokens.keys().all(|node| ring.spec().zone_of(*node).is_some()));
+    let knows_code =
+        matches!(form, WrittenForm::Replicas(_)) || view.coding().is_some_and(|coding| coding.code.is_some());
+    if !(knows_nodes && knows_code) {
+        // The client has seen a newer membership. If the masters do not answer, the older one may do.
+        let _ = inner.refresh().await;
+    }
+    let view = &inner.view();
+    let Some(ring) = view.ring() else { return Err(Vec::new()) };
+    let attempt = Attempt { inner, view, ring, address, length, form, tokens, window: None, needs_all: false };
+    let job = chunk.map_or(ReplicaOp::Touch, |(chunk, held)| ReplicaOp::Put(chunk, held));
+    Ok(attempt.direct(&job).await?.now())
+}
+
+/// One try to bring a chunk to its quorum.
+pub(crate) struct Attempt<'a> {
+    pub(crate) inner: &'a Arc<ClientInner>,
+    pub(crate) view: &'a ClusterView,
+    pub(crate) ring: &'a Arc<Ring>,
+    pub(crate) address: ChunkAddress,
+    length: u32,
+    form: WrittenForm,
+    pub(crate) tokens: &'a BTreeMap<NodeId, WriteToken>,
+    /// That of the tokens; `None`: they are those of a relay's client.
+    pub(crate) window: Option<&'a Window>,
+    /// Whether every replica or fragment must be written, and not just a quorum.
+    pub(crate) needs_all: bool,
+}
+
+impl Attempt<'_> {
+    /// The replicas that are needed; 0: it writes a stripe.
+    fn wanted(&self) -> usize {
+        match self.form {
+            WrittenForm::Replicas(copies) if self.needs_all => usize::from(copies).min(self.ring.spec().members.len()),
+            WrittenForm::Replicas(_) if seeded_bug("commit-below-quorum") => 1,
+            WrittenForm::Replicas(copies) => write_quorum(copies),
+            WrittenForm::Stripe { .. } | WrittenForm::KnownStripe(_) => 0,
+        }
+    }
+
+    /// Something is about to be written that the masters must hear of if it is never committed.
+    pub(crate) fn note(&self, form: ChunkAddress) {
+        self.window.iter().for_each(|window| window.count_chunk(form));
+    }
+
+    async fn direct(&self, job: &ReplicaOp) -> Result<Receipts, Failures> {
+        let Attempt { inner, ring, address, length, tokens, .. } = *self;
+        match &self.form {
+            WrittenForm::Replicas(copies) => {
+                self.note(address);
+                let mut preference = ring.preference(address.slot());
+                preference.retain(|node| tokens.contains_key(node));
+                let (wanted, copies, epoch) = (self.wanted(), usize::from(*copies), ring.epoch());
+                QuorumWrite { inner, ring, wanted, copies, address, length, epoch, tokens }
+                    .run(preference, job)
+                    .await
+                    .map(Receipts::Replicas)
+            }
+            // Boxed: most clusters never come here.
+            WrittenForm::Stripe { is_encrypted } => Box::pin(StripeWrite::new(self)?.write(job, *is_encrypted)).await,
+            WrittenForm::KnownStripe(stripe) => Box::pin(StripeWrite::new(self)?.touch(stripe)).await,
+        }
+    }
+
+    /// Has a relay do the same. The masters check the receipts that it returns, as they check all.
+    async fn through(&self, relay: &Relay, job: &ReplicaOp) -> Result<Receipts, Failures> {
+        let slot = self.address.slot();
+        let (mut nodes, copies) = match &self.form {
+            WrittenForm::Replicas(copies) => (Vec::new(), usize::from(*copies)),
+            WrittenForm::Stripe { .. } => (StripeWrite::new(self)?.owners(None), 0),
+            WrittenForm::KnownStripe(stripe) => (StripeWrite::new(self)?.owners(Some(stripe)), 0),
+        };
+        nodes.extend(self.ring.owners(slot, copies + RELAYED_STAND_INS));
+        let mut seen = BTreeSet::new();
+        let tokens = nodes
+            .into_iter()
+            .filter(|node| seen.insert(*node))
+            .filter_map(|node| Some((node, self.tokens.get(&node)?.clone())));
+        let write = relay::QuorumWrite {
+            address: self.address,
+            length: self.length,
+            form: self.form.clone(),
+            tokens: tokens.collect(),
+        };
+        if let WrittenForm::Replicas(_) = self.form {
+            self.note(self.address);
+        }
+        let mut found = None;
+        if let ReplicaOp::PutIfMissing(chunk, _, sent) = job {
+            found = self.ask_relay(relay, write.clone(), chunk).await;
+            sent.fetch_or(found.is_none(), Ordering::Relaxed);
+        }
+        let receipts = match found {
+            Some(receipts) => receipts,
+            None => relay.write(&write, job.chunk().map(|chunk| chunk.data().clone())).await?,
+        };
+        if let QuorumReceipts::Stripe(written) = &receipts {
+            self.note(written.stripe.id().address());
+        }
+        Ok(receipts.into())
+    }
+
+    /// The receipts of a quorum that has the chunk already. A stripe is made here for that, to learn its name.
+    async fn ask_relay(
+        &self,
+        relay: &Relay,
+        mut write: relay::QuorumWrite,
+        chunk: &VerifiedChunk,
+    ) -> Option<QuorumReceipts> {
+        write.tokens.iter().find(|(_, token)| token.allows_dedup)?;
+        if let WrittenForm::Stripe { is_encrypted } = self.form {
+            write.form = WrittenForm::KnownStripe(
+                Box::pin(StripeWrite::new(self).ok()?.name(chunk, is_encrypted)).await?.into(),
+            );
+        }
+        relay.write(&write, None).await.ok()
+    }
+}

@@ -1,0 +1,8 @@
+//! Chunks as stripes: writing their fragments, and reading any range from whichever are there.
+
+mod hand_off;
+mod read;
+mod write;
+
+pub(crate) use read::read;
+pub(crate) use write::StripeWrite;

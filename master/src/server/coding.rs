@@ -1,0 +1,201 @@
+//! The leader's part in coding: how chunks are stored, what keeps them from being converted, and which ones gateways convert next.
+//!
+//! Its place in the search is soft state: a new leader begins at the first slot, and finds what is left.
+
+use super::MasterServer;
+use crate::query::{self, RecodeCursor, StoredChunks, Unconverted};
+use crate::state::MembershipIndex;
+use cairn_common::coding::{CodeSetting, Coding, FailureDomain};
+use cairn_common::ids::{NodeId, Slot};
+use cairn_common::limits::{CHUNK_MAX_BYTES, FETCH_BYTES_PER_SECOND};
+use cairn_common::membership::NodeState;
+use cairn_common::stripe::Code;
+use cairn_common::wire::coding::{CodeStatus, SetCode};
+use cairn_common::wire::master::{MasterError, Survival};
+use std::sync::PoisonError;
+use std::time::Duration;
+
+/// Nothing is converted while less of the disks is free, in percent: the new form is written before the old one can go. It is below the share at
+/// which packs are compacted for a tenth of garbage, so that what was converted comes back.
+const FREE_PERCENT_MIN: u64 = 7;
+/// Pause between two searches through all slots, in which gateways finish what they were given.
+const SEARCH_PAUSE: Duration = Duration::from_secs(3);
+
+/// Where the search for chunks to convert is, and from when on it may go on, on the monotonic clock.
+#[derive(Debug, Default)]
+pub(crate) struct RecodeSearch(tokio::sync::Mutex<(Option<RecodeCursor>, Duration)>);
+
+impl MasterServer {
+    /// All chunks, by how they are stored. The first call after a start reads all references, unless a node has compared.
+    pub(crate) async fn stored_chunks(&self) -> Result<StoredChunks, MasterError> {
+        let store = self.stores.current();
+        Ok(self.scans.run(move || query::stored_chunks(&*store)).await?)
+    }
+
+    /// Whether a node has been through all slots.
+    pub(crate) fn has_been_compared(&self) -> bool {
+        self.heartbeats
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .values()
+            .any(|(_, heard)| heard.upkeep.round_ms > 0)
+    }
+
+    /// How chunks are stored, or how that would look just after `what_if`.
+    pub(crate) async fn code_status(&self, what_if: Option<SetCode>) -> Result<CodeStatus, MasterError> {
+        self.must_lead()?;
+        let members = self.members()?;
+        let coding = match what_if {
+            Some(set) => Coding::set(members.coding.as_deref(), set, &members.membership, self.stamp_now()).into(),
+            None => members.coding.clone().unwrap_or_default(),
+        };
+        let mut status = self.stored_chunks().await?.status(&members, &coding);
+        let gateways = gateways(&members);
+        status.survival = survival_in_service(&members, &coding);
+        status.bytes_per_second = self.conversion_rate()? * gateways as u64;
+        status.free_bytes = self.disk_room()?.map(|room| room.free);
+        status.waits_for = match status.to_convert.chunks {
+            0 => None,
+            _ if gateways == 0 => Some("gateways convert chunks, and the cluster has none: start one".to_owned()),
+            _ => self.conversion_obstacle(&members, &coding)?,
+        };
+        Ok(status)
+    }
+
+    /// Plain bytes a second that one gateway converts at most.
+    pub(crate) fn conversion_rate(&self) -> Result<u64, MasterError> {
+        let limit = self.read(query::rebalance)?.bytes_per_second;
+        Ok(if limit > 0 { limit } else { FETCH_BYTES_PER_SECOND })
+    }
+
+    /// A form is given up only for one that has all its fragments, so conversion needs every node and disk.
+    fn conversion_obstacle(&self, members: &MembershipIndex, coding: &Coding) -> Result<Option<String>, MasterError> {
+        let (orders, ring) = (self.orders()?, members.membership.ring());
+        let down = orders.down.iter().find(|node| ring.is_some_and(|ring| ring.zone_of(**node).is_some()));
+        let free_percent = self.disk_room()?.map(|room| room.free_percent());
+        Ok(if orders.rebalance.paused {
+            Some("moves are paused: cairn admin rebalance resume".to_owned())
+        } else if let Some(node) = down {
+            Some(format!("node {} is silent: start it, or replace it", self.called(*node)))
+        } else if let Some(lack) = coding.code.and_then(|code| self.lack_of_disks(coding, code)) {
+            Some(format!("{lack}: replace or add a disk"))
+        } else if free_percent.is_none_or(|free| free < FREE_PERCENT_MIN) {
+            Some(match free_percent {
+                None => "not every node has reported its free space yet".to_owned(),
+                Some(_) => format!(
+                    "less than {FREE_PERCENT_MIN} % of the disks are free. It goes on when a disk is added, files are removed, or \
+                     retired forms are released, if there are any: `cairn admin collect set --read-grace` brings that forward"
+                ),
+            })
+        } else {
+            None
+        })
+    }
+
+    /// The next chunks for a gateway to convert, and whether there may be more at once.
+    pub(crate) async fn next_to_convert(&self) -> Result<(Vec<Unconverted>, bool), MasterError> {
+        self.must_lead()?;
+        let (members, mut search) = (self.members()?, self.recode_search.0.lock().await);
+        let Some(coding) =
+            members.coding.clone().filter(|_| self.clock.monotonic() >= search.1 && self.has_been_compared())
+        else {
+            return Ok((Vec::new(), false));
+        };
+        if self.conversion_obstacle(&members, &coding)?.is_some() {
+            return Ok((Vec::new(), false));
+        }
+        let (store, from) = (self.stores.current(), search.0.unwrap_or((Slot(0), None)));
+        let (chunks, next) = self.scans.run(move || query::unconverted(&*store, &members, from)).await?;
+        *search = (next, self.clock.monotonic() + if next.is_some() { Duration::ZERO } else { SEARCH_PAUSE });
+        Ok((chunks, next.is_some()))
+    }
+
+    /// Why not every fragment of a code has a disk of its own, if that is so.
+    fn lack_of_disks(&self, coding: &Coding, code: Code) -> Option<String> {
+        let (needed, disks) = (code.width(), coding.disks());
+        if disks < usize::from(needed) {
+            return Some(format!("stripes of {code} need {needed} disks, and the cluster has {disks} in service"));
+        }
+        // A disk that has failed, and may come back, still counts in the tables.
+        let heartbeats = self.heartbeats.lock().unwrap_or_else(PoisonError::into_inner);
+        let serving =
+            |node| Some(heartbeats.get(node)?.1.volumes.iter().filter(|volume| volume.fault.is_none()).count());
+        let fewer = coding
+            .members
+            .iter()
+            .filter_map(|it| Some((it.node, serving(&it.node).filter(|disks| *disks < it.disks.into())?)));
+        let (node, disks, needed) = fewer
+            .filter_map(|(node, disks)| Some((node, disks, coding.table(code)?.most_on(node))))
+            .find(|(_, disks, needed)| *disks < usize::from(*needed))?;
+        drop(heartbeats);
+        Some(format!(
+            "stripes of {code} need {needed} disks on node {}, which has {disks} in service",
+            self.called(node)
+        ))
+    }
+
+    /// The widest code that has stripes or is written.
+    pub(crate) fn widest_code(&self) -> Option<Code> {
+        let written = self.members().ok()?.coding.as_ref()?.code;
+        self.read(query::stored_codes).ok()?.into_iter().chain(written).max_by_key(|code| code.width())
+    }
+
+    /// An alarm if fragments cannot be restored for want of disks.
+    pub(crate) fn disks_alarm(&self) -> Option<String> {
+        let (coding, code) = (self.members().ok()?.coding.clone()?, self.widest_code()?);
+        let lack = self.lack_of_disks(&coding, code)?;
+        let earlier = if coding.code == Some(code) {
+            ""
+        } else {
+            ". It also ends when all of that earlier code are converted and released"
+        };
+        Some(format!(
+            "{lack}. Until a disk is replaced or added, they lack fragments that cannot be restored, and survive less{earlier}"
+        ))
+    }
+
+    /// Alarms for disks that are enough in number, and yet are full or on the wrong nodes.
+    pub(crate) fn placement_alarms(&self) -> Vec<String> {
+        let coding = self.members().ok().and_then(|members| members.coding.clone()).unwrap_or_default();
+        let Some(table) = coding.written_table().filter(|table| table.is_complete()) else { return Vec::new() };
+        let heartbeats = self.heartbeats.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_full = |node: &NodeId| {
+            heartbeats.get(node).is_some_and(|(_, heard)| {
+                let serving = || heard.volumes.iter().filter(|volume| volume.fault.is_none());
+                let roomy = serving().filter(|volume| volume.free_bytes >= CHUNK_MAX_BYTES.into()).count();
+                heard.upkeep.missing.chunks > 0 && roomy < serving().count() && roomy < table.most_on(*node).into()
+            })
+        };
+        let full: Vec<NodeId> = coding.members.iter().map(|member| member.node).filter(is_full).collect();
+        drop(heartbeats);
+        let of_full = |node| {
+            format!(
+                "node {} has no space for fragments that it should hold: add a disk to that node",
+                self.called(node)
+            )
+        };
+        let mut alarms: Vec<String> = full.into_iter().map(of_full).collect();
+        if coding.setting == CodeSetting::Auto && coding.members.len() >= 3 && coding.quorum < FailureDomain::Node {
+            alarms.push(format!(
+                "stripes of {} do not survive the loss of a node: add disks to the nodes with the fewest, or convert to a narrower code with \
+                 `cairn admin code set auto`",
+                table.code
+            ));
+        }
+        alarms
+    }
+}
+
+fn gateways(members: &MembershipIndex) -> usize {
+    members.membership.nodes.values().filter(|node| node.roles.gateway && node.state != NodeState::Removed).count()
+}
+
+/// What chunks survive that are written so, on the nodes of the ring.
+fn survival_in_service(members: &MembershipIndex, coding: &Coding) -> Survival {
+    if let Some(table) = coding.written_table() {
+        return table.survival(&coding.members, |_| true).unwrap_or_default();
+    }
+    let (nodes, zones) = members.membership.ring().map_or((0, 0), |ring| (ring.members.len(), ring.zone_count()));
+    let spare = |places: usize| (usize::from(members.membership.replicas).min(places) as u8).saturating_sub(1);
+    Survival { nodes: spare(nodes), disks: spare(nodes), zones: spare(zones) }
+}
