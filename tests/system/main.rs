@@ -13,6 +13,7 @@ mod certificates;
 mod chaos;
 mod cli;
 mod cluster;
+mod codes;
 mod contain;
 mod costs;
 mod damaged;

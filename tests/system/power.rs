@@ -3,7 +3,7 @@
 use cairn_tests::cluster::{Plan, Shape, new_folder};
 use cairn_tests::faults::{LoopDisk, drop_caches};
 use cairn_tests::settings::{by_effort, seed};
-use cairn_tests::suites::power;
+use cairn_tests::suites::{codes, power};
 use std::fs::File;
 use std::io::{Read as _, Write as _};
 use std::process::{Command, Stdio};
@@ -56,5 +56,11 @@ fn power_cuts_of_all_nodes_lose_nothing_acknowledged() {
 #[test]
 fn power_cuts_of_one_master_of_all_masters_and_of_the_chunkserver_lose_nothing_acknowledged() {
     let counted = power::some_nodes(None, seed(), by_effort(3, 6, 200)).unwrap();
+    println!("{counted:?}");
+}
+
+#[test]
+fn one_machine_with_a_code_loses_nothing_acknowledged() {
+    let counted = power::whole_cluster(codes::plan(1, 6), seed(), by_effort(2, 5, 20)).unwrap();
     println!("{counted:?}");
 }

@@ -4,7 +4,7 @@ use anyhow::Result;
 use cairn_tests::cluster::{Plan, Shape};
 use cairn_tests::settings::seed;
 use cairn_tests::suites::rot::{Damage, all_copies, restart_after_rot, upload_heals};
-use cairn_tests::suites::{backup, epochs, kills, lost_answers, masters, power, quorum, resize, thin_disk};
+use cairn_tests::suites::{backup, codes, epochs, kills, lost_answers, masters, power, quorum, resize, thin_disk};
 
 /// The suite must fail, with an error that is about the promise and not about the suite itself.
 fn must_be_caught<T>(bug: &str, signs: &[&str], result: Result<T>) {
@@ -110,4 +110,22 @@ fn votes_and_entries_that_are_not_synced_are_missed_when_single_masters_lose_pow
 fn masters_that_go_on_beside_restored_ones_are_noticed() {
     let bug = "lead-beside-restore";
     must_be_caught(bug, &["beside the restored one"], backup::old_masters_return_after_a_restore(Some(bug)));
+}
+
+#[test]
+fn parity_of_other_bytes_is_noticed_when_disks_are_lost() {
+    let bug = "parity-of-damaged-bytes";
+    must_be_caught(bug, &["reading without the disks"], codes::pairs_of_disks_are_lost(Some(bug), &[[0, 1], [2, 3]]));
+}
+
+#[test]
+fn a_rebuild_of_another_fragment_is_not_stored() {
+    let bug = "rebuild-wrong-number";
+    must_be_caught(bug, &["not healed"], codes::disks_are_replaced(Some(bug), seed()));
+}
+
+#[test]
+fn a_form_that_is_released_too_early_is_noticed() {
+    let bug = "release-form-early";
+    must_be_caught(bug, &["C4"], codes::a_reader_and_a_backup_outlast_a_conversion(Some(bug)));
 }

@@ -364,7 +364,7 @@ fn wipe_masters(cluster: &Cluster) -> Result<()> {
     MASTERS.iter().try_for_each(|name| wipe_node(cluster, name))
 }
 
-fn wipe_node(cluster: &Cluster, name: &str) -> Result<()> {
+pub(super) fn wipe_node(cluster: &Cluster, name: &str) -> Result<()> {
     let folder = cluster.folder().join(name);
     // The administrator still has the key.
     let (key, kept) = (folder.join("admin.key"), cluster.folder().join("kept.admin.key"));
@@ -387,7 +387,7 @@ fn command(cluster: &Cluster, file: &Path, node: &str) -> Command {
     command
 }
 
-fn restore(cluster: &Cluster, file: &Path, node: &str) -> Result<()> {
+pub(super) fn restore(cluster: &Cluster, file: &Path, node: &str) -> Result<()> {
     let output = command(cluster, file, node).output()?;
     ensure!(output.status.success(), "cairn master restore: {}", String::from_utf8_lossy(&output.stderr));
     let again = command(cluster, file, node).output()?;

@@ -78,13 +78,13 @@ fn is_only_short(told: &str) -> bool {
 }
 
 /// Waits until all moves are finished: one ring is left.
-async fn settled(client: &Client) -> Result<()> {
+pub(super) async fn settled(client: &Client) -> Result<()> {
     let one_ring = async || Ok(client.status().await?.membership.rings.len() == 1);
     ensure!(eventually(PATIENCE, one_ring).await?, "earlier rings are never retired");
     Ok(())
 }
 
-fn empty(disk: &Path) -> Result<()> {
+pub(super) fn empty(disk: &Path) -> Result<()> {
     std::fs::remove_dir_all(disk).with_context(|| format!("emptying {}", disk.display()))?;
     std::fs::create_dir(disk)?;
     Ok(())
