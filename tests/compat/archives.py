@@ -326,6 +326,9 @@ def open_and_write_on(checked, program, archive):
         checked.tries("cairn admin audit --deep", audited.result)
         if comparison:
             checked.tries("the cluster is healthy", comparison.ends_well)
+        checked.tries("converting it", onward.is_converted, s)
+        checked.asks(s, [*stays, *written], "as stripes")
+        checked.tries("an audit of the stripes", audit, s)
 
 
 def audit(s):

@@ -88,6 +88,22 @@ def settings_stay(s, _):
     same("how fast chunks move", 50 << 20, told["rebalance"]["limit_bytes_per_second"])
 
 
+def is_converted(s):
+    """To a code that its disks allow, compressed."""
+
+    def is_set():
+        s.run("admin", "upgrade", "finish", check=False)
+        return s.run("admin", "code", "set", "auto", check=False).returncode == 0
+
+    def is_done():
+        status = json.loads(s.run("admin", "code", "status", "--json").stdout.splitlines()[0])
+        return status["chunks"] > 0 and status["chunks_to_convert"] == 0
+
+    s.run("admin", "rebalance", "resume")
+    wait("a code is set", 60, is_set, PAUSE)
+    wait("all chunks are converted", 120, is_done, PAUSE)
+
+
 def new_files(s, _):
     s.run("mb", "new")
     s.s3().put_object(Bucket="new", Key="s3", Body=body("new", 2 * MIB))
