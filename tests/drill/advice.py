@@ -284,6 +284,9 @@ class Operator:
         """It is right after a restore, which has cost files their names."""
         return self.has_gone_back and self.room.type(printed(text, "cairn admin collect run"))
 
+    def narrow_the_code(self, _machine, text):
+        self.room.type(printed(text, "cairn admin code set"))
+
     def set_clocks(self, _machine, _text):
         wrong = [machine for machine in self.room.present() if machine.clock != self.room.time_offset]
         for machine in wrong:
@@ -330,6 +333,7 @@ IN_STATUS = [
     (r"node (?P<node>\S+) is (drained: it can be unplugged|silent, and the others have all)", Operator.unplug),
     (r"add a node$", Operator.add_node),
     (r"^the disks are \d+ % full.*add a disk", Operator.add_disks),
+    (r"convert to a narrower code", Operator.narrow_the_code),
     (r"collection is paused", Operator.resume_collection),
     (r"collection on \S+ stopped", Operator.run_collection),
     (r"clock.*set it right", Operator.set_clocks),

@@ -36,6 +36,8 @@ def run_round(room, files, operator, dice, kinds):
             kind(round)
     operator.note_voters()
     stored = [name for name, file in list(files.known.items()) if file.acknowledged < time.monotonic() - 3]
+    # Afterwards a stripe may lack the fragment that has its name.
+    files.without_bytes()
     promise = room.records("admin status")["cluster"][0]
     operator.lost_at = time.monotonic()
     for kind in kinds:
@@ -61,13 +63,13 @@ def run_round(room, files, operator, dice, kinds):
     files.check(list(files.known), "in the end")
 
 
-def run(room, seed, nodes, script):
+def run(room, code, seed, nodes, script):
     """`script`: the accidents of one round, instead of random ones."""
     dice = random.Random(seed)
     files = Files(room, random.Random(seed))
     operator = Operator(room, files)
     # Frequent backups have most files; with rare ones, a restore depends on the log.
-    room.options = dice.choice([[], ["--backup-pause", "5"]])
+    room.options = dice.choice([[], ["--backup-pause", "5"]]) + ["--code", code]
     try:
         room.found(nodes or dice.choice([1, 3, 3, 5]))
         room.must(f"cairn mb {BUCKET}")
@@ -100,6 +102,7 @@ def main():
     parser.add_argument("--first", type=int, default=int(os.environ.get("CAIRN_SEED", "1")), help="the first seed [CAIRN_SEED, or 1]")
     parser.add_argument("--seeds", type=int, default=1, help="how many")
     parser.add_argument("--jobs", type=int, default=3, help="clusters at a time")
+    parser.add_argument("--code", default="replicas", choices=["replicas", "auto"], help="how chunks are stored")
     parser.add_argument("--case", action="append", metavar="NODES:KIND[+KIND]", help=f"instead of seeds: {', '.join(kinds)}")
     parser.add_argument("--table", action="store_true", help="instead of seeds: the accidents in the table of docs/administration.md")
     parser.add_argument("--bugs", action="store_true", help="instead of seeds: find the seeded bugs of CAIRN_SEEDED_BIN")
@@ -125,9 +128,9 @@ def main():
         room = Room(pathlib.Path(tempfile.mkdtemp(dir=top)), program, top / "clock.so", bug)
         try:
             if bug:
-                must_find(BUGS[bug][1], room, *arguments)
+                must_find(BUGS[bug][1], room, options.code, *arguments)
             else:
-                run(room, *arguments)
+                run(room, options.code, *arguments)
             for command in commands.get(title.removeprefix("--case "), []):
                 if not any(line.replace(" --json", "").startswith(command) for line in room.typed):
                     raise Finding(f"the manual says `{command}`, which no message has led to")

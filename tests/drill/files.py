@@ -16,6 +16,8 @@ INLINE_BYTES = 16 << 10
 SIZES = [100, 5_000, 20_000, 70_000, 300_000]
 # Each file ends with its name, so that a search of the packs finds it without Cairn's help.
 SIGNATURE = re.compile(rb"<<drill ([a-z0-9/]+)>>")
+# The header of a fragment's record, with the lengths of its body and head, its stripe and its number (docs/formats.md).
+FRAGMENT = re.compile(rb"CAIRNREC\x01\x01.{10}(.{4})(.{4}).{12}\x03(.{31})(.).{71}", re.DOTALL)
 
 
 @dataclass
@@ -34,6 +36,8 @@ class Files:
     def __init__(self, room, dice):
         self.room, self.dice, self.known, self.count = room, dice, {}, 0
         self.writer, self.stopping = None, threading.Event()
+        # The file of each stripe whose last data fragment was ever seen.
+        self.stripes = {}
 
     def request(self, machine, method, name, content=None, seconds=60):
         """Status, headers and body; status 0 if there was no answer."""
@@ -84,15 +88,29 @@ class Files:
     def without_bytes(self):
         """The files whose chunk is on no disk that a machine has or will get back."""
         found, wanted = set(), {name for name, file in list(self.known.items()) if file.size > INLINE_BYTES}
+        fragments = {}
         for machine in self.room.machines:
             for disk in machine.disks:
                 for pack in machine.elsewhere.get(disk, disk).glob("packs/*.pack"):
                     try:
-                        found.update(name.decode() for name in SIGNATURE.findall(pack.read_bytes()))
+                        content = pack.read_bytes()
                     except FileNotFoundError:
                         # It was compacted into another one meanwhile.
                         return self.without_bytes()
+                    found.update(self.search(content, fragments))
+        found.update(name for stripe, name in self.stripes.items() if len(fragments.get(stripe, ())) > stripe[2] >> 4)
         return wanted - found
+
+    def search(self, pack, fragments):
+        """The files that a pack has whole replicas of. Adds the numbers of its fragments to those of their stripes."""
+        replicas, end = [], 0
+        for header in FRAGMENT.finditer(pack):
+            replicas += SIGNATURE.findall(pack, end, header.start())
+            end = header.end() + int.from_bytes(header[1]) + int.from_bytes(header[2])
+            fragments.setdefault(header[3], set()).add(header[4])
+            if signature := SIGNATURE.search(pack, header.end(), end):
+                self.stripes[header[3]] = signature[1].decode()
+        return [name.decode() for name in replicas + SIGNATURE.findall(pack, end)]
 
     def go_back_to(self, stamp, lost_at):
         """Forgets the files from after a restored state."""
