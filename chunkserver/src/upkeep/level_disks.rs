@@ -2,12 +2,17 @@
 //!
 //! Replicas need none, since any disk with space takes them. A stripe needs as many disks as the node has fragments of it: without levelling, a
 //! new disk beside six full ones would make no room at all.
+//!
+//! Fragments of one stripe that share a disk are moved apart first (C5). Repair may put one beside a fragment that is about to leave the node,
+//! and a later table may let that one stay.
 
 use super::Context;
 use super::round::RoundError;
 use crate::store::index::ScanStart;
 use crate::store::volume::Volume;
+use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::Slot;
+use cairn_common::stripe::StripeId;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -42,6 +47,7 @@ impl Context {
         if self.view.coding().is_none() || self.view.orders().rebalance.paused {
             return Ok(Duration::ZERO);
         }
+        self.separate_fragments(&volumes).await?;
         let (end, mut tried, mut has_moved) = (self.clock.monotonic() + PASS_MAX, Vec::new(), false);
         while self.clock.monotonic() < end
             && let Some((from, to, bytes)) =
@@ -51,6 +57,53 @@ impl Context {
             tried.push(from);
         }
         Ok(if tried.is_empty() || has_moved { Duration::ZERO } else { self.settings.pause * FRUITLESS_PAUSES })
+    }
+
+    /// Gives each fragment that follows another of its stripe on a disk to one that has none, if there is one.
+    async fn separate_fragments(&self, volumes: &[&Arc<Volume>]) -> Result<(), RoundError> {
+        // The indexes are read only where it can happen: there has been another node, and this one owns several fragments of a stripe.
+        let (coding, own) = (self.view.coding().unwrap_or_default(), self.view.node());
+        let is_alone = self.view.membership().is_none_or(|membership| membership.nodes.len() < 2);
+        if is_alone || coding.tables.iter().all(|table| table.most_on(own) < 2) {
+            return Ok(());
+        }
+        for from in volumes {
+            let (mut after, mut previous) = (ScanStart::SlotStart(Slot(0)), None);
+            loop {
+                let chunks = self.store.chunks_of(from, after).await?;
+                let Some((last, _)) = chunks.last() else { break };
+                after = ScanStart::Chunk(last.slot(), *last);
+                for (address, length) in chunks {
+                    let stripe = StripeId::of(&address);
+                    if std::mem::replace(&mut previous, stripe) == stripe && stripe.is_some() {
+                        self.move_apart((address, length), from, volumes).await?;
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn move_apart(
+        &self,
+        (address, length): (ChunkAddress, u32),
+        from: &Arc<Volume>,
+        volumes: &[&Arc<Volume>],
+    ) -> Result<(), RoundError> {
+        let horizon = self.peers.placement(Vec::new()).await?.horizon;
+        for to in volumes.iter().filter(|to| to.id() != from.id()) {
+            match self.store.move_fragment((from, to.id()), address, horizon).await {
+                Ok(false) => {}
+                Ok(true) => {
+                    self.fetching.spend(u64::from(length)).await;
+                    break;
+                }
+                Err(error) => {
+                    tracing::debug!(%address, %error, "a fragment stays on a disk with another of its stripe")
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Returns the bytes that were moved.
