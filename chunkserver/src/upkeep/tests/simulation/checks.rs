@@ -1,7 +1,7 @@
 //! What must be so at any time, and at the end.
 
 use super::Plane;
-use super::faults::pack_path;
+use super::faults::{RECORD_HEADER_BYTES, pack_path};
 use super::machine::Machine;
 use crate::store::pack::Position;
 use crate::store::volume::Volume;
@@ -45,9 +45,10 @@ impl Plane {
     pub(super) fn is_rotten(&self, node: NodeId, address: ChunkAddress) -> bool {
         let Some(rot) = self.rotten.lock().unwrap().get(&(node, address)).copied() else { return false };
         let machines = self.machines.lock().unwrap();
-        let Some(server) = machines[&node].server() else { return true };
-        let mut volumes = server.service().store().volumes().iter().filter(|volume| volume.id() == rot.volume);
-        volumes.any(|volume| {
+        if !machines[&node].is_running() {
+            return true;
+        }
+        machines[&node].volumes().iter().filter(|volume| volume.id() == rot.volume).any(|volume| {
             let is_there = volume.find(&address).is_ok_and(|row| row.is_some_and(|row| row.position == rot.position));
             // A bad record at the end of a pack is cut off by the next start, and the chunk may be written again in its place.
             is_there && !is_good(&machines[&node], volume, address, rot.position)
@@ -57,9 +58,9 @@ impl Plane {
     /// At any time: what is referred to has a quorum of copies, but for those that a disk has lost since all was whole.
     pub(super) fn check_copies(&self) {
         let (masters, machines) = (self.masters.lock(), self.machines.lock().unwrap());
-        let quorum = cairn_common::quorum::write_quorum(self.copies);
+        let quorum = cairn_common::quorum::write_quorum(self.layout.copies);
         let lost = usize::from(self.struck().is_some());
-        for (_, address) in masters.state.chunks.keys() {
+        for (_, address) in masters.state.chunks.keys().filter(|(_, address)| !address.is_fragment()) {
             let copies = machines.values().filter(|machine| machine.holds(address)).count();
             if copies + lost < quorum {
                 let which: Vec<NodeId> =
@@ -83,7 +84,7 @@ impl Plane {
         for address in machine.held.iter().filter(|(_, volume)| is_live(volume)).map(|(address, _)| address) {
             let slot = address.slot();
             let mut rings = membership.rings.iter();
-            let owned = rings.all(|ring| ring.owners_of(slot, usize::from(self.copies)).contains(&node));
+            let owned = rings.all(|ring| ring.owners_of(slot, usize::from(self.layout.copies)).contains(&node));
             let wanted = masters.referred_since.get(address).is_some_and(|since| *since <= machine.looked_at);
             if owned && wanted && !machine.holds(address) {
                 self.record.broken(format!("{node} has lost {address} in a crash"));
@@ -91,25 +92,23 @@ impl Plane {
         }
     }
 
-    /// Whether every node runs, and every owner has a good replica of all it should.
+    /// Whether every node runs, and every owner has a good replica of all it should, and each fragment on a disk of its own.
     pub(super) fn is_whole(&self) -> bool {
         let rotten: Vec<(NodeId, ChunkAddress)> = self.rotten.lock().unwrap().keys().copied().collect();
-        if rotten.into_iter().any(|(node, address)| self.is_rotten(node, address)) {
+        if rotten.into_iter().any(|(node, address)| self.is_rotten(node, address)) || self.crowded().is_some() {
             return false;
         }
         let (masters, machines) = (self.masters.lock(), self.machines.lock().unwrap());
         let settled = |machine: &Machine| {
-            let Some(server) = machine.server() else { return false };
-            let volumes = &masters.state.membership.nodes[&machine.id].volumes;
-            let serves = |id: &VolumeId| {
-                server.service().store().volumes().iter().any(|volume| volume.id() == *id && volume.is_serving())
-            };
-            volumes.iter().all(|(id, volume)| volume.state == VolumeState::Retired || serves(id))
+            let (volumes, serving) = (&masters.state.membership.nodes[&machine.id].volumes, machine.serving());
+            let serves = |id: &VolumeId| serving.iter().any(|volume| volume.id() == *id);
+            machine.is_running()
+                && volumes.iter().all(|(id, volume)| volume.state == VolumeState::Retired || serves(id))
         };
         machines.values().all(settled)
-            && masters.state.chunks.keys().all(|(slot, address)| {
-                let mut owners = masters.state.ring.owners(*slot, usize::from(self.copies));
-                owners.all(|owner| machines[&owner].holds(address))
+            && masters.pieces().all(|piece| {
+                let owners = masters.owners(&piece);
+                !owners.is_empty() && owners.iter().all(|owner| machines[owner].holds(&piece))
             })
     }
 
@@ -117,11 +116,11 @@ impl Plane {
     pub(super) fn unrest(&self) -> Option<String> {
         let (masters, machines) = (self.masters.lock(), self.machines.lock().unwrap());
         for machine in machines.values() {
-            let Some(server) = machine.server() else { return Some(format!("{} does not run", machine.id)) };
-            let owns =
-                |slot| masters.state.ring.owners(slot, usize::from(self.copies)).any(|owner| owner == machine.id);
+            if !machine.is_running() {
+                return Some(format!("{} does not run", machine.id));
+            }
             let wanted: BTreeSet<ChunkAddress> =
-                masters.state.chunks.keys().filter(|(slot, _)| owns(*slot)).map(|(_, address)| *address).collect();
+                masters.pieces().filter(|piece| masters.owners(piece).contains(&machine.id)).collect();
             let held: BTreeSet<ChunkAddress> = machine.rows().into_keys().collect();
             let (missing, more) = (wanted.difference(&held).count(), held.difference(&wanted).count());
             if missing + more > 0 {
@@ -132,8 +131,7 @@ impl Plane {
                     "{node} lacks {missing} chunks and has {more} that it should not: {touches:?}; the horizon is {horizon:?}"
                 ));
             }
-            let volumes = server.service().store().volumes().iter().filter(|volume| volume.is_serving());
-            let copies: u64 = volumes.map(|volume| volume.report().chunks).sum();
+            let copies: u64 = machine.serving().iter().map(|volume| volume.report().chunks).sum();
             if copies != held.len() as u64 {
                 return Some(format!("{} has {copies} copies of {} chunks", machine.id, held.len()));
             }
@@ -147,13 +145,18 @@ impl Plane {
     }
 }
 
-/// Whether the disk has the right bytes of a replica.
+/// Whether the disk has the right bytes of a replica or a fragment.
 fn is_good(machine: &Machine, volume: &Volume, address: ChunkAddress, position: Position) -> bool {
-    let dropped =
-        machine.disk.open(&pack_path(volume, position), OpenMode::Read).and_then(|file| file.drop_cache(0, 0));
-    let read = dropped.ok().and_then(|()| {
+    let read = || {
+        let file = machine.disk.open(&pack_path(volume, position), OpenMode::Read).ok()?;
+        file.drop_cache(0, 0).ok()?;
         let reader = volume.open(&address).ok()?;
-        reader.read(0, reader.length()).ok()
-    });
-    read.is_some_and(|bytes| VerifiedChunk::check(address, bytes).is_ok())
+        // A volume remembers the heads that it has read, whatever becomes of them on the disk.
+        let mut head = vec![0; reader.outboard().len()];
+        if address.is_fragment() {
+            file.read_exact_at(&mut head, u64::from(position.offset) + RECORD_HEADER_BYTES).ok()?;
+        }
+        VerifiedChunk::check_with(address, head.into(), reader.read(0, reader.length()).ok()?).ok()
+    };
+    read().is_some()
 }

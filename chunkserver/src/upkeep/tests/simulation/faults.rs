@@ -10,12 +10,15 @@ use super::record::Event;
 use crate::store::pack::Position;
 use crate::store::volume::Volume;
 use cairn_common::chunk::ChunkAddress;
-use cairn_common::ids::{NodeId, VolumeId};
+use cairn_common::ids::{NodeId, Stamp, VolumeId};
 use cairn_common::seam::Random as _;
 use cairn_common::sim::disk::{CrashPolicy, DiskErrno, DiskFault, DiskOp, PowerCut};
 use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
+
+/// What a record has before a fragment's head.
+pub(super) const RECORD_HEADER_BYTES: u64 = 144;
 
 /// How bad a run is: each is a number of steps, in which it happens once on average; zero: never.
 #[derive(Clone, Copy, Debug)]
@@ -34,6 +37,15 @@ pub(super) struct Rot {
     pub(super) volume: VolumeId,
     pub(super) position: Position,
     pub(super) since: Duration,
+    pub(super) stamp: Stamp,
+}
+
+/// What was lost since all was whole: on which node, when, and on how many of its disks.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Strike {
+    node: NodeId,
+    pub(super) stamp: Stamp,
+    pub(super) disks: usize,
 }
 
 /// The file that holds a replica.
@@ -41,11 +53,8 @@ pub(super) fn pack_path(volume: &Volume, position: Position) -> PathBuf {
     PathBuf::from(format!("/{}/packs/{}.pack", volume.report().label, position.pack))
 }
 
-/// Rings that the cluster goes back and forth between.
-pub(super) const RINGS: [&[u32]; 5] = [&[1, 2, 3], &[2, 3, 4], &[1, 3, 4], &[1, 2, 4], &[1, 2, 3, 4]];
-
 impl Plane {
-    fn once_in(&self, times: u64) -> bool {
+    pub(super) fn once_in(&self, times: u64) -> bool {
         times > 0 && self.random.below(times) == 0
     }
 
@@ -78,9 +87,9 @@ impl Plane {
             let hours = self.random.below(100) as i64 - 50;
             self.machines.lock().unwrap()[&node].off_ms.store(hours * 3_600_000, Ordering::Relaxed);
         }
-        if self.once_in(self.weather.ring) {
-            let ring = RINGS[self.random.below(RINGS.len() as u64) as usize];
-            let changed = ring.len() >= usize::from(self.copies) && self.masters.change_ring(ring);
+        if self.layout.rings.len() > 1 && self.once_in(self.weather.ring) {
+            let ring = self.layout.rings[self.random.below(self.layout.rings.len() as u64) as usize];
+            let changed = ring.len() >= usize::from(self.layout.copies) && self.masters.change_ring(ring);
             self.record.note(Event::Ring, &[u64::from(changed)]);
         }
         if self.once_in(self.weather.full) && self.machines.lock().unwrap()[&node].is_running() {
@@ -91,6 +100,7 @@ impl Plane {
         if self.once_in(self.weather.strike) && self.struck().is_none() && self.is_whole() {
             self.strike(node);
         }
+        self.disk_faults(node);
     }
 
     /// What ends by itself or follows from what went wrong.
@@ -104,17 +114,24 @@ impl Plane {
                 self.crash(node);
             }
         }
+        for (id, node) in &self.masters.lock().state.membership.nodes {
+            self.machines.lock().unwrap().get_mut(id).expect("one of ours").disks.forget_retired(node);
+        }
         self.get_over_a_strike();
     }
 
     /// Whose disk lost something since all was whole.
     pub(super) fn struck(&self) -> Option<NodeId> {
-        self.struck.lock().unwrap().map(|(node, _)| node)
+        self.struck.lock().unwrap().map(|strike| strike.node)
+    }
+
+    pub(super) fn note_strike(&self, node: NodeId, stamp: Stamp, disks: usize) {
+        *self.struck.lock().unwrap() = Some(Strike { node, stamp, disks });
     }
 
     /// All is whole again, and no upload counts on what was there before.
     fn get_over_a_strike(&self) {
-        let Some((node, stamp)) = *self.struck.lock().unwrap() else { return };
+        let Some(Strike { node, stamp, .. }) = *self.struck.lock().unwrap() else { return };
         if self.masters.lock().state.horizon > stamp && self.is_whole() {
             // What has not come of it yet will not.
             self.machines.lock().unwrap()[&node].disk.heal();
@@ -139,7 +156,7 @@ impl Plane {
         machine.down_until = self.timeline.now_ms() + 200 + self.random.below(9_000);
     }
 
-    fn stop(&self, node: NodeId) {
+    pub(super) fn stop(&self, node: NodeId) {
         self.empty(node);
         let mut machines = self.machines.lock().unwrap();
         let machine = machines.get_mut(&node).expect("one of ours");
@@ -176,42 +193,52 @@ impl Plane {
     /// A disk loses something: a bit of one replica, or all of it.
     fn strike(&self, node: NodeId) {
         let (kind, stamp) = (self.random.below(4), self.masters.lock().state.stamp);
+        let packs = self.expendable_disk(node).map(|label| format!("/{label}/packs"));
         let machines = self.machines.lock().unwrap();
         let machine = &machines[&node];
-        let has_both = machine.server().is_some_and(|server| {
-            server.service().store().volumes().iter().filter(|volume| volume.is_serving()).count() == 2
-        });
-        let done = match kind {
-            0 if has_both => {
-                machine.disk.inject(DiskFault::once(DiskOp::Sync, "/disk-1/packs", DiskErrno::Io));
+        let done = match (kind, packs) {
+            (0, Some(packs)) => {
+                machine.disk.inject(DiskFault::once(DiskOp::Sync, &packs, DiskErrno::Io));
                 true
             }
-            1 if has_both => {
-                machine.disk.inject(DiskFault::forever(DiskOp::Write, "/disk-1/packs", DiskErrno::Io));
+            (1, Some(packs)) => {
+                machine.disk.inject(DiskFault::forever(DiskOp::Write, &packs, DiskErrno::Io));
                 true
             }
-            _ => self.rot(machine),
+            _ => self.rot(machine, stamp),
         };
         if done {
             self.record.note(Event::Fault, &[u64::from(node.0), kind]);
-            *self.struck.lock().unwrap() = Some((node, stamp));
+            self.note_strike(node, stamp, 1);
         }
     }
 
-    /// Flips a bit of one of a machine's replicas.
-    fn rot(&self, machine: &Machine) -> bool {
-        let (rows, Some(server)) = (machine.rows(), machine.server()) else { return false };
-        let addresses: Vec<ChunkAddress> = rows.into_keys().collect();
+    /// The label of a disk that is not the node's last.
+    fn expendable_disk(&self, node: NodeId) -> Option<String> {
+        if self.layout.has_code() {
+            return self.live_disks(node).into_iter().nth(1).map(|(_, label)| label);
+        }
+        (self.machines.lock().unwrap()[&node].serving().len() == 2).then(|| "disk-1".to_owned())
+    }
+
+    /// Flips a bit of one of a machine's replicas or fragments; of a fragment it may be in the head.
+    fn rot(&self, machine: &Machine, stamp: Stamp) -> bool {
+        let addresses: Vec<ChunkAddress> = machine.rows().into_keys().collect();
         if addresses.is_empty() {
             return false;
         }
         let address = addresses[self.random.below(addresses.len() as u64) as usize];
-        for volume in server.service().store().volumes() {
+        for volume in machine.volumes() {
             let Ok(Some(row)) = volume.find(&address) else { continue };
-            let pack = pack_path(volume, row.position);
-            let offset = u64::from(row.position.offset) + 600 + self.random.below(u64::from(row.length) / 2);
+            let pack = pack_path(&volume, row.position);
+            let within = match address.is_fragment() {
+                true if self.once_in(3) => RECORD_HEADER_BYTES + self.random.below(100),
+                true => RECORD_HEADER_BYTES + self.random.below(u64::from(row.length)),
+                false => 600 + self.random.below(u64::from(row.length) / 2),
+            };
+            let offset = u64::from(row.position.offset) + within;
             machine.disk.damage(&pack, offset, 1 << self.random.below(8));
-            let rot = Rot { volume: volume.id(), position: row.position, since: self.timeline.now() };
+            let rot = Rot { volume: volume.id(), position: row.position, since: self.timeline.now(), stamp };
             self.rotten.lock().unwrap().insert((machine.id, address), rot);
             return true;
         }

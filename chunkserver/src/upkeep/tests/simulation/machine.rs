@@ -1,15 +1,18 @@
 //! Machines: disks that outlive what runs on them, and the chunkserver that does.
 
 use super::clock::MachineClock;
+use super::disks::{Disks, rows};
+use super::layout::Layout;
 use super::masters::{Masters, MastersOf};
 use super::network::{Links, Network, Reach};
 use super::record::Event;
 use crate::start::{Chunkserver, ChunkserverConfig, ChunkserverIdentity, ChunkserverSeams, DiskConfig};
-use crate::store::index::{Indexes, MemoryIndexes, ScanStart};
+use crate::store::index::{Indexes, MemoryIndexes};
+use crate::store::volume::Volume;
 use crate::testing::{NoNetwork, cluster_key};
 use crate::upkeep::UpkeepSettings;
 use cairn_common::chunk::ChunkAddress;
-use cairn_common::ids::{ClusterId, Generation, KeyId, NodeId, Slot, Stamp, VolumeId};
+use cairn_common::ids::{ClusterId, Generation, KeyId, NodeId, Stamp, VolumeId};
 use cairn_common::seam::{Disk, DiskFile, DiskSpace, OpenMode, Pool};
 use cairn_common::sim::disk::CrashPolicy;
 use cairn_common::sim::{SeededRandom, SimDisk};
@@ -20,9 +23,6 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::watch;
-
-/// What each of the two volumes may use.
-const VOLUME_BYTES: u64 = super::DISKS_BYTES / 2;
 
 /// Disks as one process sees them. What is left of it when it is dead does nothing to them.
 struct OfProcess {
@@ -76,6 +76,8 @@ type Started = Arc<Mutex<Option<Result<Chunkserver, String>>>>;
 pub(super) struct Machine {
     pub(super) id: NodeId,
     pub(super) disk: SimDisk,
+    /// The directories on it. Only a cluster with a code changes them, and keeps their inventory.
+    pub(super) disks: Disks,
     pub(super) off_ms: Arc<AtomicI64>,
     /// When it is started again, if it does not run.
     pub(super) down_until: u64,
@@ -86,6 +88,7 @@ pub(super) struct Machine {
     /// How many times it was started.
     starts: u64,
     seed: u64,
+    layout: Layout,
     scrub_pause: Duration,
     indexes: Arc<MemoryIndexes>,
     alive: Arc<AtomicBool>,
@@ -94,17 +97,19 @@ pub(super) struct Machine {
 }
 
 impl Machine {
-    pub(super) fn new(id: NodeId, seed: u64, scrub_pause: Duration) -> Machine {
+    pub(super) fn new(id: NodeId, seed: u64, layout: &Layout, scrub_pause: Duration) -> Machine {
         let seed = seed.wrapping_mul(1_000).wrapping_add(u64::from(id.0));
         Machine {
             id,
             disk: SimDisk::with_capacity(seed, super::DISKS_BYTES),
+            disks: Disks::new(layout.disks),
             off_ms: Arc::default(),
             down_until: 0,
             held: BTreeMap::new(),
             looked_at: Stamp::ZERO,
             starts: 0,
             seed,
+            layout: layout.clone(),
             scrub_pause,
             indexes: Arc::default(),
             alive: Arc::default(),
@@ -121,6 +126,16 @@ impl Machine {
         self.process.as_ref().map(|process| &process.server)
     }
 
+    /// The volumes of the process, in service or not.
+    pub(super) fn volumes(&self) -> Vec<Arc<Volume>> {
+        self.server().map_or_else(Vec::new, |server| Vec::from_iter(server.service().store().volumes().iter().cloned()))
+    }
+
+    /// Those in service.
+    pub(super) fn serving(&self) -> Vec<Arc<Volume>> {
+        self.volumes().into_iter().filter(|volume| volume.is_serving()).collect()
+    }
+
     /// Whether nothing of it runs, is being started, or still stops.
     fn is_off(&self) -> bool {
         self.process.is_none() && self.starting.is_none() && !self.alive.load(Ordering::Relaxed)
@@ -133,12 +148,14 @@ impl Machine {
         }
     }
 
-    /// What is visible on it, on disks in service; as it last was, if it does not run.
+    /// What is visible on it, on disks in service or unplugged; as it last was, if it does not run.
     pub(super) fn holds(&self, address: &ChunkAddress) -> bool {
-        let process = self.process.as_ref().filter(|_| self.disk.has_power());
-        let Some(Process { server, .. }) = process else { return self.held.contains_key(address) };
-        let mut volumes = server.service().store().volumes().iter().filter(|volume| volume.is_serving());
-        volumes.any(|volume| volume.find(address).is_ok_and(|row| row.is_some()))
+        if !self.is_running() || !self.disk.has_power() {
+            return self.held.contains_key(address) || self.disks.hold_beside(&[], address);
+        }
+        let volumes = self.volumes();
+        volumes.iter().any(|volume| volume.is_serving() && volume.find(address).is_ok_and(|row| row.is_some()))
+            || self.disks.hold_beside(&volumes, address)
     }
 
     /// Notes what is visible at `now`. Without power what is left of the process does not know any more.
@@ -146,26 +163,22 @@ impl Machine {
         if self.is_running() && self.disk.has_power() {
             (self.held, self.looked_at) = (self.look(), now);
         }
+        if self.layout.has_code() {
+            self.disks.take_inventory(&self.volumes(), self.disk.has_power());
+        }
     }
 
     fn look(&self) -> BTreeMap<ChunkAddress, VolumeId> {
-        let mut held = BTreeMap::new();
-        let Some(Process { server, .. }) = &self.process else { return held };
-        for volume in server.service().store().volumes().iter().filter(|volume| volume.is_serving()) {
-            let rows = volume.scan(ScanStart::SlotStart(Slot(0)), Slot(u16::MAX), usize::MAX).unwrap_or_default();
-            held.extend(rows.into_iter().map(|(address, _)| (address, volume.id())));
-        }
-        held
+        self.serving().iter().flat_map(|volume| rows(volume).map(|address| (address, volume.id()))).collect()
     }
 
     /// When each replica of a chunk was touched.
     pub(super) fn touches(&self, address: &ChunkAddress) -> Vec<Stamp> {
-        let volumes = self.server().into_iter().flat_map(|server| server.service().store().volumes());
-        let touched = |volume: &std::sync::Arc<crate::store::volume::Volume>| {
+        let touched = |volume: &Arc<Volume>| {
             let row = volume.find(address).ok().flatten()?;
             Some(row.touched.max(volume.touch_floor()))
         };
-        volumes.filter_map(touched).collect()
+        self.volumes().iter().filter_map(touched).collect()
     }
 
     /// All that is visible now.
@@ -175,6 +188,9 @@ impl Machine {
 
     fn start(&mut self, masters: &Arc<Masters>, network: &Arc<Network>) {
         self.starts += 1;
+        if self.layout.has_code() {
+            self.disks.replace(&masters.lock().state.membership.nodes[&self.id], self.layout.disks);
+        }
         self.alive = Arc::new(AtomicBool::new(true));
         let disk = OfProcess { disk: self.disk.clone(), alive: Arc::clone(&self.alive) };
         let clock = MachineClock { timeline: network.timeline.clone(), off_ms: Arc::clone(&self.off_ms) };
@@ -196,9 +212,9 @@ impl Machine {
             key,
             key_id: KeyId(1),
         };
-        let disk = |path: &str| DiskConfig { path: path.into(), capacity_bytes: Some(VOLUME_BYTES) };
+        let disk = |path: String| DiskConfig { path: path.into(), capacity_bytes: Some(self.layout.disk_bytes) };
         let config = ChunkserverConfig {
-            disks: vec![disk("/disk-1"), disk("/disk-2")],
+            disks: self.disks.paths().map(disk).collect(),
             address: format!("http://n{id}"),
             zone: format!("z{id}"),
             weight: 1,

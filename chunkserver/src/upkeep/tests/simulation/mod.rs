@@ -6,6 +6,9 @@
 //! the time each rule of [`checks`] holds. Then everything heals: every node must come to hold what it owns and nothing else,
 //! and every file must be read as it was written.
 //!
+//! Every fifth seed has a code ([`layout`]). There clients write stripes, a gateway converts chunks whenever the code changes, disks
+//! are also lost, unplugged, drained and replaced ([`disk_faults`]), and the rules of [`stripe_checks`] hold as well.
+//!
 //! Everything runs on one thread, in virtual time, and every choice is drawn from the seed: a run can be repeated. Masters are a
 //! state that does not fail ([`masters`]), for how they fail is simulated in `master/src/raft/sim`; clients are as simple as the
 //! protocol lets them be ([`client`]).
@@ -13,21 +16,28 @@
 mod checks;
 mod client;
 mod clock;
+mod disk_faults;
+mod disks;
 mod faults;
+mod layout;
 mod machine;
 mod masters;
 mod network;
 mod record;
+mod scenarios;
 mod seeds;
+mod stripe_checks;
 
-use crate::testing::chunk;
 use cairn_common::chunk::{ChunkAddress, VerifiedChunk};
-use cairn_common::ids::{NodeId, Stamp};
+use cairn_common::ids::NodeId;
 use cairn_common::seam::Random as _;
 use cairn_common::sim::SeededRandom;
+use cairn_common::stripe::{Stripe, StripeId};
 use client::Client;
 use clock::Timeline;
-use faults::{FaultRates, RINGS, Rot};
+use disk_faults::DiskFaultRates;
+use faults::{FaultRates, Rot, Strike};
+use layout::Layout;
 use machine::Machine;
 use masters::Masters;
 use network::{Network, NetworkFaultRates};
@@ -37,10 +47,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-const NODES: u32 = 4;
 const CLIENTS_COUNT: u32 = 3;
-/// Chunks that clients have.
-const CHUNKS: u32 = 30;
 /// Space of a node's disks together, in bytes.
 const DISKS_BYTES: u64 = 1 << 30;
 /// Time between two looks at everything.
@@ -59,6 +66,11 @@ struct Report {
     rings: u64,
     strikes: u64,
     collected: u64,
+    conversions: u64,
+    drains: u64,
+    unplugged: u64,
+    /// Fragments that repair has put beside another of their stripe.
+    beside: u64,
     /// Over everything that happened, in order.
     trace: [u8; 32],
 }
@@ -69,15 +81,17 @@ struct Plane {
     random: Arc<SeededRandom>,
     record: SimRecord,
     weather: FaultRates,
-    copies: u8,
+    disk_weather: DiskFaultRates,
+    layout: Layout,
     chunks: Vec<VerifiedChunk>,
+    /// All that clients have made.
+    stripes: Mutex<BTreeMap<StripeId, Stripe>>,
     masters: Arc<Masters>,
     network: Arc<Network>,
     machines: Mutex<BTreeMap<NodeId, Machine>>,
     /// Replicas of which a bit was flipped.
     rotten: Mutex<BTreeMap<(NodeId, ChunkAddress), Rot>>,
-    /// Whose disk lost something since all was whole, and when.
-    struck: Mutex<Option<(NodeId, Stamp)>>,
+    struck: Mutex<Option<Strike>>,
     /// Nodes without free space, and until when.
     full: Mutex<BTreeMap<NodeId, u64>>,
     over: AtomicBool,
@@ -85,17 +99,32 @@ struct Plane {
 
 /// Runs one seed. An error says which rule was broken.
 fn run(seed: u64) -> Result<Report, String> {
+    run_with(seed, if seed % 5 == 4 { Layout::with_code } else { Layout::with_replicas })
+}
+
+/// The same with a code or without, whatever the seed.
+fn run_with(seed: u64, layout: fn(&SeededRandom) -> Layout) -> Result<Report, String> {
+    simulate(seed, layout, Plane::live)
+}
+
+/// Runs `story` in virtual time, once all nodes have come up.
+fn simulate<T>(
+    seed: u64,
+    layout: fn(&SeededRandom) -> Layout,
+    story: impl AsyncFnOnce(Arc<Plane>) -> Result<T, String>,
+) -> Result<T, String> {
     let timeline = Timeline::default();
     let idle = timeline.clone();
     let runtime = tokio::runtime::Builder::new_current_thread().on_thread_park(move || idle.go_on()).build();
     runtime.expect("a runtime without threads and I/O").block_on(async move {
-        let plane = Plane::new(seed, timeline);
-        plane.live().await
+        let plane = Plane::new(seed, layout, timeline);
+        plane.become_whole().await?;
+        story(plane).await
     })
 }
 
 impl Plane {
-    fn new(seed: u64, timeline: Timeline) -> Arc<Plane> {
+    fn new(seed: u64, layout: fn(&SeededRandom) -> Layout, timeline: Timeline) -> Arc<Plane> {
         let random = Arc::new(SeededRandom::new(seed));
         let record = SimRecord::new(&timeline);
         let one_of = |choices: &[u64]| choices[random.below(choices.len() as u64) as usize];
@@ -113,7 +142,8 @@ impl Plane {
             clock: one_of(&[0, 200]),
         };
         let scrub_pause = Duration::from_secs(one_of(&[60, 1 << 20, 1 << 20, 1 << 20]));
-        let copies = 2 + random.below(2) as u8;
+        let layout = layout(&random);
+        let disk_weather = if layout.has_code() { DiskFaultRates::draw(&random) } else { DiskFaultRates::default() };
         let network = Arc::new(Network {
             timeline: timeline.clone(),
             random: Arc::clone(&random),
@@ -123,16 +153,18 @@ impl Plane {
             cut: Mutex::default(),
             reach: Mutex::default(),
         });
-        let length = |number: u32| if number.is_multiple_of(8) { 150_000 } else { 1_500 + 100 * number as usize };
-        let machines = (1..=NODES).map(|id| (NodeId(id), Machine::new(NodeId(id), seed, scrub_pause))).collect();
+        let machines =
+            (1..=layout.nodes).map(NodeId).map(|id| (id, Machine::new(id, seed, &layout, scrub_pause))).collect();
         Arc::new(Plane {
-            masters: Arc::new(Masters::new(&timeline, NODES, RINGS[0], copies)),
+            masters: Arc::new(Masters::new(&timeline, &layout)),
             timeline,
             random,
             record,
             weather,
-            copies,
-            chunks: (0..CHUNKS).map(|number| chunk(number, length(number))).collect(),
+            disk_weather,
+            chunks: layout.chunks(),
+            layout,
+            stripes: Mutex::default(),
             network,
             machines: Mutex::new(machines),
             rotten: Mutex::default(),
@@ -143,18 +175,32 @@ impl Plane {
     }
 
     fn nodes(&self) -> Vec<NodeId> {
-        (1..=NODES).map(NodeId).collect()
+        (1..=self.layout.nodes).map(NodeId).collect()
     }
 
-    async fn live(self: Arc<Plane>) -> Result<Report, String> {
+    fn chunk(&self, address: &ChunkAddress) -> &VerifiedChunk {
+        self.chunks.iter().find(|chunk| chunk.address() == *address).expect("one of ours")
+    }
+
+    async fn become_whole(&self) -> Result<(), String> {
+        let end_ms = self.timeline.now_ms() + HEAL_MS;
         while !self.is_whole() {
-            if self.timeline.now_ms() > HEAL_MS {
-                return Err("it does not come up".to_owned());
+            if self.timeline.now_ms() > end_ms {
+                return Err("it does not become whole".to_owned());
             }
             self.step().await?;
         }
+        Ok(())
+    }
+
+    async fn live(self: Arc<Plane>) -> Result<Report, String> {
         self.set_calm(false);
-        let clients: Vec<_> = (0..CLIENTS_COUNT).map(|number| tokio::spawn(Client::new(&self, number).run())).collect();
+        let mut clients = Vec::new();
+        if self.layout.has_code() {
+            self.set_code();
+            clients.push(tokio::spawn(Client::new(&self, 0).convert_chunks()));
+        }
+        clients.extend((0..CLIENTS_COUNT).map(|number| tokio::spawn(Client::new(&self, number).run())));
         let end_ms = self.timeline.now_ms() + FAULTY_MS;
         while self.timeline.now_ms() < end_ms {
             self.faults();
@@ -197,6 +243,8 @@ impl Plane {
         self.check_copies();
         let now = self.masters.now();
         self.machines.lock().unwrap().values_mut().for_each(|machine| machine.remember(now));
+        self.check_arrivals();
+        self.check_stripes();
         self.record.check()
     }
 
@@ -223,10 +271,11 @@ impl Plane {
     async fn come_to_rest(&self) -> Result<(), String> {
         self.masters.end_windows();
         let end_ms = self.timeline.now_ms() + HEAL_MS;
-        while let Some(unrest) = self.unrest() {
+        while let Some(unrest) = self.unrest().or_else(|| self.layout.has_code().then(|| self.unrest_of_stripes())?) {
             if self.timeline.now_ms() > end_ms {
                 return Err(format!("it does not come to rest: {unrest}"));
             }
+            self.repair_machines();
             self.step().await?;
         }
         Ok(())
@@ -253,6 +302,10 @@ impl Plane {
             rings: self.record.count(Event::Ring),
             strikes: self.record.count(Event::Fault),
             collected,
+            conversions: self.record.count(Event::Converted),
+            drains: self.record.count(Event::Drain),
+            unplugged: self.record.count(Event::Unplug),
+            beside: self.record.count(Event::Beside),
             trace: self.record.trace(),
         }
     }

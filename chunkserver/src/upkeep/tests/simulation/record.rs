@@ -18,6 +18,12 @@ pub(super) enum Event {
     Read,
     Removed,
     Command,
+    Code,
+    Converted,
+    Drain,
+    Unplug,
+    /// A fragment has come to a disk that has another of its stripe.
+    Beside,
 }
 
 /// Clones are the same record.
@@ -31,7 +37,7 @@ pub(super) struct SimRecord {
 struct RecordInner {
     trace: blake3::Hasher,
     broken: Option<String>,
-    counts: [u64; 16],
+    counts: [u64; 32],
 }
 
 impl SimRecord {

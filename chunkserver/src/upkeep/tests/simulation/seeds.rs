@@ -3,7 +3,8 @@
 //! Not found by 200 seeds are three that tests of their own find: `fsync-error-retried` (what a disk that was struck loses is
 //! allowed for), `collect-without-horizon`, and bytes that a reader does not check.
 
-use super::{Report, run};
+use super::layout::Layout;
+use super::{Report, run, run_with};
 use std::panic::catch_unwind;
 
 /// Seeds in an ordinary run of the tests; `CAIRN_SIM_SEEDS` asks for another number.
@@ -20,15 +21,18 @@ fn number(variable: &str) -> Option<u64> {
 #[test]
 fn chunks_outlast_whatever_happens_under_every_seed() {
     let first = number("CAIRN_SIM_FIRST").unwrap_or(0);
-    let (mut sum, mut failures) = ([0; 6], Vec::new());
+    let (mut sum, mut failures) = ([0; 10], Vec::new());
     for seed in first..first + number("CAIRN_SIM_SEEDS").unwrap_or(SEEDS) {
         let broken = match catch_unwind(|| run(seed)) {
             Ok(Ok(report)) => {
-                if seed.is_multiple_of(100) {
+                // One with replicas, and one with a code.
+                if matches!(seed % 200, 0 | 104) {
                     assert_eq!(run(seed).as_ref(), Ok(&report), "seed {seed} does not repeat itself");
                 }
                 let Report { commits, reads, crashes, rings, strikes, collected, .. } = report;
-                let added = [commits, reads, crashes, rings, strikes, collected];
+                let Report { conversions, drains, unplugged, beside, .. } = report;
+                let added =
+                    [commits, reads, crashes, rings, strikes, collected, conversions, drains, unplugged, beside];
                 sum.iter_mut().zip(added).for_each(|(sum, more)| *sum += more);
                 continue;
             }
@@ -41,17 +45,25 @@ fn chunks_outlast_whatever_happens_under_every_seed() {
         }
     }
     assert!(failures.is_empty(), "broken rules:\n{}", failures.join("\n"));
-    let [commits, reads, crashes, rings, strikes, collected] = sum;
+    let [commits, reads, crashes, rings, strikes, collected, conversions, drains, unplugged, beside] = sum;
     println!(
         "{commits} commits, {reads} reads, {crashes} crashes, {rings} rings, {strikes} disks struck, {collected} copies collected"
     );
-    let happened = commits > 1000 && reads > 1000 && crashes > 0 && rings > 0 && strikes > 0 && collected > 0;
+    println!(
+        "{conversions} conversions, {drains} drains, {unplugged} times unplugged, {beside} fragments beside others"
+    );
+    let happened = commits > 1000 && reads > 1000 && !sum.contains(&0);
     assert!(happened || number("CAIRN_SIM_SEEDS").is_some(), "too little happened");
 }
 
 /// Seeds with a bug, one of which must break a rule.
 fn must_be_found(bug: &'static str) {
-    cairn_common::seam::must_be_found(bug, SEEDS_FOR_BUGS, run);
+    cairn_common::seam::must_be_found(bug, SEEDS_FOR_BUGS, |seed| run_with(seed, Layout::with_replicas));
+}
+
+/// The same where every seed has a code.
+fn must_be_found_with_a_code(bug: &'static str) {
+    cairn_common::seam::must_be_found(bug, SEEDS_FOR_BUGS, |seed| run_with(seed, Layout::with_code));
 }
 
 #[test]
@@ -77,4 +89,24 @@ fn a_drop_without_asking_the_owners_is_found() {
 #[test]
 fn a_drop_of_what_an_open_window_counts_on_is_found() {
     must_be_found("drop-under-window");
+}
+
+#[test]
+fn a_rebuild_of_another_fragment_is_found() {
+    must_be_found_with_a_code("rebuild-wrong-number");
+}
+
+#[test]
+fn parity_of_other_bytes_is_found() {
+    must_be_found_with_a_code("parity-of-damaged-bytes");
+}
+
+#[test]
+fn a_fragment_that_is_not_synced_is_found() {
+    must_be_found_with_a_code("skip-pack-sync");
+}
+
+#[test]
+fn a_fragment_that_is_dropped_without_asking_its_owner_is_found() {
+    must_be_found_with_a_code("drop-without-confirmation");
 }

@@ -2,26 +2,33 @@
 //!
 //! They are one state that never fails: what masters do when they fail is simulated beside them.
 
+mod coding;
+mod forms;
+mod placement;
+
+pub(super) use forms::{Counted, FORM_GRACE_MS, Form, Written};
+
 use super::super::masters::{MastersState, keys, membership, ring_of};
 use super::clock::Timeline;
+use super::layout::Layout;
 use super::network::{MASTERS, Network};
 use super::record::Event;
 use async_trait::async_trait;
-use cairn_common::auth::Receipt;
 use cairn_common::chunk::{ChunkAddress, VerifiedChunk};
+use cairn_common::coding::{Coding, FailureDomain};
 use cairn_common::ids::{BootCount, Epoch, NodeId, Stamp, VolumeId};
 use cairn_common::limits::EPOCHS_KEPT_MAX;
 use cairn_common::membership::{Membership, VolumeState};
 use cairn_common::ring::{Ring, RingSpec};
-use cairn_common::seam::seeded_bug;
+use cairn_common::stripe::Code;
 use cairn_common::wire::command::{Command, CommandOutput, Refusal};
-use cairn_common::wire::master::{Caller, Heartbeat, Master, MasterCall, MasterError, MasterReply, MasterRequest};
-use cairn_common::wire::repair::{LeaderDirectives, ReferencedChunk};
+use cairn_common::wire::master::{
+    Caller, Heartbeat, Master, MasterCall, MasterError, MasterReply, MasterRequest, ReplyNotes,
+};
+use cairn_common::wire::repair::LeaderDirectives;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 
-/// How long a window lasts.
-const WINDOW_MS: u64 = 45_000;
 /// How long references outlive their file.
 const READ_GRACE_MS: u64 = 3_000;
 /// Silence after which a node counts as down.
@@ -36,6 +43,7 @@ pub(super) type File = u64;
 pub(super) struct Masters {
     inner: Mutex<MastersInner>,
     timeline: Timeline,
+    window_ms: u64,
 }
 
 pub(super) struct MastersInner {
@@ -45,7 +53,14 @@ pub(super) struct MastersInner {
     windows: BTreeMap<Stamp, u64>,
     pub(super) files: BTreeMap<File, Vec<ChunkAddress>>,
     counts: BTreeMap<ChunkAddress, u32>,
-    /// Since when each chunk is referred to without a break.
+    /// By their addresses: that of whole replicas is their chunk's.
+    pub(super) forms: BTreeMap<ChunkAddress, Form>,
+    pub(super) coding: Option<Arc<Coding>>,
+    /// All that there have been.
+    pub(super) codings: Vec<Arc<Coding>>,
+    /// What the table of each code survives.
+    survivals: BTreeMap<Code, FailureDomain>,
+    /// Since when each form is referred to without a break.
     pub(super) referred_since: BTreeMap<ChunkAddress, Stamp>,
     /// References of files that are gone, and when they go as well.
     releases: VecDeque<(u64, Vec<ChunkAddress>)>,
@@ -56,7 +71,7 @@ pub(super) struct MastersInner {
 }
 
 /// A chunk of a file that is to be committed, with the receipts for it.
-pub(super) type Attested = (VerifiedChunk, Vec<Receipt>);
+pub(super) type Attested = (VerifiedChunk, Written);
 
 /// A ring of these nodes. Calibrating one takes long, so each is made once for all runs.
 fn ring(epoch: u64, nodes: &[u32]) -> RingSpec {
@@ -68,8 +83,9 @@ fn ring(epoch: u64, nodes: &[u32]) -> RingSpec {
 }
 
 impl Masters {
-    pub(super) fn new(timeline: &Timeline, nodes: u32, in_ring: &[u32], copies: u8) -> Masters {
-        let mut first = membership(nodes, ring(1, in_ring));
+    pub(super) fn new(timeline: &Timeline, layout: &Layout) -> Masters {
+        let Layout { nodes, rings, copies, window_ms, .. } = *layout;
+        let mut first = membership(nodes, ring(1, rings[0]));
         first.replicas = copies;
         for node in first.nodes.values_mut() {
             node.boot = BootCount(0);
@@ -91,13 +107,17 @@ impl Masters {
             windows: BTreeMap::new(),
             files: BTreeMap::new(),
             counts: BTreeMap::new(),
+            forms: BTreeMap::new(),
+            coding: None,
+            codings: Vec::new(),
+            survivals: BTreeMap::new(),
             referred_since: BTreeMap::new(),
             releases: VecDeque::new(),
             fresh: BTreeMap::new(),
             heard: BTreeMap::new(),
             approved: Stamp::ZERO,
         };
-        Masters { inner: Mutex::new(inner), timeline: timeline.clone() }
+        Masters { inner: Mutex::new(inner), timeline: timeline.clone(), window_ms }
     }
 
     pub(super) fn lock(&self) -> MutexGuard<'_, MastersInner> {
@@ -110,7 +130,7 @@ impl Masters {
     }
 
     pub(super) fn open_window(&self) -> Stamp {
-        let until = self.timeline.now_ms() + WINDOW_MS;
+        let until = self.timeline.now_ms() + self.window_ms;
         let mut inner = self.lock();
         let stamp = inner.state.stamp.0 + 1;
         inner.windows.insert(Stamp(stamp), until);
@@ -118,12 +138,7 @@ impl Masters {
     }
 
     /// Commits a file if its window is open and each chunk is on a quorum. Answers which receipts counted.
-    pub(super) fn commit(
-        &self,
-        file: File,
-        window: Stamp,
-        chunks: &[Attested],
-    ) -> Result<Vec<(ChunkAddress, NodeId)>, Refusal> {
+    pub(super) fn commit(&self, file: File, window: Stamp, chunks: &[Attested]) -> Result<Counted, Refusal> {
         let mut inner = self.lock();
         let stamp = inner.command();
         if !inner.windows.contains_key(&window) {
@@ -132,33 +147,18 @@ impl Masters {
         if inner.files.contains_key(&file) {
             return Ok(Vec::new());
         }
-        let quorum = cairn_common::quorum::write_quorum(inner.copies) - usize::from(seeded_bug("commit-below-quorum"));
-        let mut counted = Vec::new();
-        for (chunk, receipts) in chunks {
-            let address = chunk.address();
-            let counts = |receipt: &&Receipt| {
-                let Receipt { node, volume, boot, .. } = **receipt;
-                let live = inner.state.membership.volume_is_live(node, volume, boot);
-                Stamp(receipt.window.0) == window
-                    && receipt.length == chunk.length()
-                    && keys(node).check_receipt(receipt, &address).is_ok()
-                    && (live || seeded_bug("count-receipts-of-dead-volumes"))
-            };
-            let nodes: BTreeSet<NodeId> = receipts.iter().filter(counts).map(|receipt| receipt.node).collect();
-            if nodes.len() < quorum {
-                return Err(Refusal::ShortOfQuorum { chunks: vec![address] });
-            }
-            counted.extend(nodes.into_iter().map(|node| (address, node)));
+        let durable = |(chunk, written): &Attested| {
+            inner
+                .durable(window, chunk, written)
+                .ok_or_else(|| Refusal::ShortOfQuorum { chunks: vec![chunk.address()] })
+        };
+        let counted: Vec<Counted> = chunks.iter().map(durable).collect::<Result<_, _>>()?;
+        for ((chunk, written), counted) in chunks.iter().zip(&counted) {
+            *inner.counts.entry(chunk.address()).or_default() += 1;
+            inner.list(chunk, written, counted, stamp);
         }
-        let addresses = chunks.iter().map(|(chunk, _)| chunk.address()).collect();
-        for (chunk, _) in chunks {
-            let (address, length, copies) = (chunk.address(), chunk.length(), inner.copies);
-            *inner.counts.entry(address).or_default() += 1;
-            inner.referred_since.entry(address).or_insert(stamp);
-            inner.state.chunks.insert((address.slot(), address), ReferencedChunk { address, length, copies });
-        }
-        inner.files.insert(file, addresses);
-        Ok(counted)
+        inner.files.insert(file, chunks.iter().map(|(chunk, _)| chunk.address()).collect());
+        Ok(counted.concat())
     }
 
     pub(super) fn remove(&self, file: File) {
@@ -170,7 +170,7 @@ impl Masters {
         }
     }
 
-    /// What expires automatically: windows, references of files that are gone, rings whose moves are finished.
+    /// What expires automatically: windows, references of files that are gone, retired forms, rings whose moves are finished.
     pub(super) fn keep_house(&self) {
         let now_ms = self.timeline.now_ms();
         let mut inner = self.lock();
@@ -183,6 +183,7 @@ impl Masters {
             let (_, chunks) = inner.releases.pop_front().expect("there is one");
             inner.release(&chunks);
         }
+        inner.release_retired(now_ms);
         inner.retire_rings(now_ms);
     }
 
@@ -214,18 +215,27 @@ impl Masters {
         self.lock().heard.get(&node).map_or(0, |(_, heartbeat)| heartbeat.upkeep.collected.chunks)
     }
 
-    fn answer(&self, node: NodeId, request: MasterRequest) -> Result<MasterReply, MasterError> {
+    /// Whether a node reports a chunk that it can get from nowhere.
+    pub(super) fn has_heard_of_losses(&self) -> bool {
+        self.lock().heard.values().any(|(_, heartbeat)| !heartbeat.upkeep.lost.is_empty())
+    }
+
+    fn answer(&self, node: NodeId, call: MasterCall) -> Result<MasterReply, MasterError> {
         let mut inner = self.lock();
         inner.state.expires_ms = self.timeline.wall_ms() + TOKENS_MS;
-        match request {
+        match call.request {
             MasterRequest::Heartbeat(heartbeat) => inner.hear(node, heartbeat, self.timeline.now_ms()),
             MasterRequest::Membership { revision } => {
                 let membership = &inner.state.membership;
-                Ok(MasterReply::Membership((membership.revision > revision).then(|| Box::new(membership.clone()))))
+                let reply =
+                    MasterReply::Membership((membership.revision > revision).then(|| Box::new(membership.clone())));
+                let mut notes = ReplyNotes::default();
+                notes.coding = inner.coding.clone().filter(|_| call.actor.is_some());
+                Ok(if notes.coding.is_some() { reply.with_notes(notes) } else { reply })
             }
             MasterRequest::Write { session: None, command } => Ok(MasterReply::Done(inner.execute(command)?)),
             MasterRequest::Unattested(_) => Err(MasterError::Unavailable("not in this test".to_owned())),
-            other => Ok(inner.state.answer(node, other)),
+            other => inner.answer_upkeep(node, other),
         }
     }
 }
@@ -239,7 +249,9 @@ impl MastersInner {
     }
 
     fn change_membership(&mut self, change: impl FnOnce(&mut Membership)) {
+        let (epoch, is_settled) = (self.state.membership.epoch(), self.state.membership.rings.len() <= 1);
         change(&mut self.state.membership);
+        self.follow_members(epoch, is_settled);
         self.state.membership.revision += 1;
         self.command();
     }
@@ -251,9 +263,7 @@ impl MastersInner {
             *count -= 1;
             if *count == 0 {
                 self.counts.remove(address);
-                self.referred_since.remove(address);
-                self.state.chunks.remove(&(address.slot(), *address));
-                self.state.released.insert(*address);
+                self.release_chunk(*address);
             }
         }
     }
@@ -279,6 +289,7 @@ impl MastersInner {
         if heartbeat.upkeep.fused > Stamp::ZERO && heartbeat.upkeep.fused >= self.approved {
             self.approved = self.command();
         }
+        self.retire_emptied(node, &heartbeat.volumes);
         self.heard.insert(node, (now_ms, heartbeat));
         let silent = |node: &&NodeId| self.heard.get(node).is_none_or(|(at, _)| at + DOWN_MS <= now_ms);
         let down = self.state.membership.nodes.keys().filter(silent).copied().collect();
@@ -286,13 +297,13 @@ impl MastersInner {
         Ok(MasterReply::HeartbeatAck { revision: self.state.membership.revision, orders, state: Default::default() })
     }
 
-    fn execute(&mut self, command: Command) -> Result<CommandOutput, Refusal> {
+    fn execute(&mut self, command: Command) -> Result<CommandOutput, MasterError> {
         let stamp = self.command();
         match command {
-            Command::Boot { node, volumes, new_disks, .. } => self.boot(node, &volumes, &new_disks, stamp),
+            Command::Boot { node, volumes, new_disks, .. } => Ok(self.boot(node, &volumes, &new_disks, stamp)?),
             Command::ConfirmBoot { node, boot, volumes } => {
                 if self.state.membership.nodes[&node].boot != boot {
-                    return Err(Refusal::StaleBoot { node, boot });
+                    return Err(Refusal::StaleBoot { node, boot }.into());
                 }
                 self.fresh.remove(&node);
                 self.change_membership(|membership| {
@@ -304,14 +315,10 @@ impl MastersInner {
                 Ok(CommandOutput::Nothing)
             }
             Command::RetireVolume { node, volume, .. } => {
-                self.change_membership(|membership| {
-                    let volumes = membership.nodes.get_mut(&node).map(|node| &mut node.volumes);
-                    let volume = volumes.and_then(|volumes| volumes.get_mut(&volume));
-                    volume.into_iter().for_each(|volume| volume.state = VolumeState::Retired);
-                });
+                self.set_volumes(node, &[volume], VolumeState::Retired);
                 Ok(CommandOutput::Nothing)
             }
-            other => panic!("a chunkserver does not command {other:?}"),
+            _ => Err(MasterError::BadRequest("these masters do not know the command".to_owned())),
         }
     }
 
@@ -325,7 +332,7 @@ impl MastersInner {
         let node = &self.state.membership.nodes[&id];
         for (volume, stored) in volumes {
             let (volume, stored) = (*volume, *stored);
-            let found = node.volumes.get(&volume).filter(|found| found.state == VolumeState::Live);
+            let found = node.volumes.get(&volume).filter(|found| found.state.is_in_service());
             let Some(current) = found.map(|found| found.served) else {
                 return Err(Refusal::NoSuchVolume { node: id, volume });
             };
@@ -365,7 +372,7 @@ impl Master for MastersOf {
         if !network.carry(node.0, MASTERS, often).await {
             return Err(MasterError::Unavailable("no master answers".to_owned()));
         }
-        let answer = masters.answer(*node, call.request);
+        let answer = masters.answer(*node, call);
         if !often {
             network.record.note(Event::Command, &[u64::from(node.0), u64::from(answer.is_ok())]);
         }

@@ -1,15 +1,20 @@
-//! Clients: they upload, read and remove files of a few chunks that all of them share, and know the ring as it was some time ago.
+//! Clients: they upload, read and remove files of a few chunks that all of them share, and know the ring and the code as they were some time ago.
+
+mod convert;
+mod stripes;
 
 use super::Plane;
-use super::masters::{Attested, File};
+use super::masters::{Attested, File, Written};
 use super::network::{CLIENTS, MASTERS};
 use super::record::Event;
 use crate::testing::DOMAIN;
 use cairn_common::auth::Receipt;
-use cairn_common::chunk::VerifiedChunk;
+use cairn_common::chunk::{ChunkAddress, VerifiedChunk};
+use cairn_common::coding::Coding;
 use cairn_common::ids::{NodeId, Stamp, WindowId};
 use cairn_common::ring::Ring;
 use cairn_common::seam::Random as _;
+use cairn_common::stripe::StripeId;
 use cairn_common::wire::chunk::{ChunkError, ChunkService as _, GetChunk, PutChunk, StatChunk};
 use cairn_common::wire::command::Refusal;
 use std::sync::Arc;
@@ -26,11 +31,13 @@ pub(super) struct Client {
     plane: Arc<Plane>,
     number: u32,
     ring: Arc<Ring>,
+    coding: Option<Arc<Coding>>,
     files: Vec<File>,
     begun: u64,
 }
 
 /// What looking for a chunk once came to.
+#[derive(Clone, Copy, PartialEq, Eq)]
 enum Look {
     Read,
     Unreachable,
@@ -39,8 +46,14 @@ enum Look {
 
 impl Client {
     pub(super) fn new(plane: &Arc<Plane>, number: u32) -> Client {
-        let ring = Arc::clone(&plane.masters.lock().state.ring);
-        Client { plane: Arc::clone(plane), number: CLIENTS + number, ring, files: Vec::new(), begun: 0 }
+        let masters = plane.masters.lock();
+        let (ring, coding) = (Arc::clone(&masters.state.ring), masters.coding.clone());
+        Client { plane: Arc::clone(plane), number: CLIENTS + number, ring, coding, files: Vec::new(), begun: 0 }
+    }
+
+    fn refresh(&mut self) {
+        let masters = self.plane.masters.lock();
+        (self.ring, self.coding) = (Arc::clone(&masters.state.ring), masters.coding.clone());
     }
 
     fn below(&self, bound: u64) -> u64 {
@@ -52,7 +65,7 @@ impl Client {
         while !self.plane.is_over() {
             self.plane.timeline.sleep_ms(50 + self.below(900)).await;
             if self.below(4) == 0 {
-                self.ring = Arc::clone(&self.plane.masters.lock().state.ring);
+                self.refresh();
             }
             match self.below(8) {
                 0..=3 => self.put().await,
@@ -89,7 +102,7 @@ impl Client {
         }
         if self.below(5) == 0 {
             // A slow client; some are too slow.
-            self.plane.timeline.sleep_ms(self.below(60_000)).await;
+            self.plane.timeline.sleep_ms(self.below(self.plane.layout.window_ms * 4 / 3)).await;
         }
         for _ in 0..3 {
             if !self.to_masters().await {
@@ -106,8 +119,11 @@ impl Client {
             match answer {
                 Ok(_) => return self.files.push(file),
                 Err(Refusal::ShortOfQuorum { .. }) => {
-                    for (chunk, receipts) in &mut chunks {
-                        receipts.extend(self.store(chunk, window).await);
+                    for (chunk, written) in &mut chunks {
+                        match (written, self.store(chunk, window).await) {
+                            (Written::Replicas(receipts), Written::Replicas(more)) => receipts.extend(more),
+                            (written, again) => *written = again,
+                        }
                     }
                 }
                 Err(_) => return self.plane.record.note(Event::Refused, &[file]),
@@ -115,9 +131,19 @@ impl Client {
         }
     }
 
+    /// Writes a chunk in the form that is wanted, as far as this client knows.
+    pub(super) async fn store(&self, chunk: &VerifiedChunk, window: Stamp) -> Written {
+        if let Some(coding) = &self.coding
+            && let Some(stripe) = self.store_coded(coding, chunk, window).await
+        {
+            return Written::Stripe(stripe);
+        }
+        Written::Replicas(self.store_replicas(chunk, window).await)
+    }
+
     /// Sends a chunk to its owners, and to the next on the list for each that does not take it.
-    async fn store(&self, chunk: &VerifiedChunk, window: Stamp) -> Vec<Receipt> {
-        let copies = usize::from(self.plane.copies);
+    async fn store_replicas(&self, chunk: &VerifiedChunk, window: Stamp) -> Vec<Receipt> {
+        let copies = usize::from(self.plane.layout.copies);
         let list: Vec<NodeId> = self.ring.owners(chunk.address().slot(), usize::MAX).collect();
         let (first, next) = list.split_at(copies.min(list.len()));
         let sent = first.iter().map(|node| self.store_at(*node, chunk, window));
@@ -166,7 +192,7 @@ impl Client {
         let Some(chunks) = self.plane.masters.lock().files.get(&file).cloned() else { return false };
         let mut whole = true;
         for address in chunks {
-            let chunk = self.plane.chunks.iter().find(|chunk| chunk.address() == address).expect("one of ours");
+            let chunk = self.plane.chunk(&address);
             for look in 1..=LOOKS {
                 match self.look_for(chunk).await {
                     Look::Read => break,
@@ -186,7 +212,30 @@ impl Client {
         whole
     }
 
+    /// Tries all forms that are listed.
     async fn look_for(&self, chunk: &VerifiedChunk) -> Look {
+        let (forms, mut look) = (self.plane.masters.lock().listed(chunk.address()), Look::Nowhere);
+        for form in forms {
+            match self.look_for_form(chunk, form).await {
+                Look::Read => return Look::Read,
+                Look::Unreachable => look = Look::Unreachable,
+                Look::Nowhere => {}
+            }
+        }
+        look
+    }
+
+    async fn look_for_form(&self, chunk: &VerifiedChunk, form: ChunkAddress) -> Look {
+        let look = match StripeId::of(&form) {
+            Some(stripe) => self.look_for_stripe(chunk, stripe).await,
+            None => self.look_for_replica(chunk).await,
+        };
+        // A node knows that it misses a disk only once it has heard from the masters.
+        let is_unplugged = || self.plane.machines.lock().unwrap().values().any(|it| !it.disks.unplugged.is_empty());
+        if look == Look::Nowhere && is_unplugged() { Look::Unreachable } else { look }
+    }
+
+    async fn look_for_replica(&self, chunk: &VerifiedChunk) -> Look {
         let address = chunk.address();
         let mut nodes: Vec<NodeId> = self.ring.owners(address.slot(), usize::MAX).collect();
         let others = self.plane.nodes().into_iter().filter(|node| !nodes.contains(node)).collect::<Vec<_>>();
