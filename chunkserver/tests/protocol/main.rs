@@ -7,7 +7,7 @@
 //! did it. So leaving out of a history with many chunks every step about all but one of them gives a history with that one; and what is
 //! promised is promised of each chunk. Two chunks are searched all the same, within smaller bounds, to see that the model is like that.
 //!
-//! `CAIRN_CAMPAIGN=1` searches further.
+//! Fragments and forms have a model of their own, in [`stripes`]. `CAIRN_CAMPAIGN=1` searches further.
 
 // Helpers of tests are tests: what fails in them fails the test.
 #![allow(clippy::unwrap_used)]
@@ -17,6 +17,7 @@ mod model;
 mod rest;
 mod rules;
 mod state;
+mod stripes;
 
 use model::{NOTHING_LEAKED, NOTHING_LOST, Protocol};
 use rules::{Bounds, Rule};
