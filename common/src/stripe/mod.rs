@@ -10,6 +10,8 @@ mod code;
 mod compress;
 mod decode;
 mod encode;
+#[cfg(any(test, feature = "fuzzing"))]
+pub mod fuzzing;
 mod gather;
 mod head;
 mod id;
