@@ -30,9 +30,10 @@ impl MasterServer {
                 name: known.map(|node| node.name.clone()).unwrap_or_default(),
                 address: known.map(|node| node.address.clone()).unwrap_or_default(),
                 role: match progress {
+                    // For a moment after an election there is no progress yet.
+                    _ if node == self.node => MasterRole::Leader,
+                    _ if votes => MasterRole::Voter,
                     None => MasterRole::Waiting,
-                    Some(_) if node == self.node => MasterRole::Leader,
-                    Some(_) if votes => MasterRole::Voter,
                     Some(_) => MasterRole::Learner,
                 },
                 matched: progress.map_or(0, |progress| progress.matched),
