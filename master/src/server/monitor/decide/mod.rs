@@ -76,7 +76,7 @@ pub(super) fn may_hold_chunks(node: &Node) -> bool {
 pub(super) fn decide(membership: &Membership, facts: &ClusterFacts<'_>, limits: SilenceLimits) -> Decision {
     let mut decision = Decision::default();
     dead(membership, facts, limits, &mut decision);
-    decision.retire_before = finished(membership, facts, limits);
+    decision.retire_before = finished(membership, facts, limits).or(decision.retire_before);
     decision.emptied = emptied(membership, facts);
     decision.forget = replaced(membership, facts, limits);
     decision.lost = lost::lost(membership, facts, limits);
@@ -110,8 +110,11 @@ fn dead(membership: &Membership, facts: &ClusterFacts<'_>, limits: SilenceLimits
     let up = |node: &&&Node| facts.silence(node.id) < limits.down_after;
     let others = live.iter().filter(up).count();
     let gone = live.iter().filter(|node| facts.silence(node.id) >= limits.dead_after);
-    // The previous node's chunks must be re-replicated first.
+    // The previous node's chunks must be re-replicated first, by those that can: a dead node never finishes.
+    let is_complete =
+        |node: &&Node| facts.heard.get(&node.id).is_some_and(|it| it.heartbeat.upkeep.complete >= membership.epoch());
     let moving = membership.rings.len() > 1
+        && !live.iter().filter(up).all(is_complete)
         && membership.nodes.values().any(|node| {
             node.state == NodeState::Draining && facts.silence(node.id) >= limits.down_after && node.roles.chunkserver
         });
@@ -129,7 +132,9 @@ fn dead(membership: &Membership, facts: &ClusterFacts<'_>, limits: SilenceLimits
         } else if moving || decision.drain.is_some() {
             Some("another node's chunks are being re-replicated first".to_owned())
         } else if membership.rings.len() > EPOCHS_KEPT_MAX {
-            Some("too many earlier changes of the ring are unfinished".to_owned())
+            // They cannot finish while it is in the ring. The oldest ring only tells readers where to look first, and makes way.
+            decision.retire_before = Some(membership.rings[1].epoch);
+            continue;
         } else {
             None
         };

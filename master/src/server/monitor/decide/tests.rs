@@ -145,8 +145,18 @@ fn nodes_leave_one_at_a_time() {
     let members = scene.membership.rings[0].members.clone();
     scene.membership.rings.push(RingSpec::new(Epoch(2), members));
     assert_eq!(scene.decide().drain, None, "the first is being made up for");
+    (1..=6).for_each(|node| scene.upkeep(node).complete = Epoch(2));
+    assert_eq!(scene.decide().drain, Some(NodeId(8)), "the second never finishes that ring");
     scene.membership.rings.remove(0);
     assert_eq!(scene.decide().drain, Some(NodeId(8)));
+}
+
+#[test]
+fn a_dead_node_leaves_however_many_moves_are_unfinished() {
+    let mut scene = Scene::new(&[0, 0, 0, 0, 700], 3, EPOCHS_KEPT_MAX as u64 + 1);
+    assert_eq!((scene.decide().drain, scene.decide().retire_before), (None, Some(Epoch(2))));
+    scene.membership.rings.remove(0);
+    assert_eq!((scene.decide().drain, scene.decide().retire_before), (Some(NodeId(5)), None));
 }
 
 #[test]
