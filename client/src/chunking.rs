@@ -4,7 +4,7 @@
 //! together with that of other uploads ([`crate::md5`]). Content-defined chunking is a separate pass over the body, so its chunks are hashed afterwards, several at a time: one
 //! thread alone would be slower than a fast disk.
 
-use crate::budget::{MemoryPermit, ReadPermit};
+use crate::budget::{MemoryPermit, ReadPermit, Room};
 use crate::client::Client;
 use crate::error::PutError;
 use crate::md5::BodyMd5;
@@ -19,6 +19,11 @@ use cairn_common::limits::FILE_MAX_BYTES;
 use cairn_common::seam::Pool;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
+use std::time::Duration;
+
+/// A source that brings fewer bytes in this time is slow: 2 MiB a second.
+const PACE: Duration = Duration::from_millis(250);
+const PACE_BYTES: usize = 512 << 10;
 
 /// Digests of the whole body, beside the hashes of its chunks.
 pub(crate) struct BodyDigest {
@@ -210,21 +215,8 @@ impl<'a, S: ByteSource> BodyChunker<'a, S> {
     /// The next chunk with the memory it holds.
     pub(crate) async fn next(&mut self) -> Result<Option<(BodyChunk, Arc<MemoryPermit>)>, PutError> {
         while self.ready.is_empty() {
+            let room = self.fill().await?;
             let work = self.work.as_mut().expect("given back by every cut");
-            let ahead = self.lookahead.min(self.rest.len().saturating_add(self.intake.left()));
-            // The chunks that are cut from what is read now share it.
-            let room = self.client.inner.budget.room(ahead, work.sealer.is_some()).await;
-            work.splitter.reserve(ahead);
-            let mut wanted = self.lookahead;
-            while wanted > 0 {
-                if self.rest.is_empty() {
-                    let Some(piece) = self.intake.piece().await? else { break };
-                    self.rest = piece;
-                }
-                let piece = self.rest.split_to(wanted.min(self.rest.len()));
-                work.splitter.push(&piece);
-                wanted -= piece.len();
-            }
             if work.splitter.buffered() == 0 {
                 return Ok(None);
             }
@@ -234,6 +226,46 @@ impl<'a, S: ByteSource> BodyChunker<'a, S> {
             self.cut(room).await;
         }
         Ok(self.ready.pop_front())
+    }
+
+    /// Reads the bytes of the next chunks, and returns the memory that those share.
+    async fn fill(&mut self) -> Result<ReadPermit, PutError> {
+        let (inner, work) = (&self.client.inner, self.work.as_mut().expect("given back by every cut"));
+        let (ahead, is_sealed) =
+            (self.lookahead.min(self.rest.len().saturating_add(self.intake.left())), work.sealer.is_some());
+        let whole = ReadPermit::bytes_for(ahead, is_sealed);
+        let mut room = Room::Fast(inner.budget.hold(whole).await);
+        work.splitter.reserve(ahead);
+        let (mut read, mut pace) = (0, None);
+        while read < self.lookahead {
+            if self.rest.is_empty() {
+                let mut piece = std::pin::pin!(self.intake.piece());
+                let piece = loop {
+                    let is_late = async { (&mut pace.get_or_insert_with(|| (inner.clock.sleep(PACE), read)).0).await };
+                    tokio::select! {
+                        biased;
+                        piece = &mut piece => break piece?,
+                        () = is_late, if matches!(room, Room::Fast(_)) => {}
+                    }
+                    if pace.take().is_some_and(|(_, before)| read - before < PACE_BYTES) {
+                        room = inner.slow_budget.room(room, read, whole).await;
+                    }
+                };
+                let Some(piece) = piece else { break };
+                self.rest = piece;
+            }
+            let piece = self.rest.split_to((self.lookahead - read).min(self.rest.len()));
+            read += piece.len();
+            if matches!(room, Room::Growing(_)) {
+                room = inner.slow_budget.room(room, read, whole).await;
+            }
+            work.splitter.push(&piece);
+        }
+        let held = match room {
+            Room::Fast(held) | Room::Slow(held) => held,
+            Room::Growing(_growing) => inner.budget.hold(whole).await,
+        };
+        Ok(ReadPermit::new(held, is_sealed))
     }
 
     async fn cut(&mut self, room: ReadPermit) {

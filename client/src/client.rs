@@ -1,6 +1,6 @@
 //! The client itself: what it holds, how it is made, and how it asks the masters.
 
-use crate::budget::MemoryBudget;
+use crate::budget::{MemoryBudget, SlowBudget};
 use crate::cluster::{ChunkserverConnections, ClusterView};
 use crate::dedup_probe::DedupProbe;
 use crate::encryption::KeyGateway;
@@ -122,6 +122,7 @@ pub(crate) struct ClientInner {
     pub(crate) budget: MemoryBudget,
     /// For parity and compressed bytes. Apart, because it is taken by those who hold some of the other, and never while a body is awaited.
     pub(crate) stripe_budget: MemoryBudget,
+    pub(crate) slow_budget: SlowBudget,
     pub(crate) health: NodeHealth,
     pub(crate) directory: ChunkserverConnections,
     pub(crate) sessions: Sessions,
@@ -231,6 +232,7 @@ impl Client {
             pool,
             cores: std::thread::available_parallelism().map_or(1, usize::from),
             budget: MemoryBudget::new(config.buffer_bytes),
+            slow_budget: SlowBudget::new(config.buffer_bytes),
             stripe_budget: MemoryBudget::new(config.buffer_bytes / 3),
             health: NodeHealth::default(),
             directory,

@@ -14,3 +14,10 @@ fn every_server_process_stays_small_while_gigabytes_go_in_and_out() {
         assert!(peak <= memory::PEAK_MAX_BYTES, "{name} held {} MiB", peak >> 20);
     }
 }
+
+#[test]
+fn two_hundred_slow_uploads_of_stripes_stay_within_the_budget_and_let_a_fast_one_pass() {
+    let peak = memory::slow_uploads(200).unwrap();
+    // Together they have a GiB; docs/sizing.md gives a node with all roles 590 MiB.
+    assert!(peak <= 590 << 20, "{} MiB", peak >> 20);
+}

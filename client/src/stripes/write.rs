@@ -118,14 +118,16 @@ impl<'a> StripeWrite<'a> {
             (self.coding.compresses && self.may_code() && !is_encrypted, chunk.length() as usize);
         // Parity, and the last run with its padding.
         let runs = if widest.is_mirror() { 0 } else { usize::from(widest.parity()) + 1 };
-        let held = inner
-            .stripe_budget
-            .hold(usize::from(compresses) * length + runs * length.div_ceil(widest.data().into()))
-            .await;
+        let parity_bytes = runs * length.div_ceil(widest.data().into());
+        let mut held = inner.stripe_budget.hold(usize::from(compresses) * length + parity_bytes).await;
         let packed = match compresses {
             true => inner.pool.run(move || PackedChunk::new(chunk, true)).await,
             false => PackedChunk::new(chunk, false),
         };
+        if packed.stored_length() as usize == length {
+            // Nothing was compressed, and other chunks need not wait for that memory.
+            held.shrink(parity_bytes);
+        }
         let code = if self.may_code() { self.coding.code_for(packed.stored_length())? } else { widest.mirror() };
         Some((packed, code, held))
     }

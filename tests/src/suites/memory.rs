@@ -5,7 +5,10 @@ use crate::content::TestBody;
 use anyhow::{Context as _, Result, bail, ensure};
 use std::io::Write as _;
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, Stdio};
+use std::sync::Barrier;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 /// What each server process may hold.
 pub const PEAK_MAX_BYTES: u64 = 300 << 20;
@@ -48,6 +51,58 @@ pub fn in_and_out(bytes: u64) -> Result<Vec<(String, u64)>> {
     }
     cluster.wipe()?;
     Ok(peaks)
+}
+
+/// So many uploads of compressible bytes trickle into a cluster with 4+2, over S3. A fast one gets through meanwhile, and all end
+/// well. The peak of the gateway's process in bytes.
+pub fn slow_uploads(count: usize) -> Result<u64> {
+    const HEAD_BYTES: usize = 256 << 10;
+    const PIECE_BYTES: usize = 4096;
+    const PIECES: usize = 40;
+    const LENGTH: usize = 5 << 20;
+    let cluster = Cluster::start(super::codes::plan(3, 2))?;
+    cluster.cli_json(&["mb", BUCKET])?;
+    let (curl, fast) = (Curl::new(&cluster)?, cluster.folder().join("fast"));
+    write(&fast, &TestBody { seed: 1, length: 32 << 20 })?;
+    // curl would sign the header that it is told to leave out.
+    let presign = |n: usize| {
+        let address = format!("cairn://{BUCKET}/slow-{n}");
+        let records = cluster.cli_json(&["presign", "--s3-endpoint", &cluster.s3, "-X", "put", &address])?;
+        records[0]["url"].as_str().map(str::to_owned).context("no URL")
+    };
+    let urls = (0..count).map(presign).collect::<Result<Vec<String>>>()?;
+    let (begun, is_fast_done) = (Barrier::new(count + 1), AtomicBool::new(false));
+    at_once(count + 1, |n| {
+        if n == count {
+            begun.wait();
+            let stored = curl.put(GatewayApi::S3, "fast", &fast);
+            let was_last = is_fast_done.swap(true, Ordering::SeqCst);
+            ensure!(!was_last, "the fast upload has waited for the slow ones");
+            return stored;
+        }
+        let mut upload = Command::new("curl");
+        upload.args(["-q", "-fsS", &urls[n], "-H", &format!("Content-Length: {LENGTH}"), "-H", "Transfer-Encoding:"]);
+        let mut upload = upload.args(["-T", "-", "-o", "/dev/null"]).stdin(Stdio::piped()).spawn()?;
+        let mut body = upload.stdin.take().context("no pipe")?;
+        let line = format!("line of upload {n}\n");
+        let mut pieces = line.bytes().cycle().take(LENGTH);
+        let written = body.write_all(&Vec::from_iter(pieces.by_ref().take(HEAD_BYTES)));
+        begun.wait();
+        written?;
+        for _ in (0..PIECES).take_while(|_| !is_fast_done.load(Ordering::SeqCst)) {
+            body.write_all(&Vec::from_iter(pieces.by_ref().take(PIECE_BYTES)))?;
+            std::thread::sleep(Duration::from_millis(500));
+        }
+        is_fast_done.store(true, Ordering::SeqCst);
+        let rest = pieces.size_hint().0;
+        body.write_all(&line.repeat(rest.div_ceil(line.len())).as_bytes()[..rest])?;
+        drop(body);
+        ensure!(upload.wait()?.success(), "a slow upload has failed");
+        Ok(())
+    })?;
+    let peak = peak(cluster.processes()?[0].pid.context("the gateway has ended")?)?;
+    cluster.wipe()?;
+    Ok(peak)
 }
 
 fn write(path: &Path, body: &TestBody) -> Result<()> {
