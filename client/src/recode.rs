@@ -48,10 +48,11 @@ impl Client {
 
     /// Returns the pause before the next ones.
     async fn convert_some(&self) -> Result<Duration, PutError> {
+        // Until this gateway knows of a new code, all that it stores has to be converted too. Without masters, others say why.
+        let _ = self.inner.refresh().await;
         if self.view().coding().is_none() {
             return Ok(PAUSE);
         }
-        // Without masters there is nothing to do, and others say why.
         let work = self.call(call::RecodeWork(Extensible(GetRecodeWork {}))).await;
         let RecodeWork { chunks, more, bytes_per_second } = work.unwrap_or_default();
         if chunks.is_empty() {

@@ -32,6 +32,8 @@ pub enum Chunking {
 impl Chunking {
     /// The gateway's.
     pub const FIXED: Chunking = Chunking::Fixed { bytes: CHUNK_FIXED_BYTES };
+    /// The S3 API's where chunks are cut into fragments: those are then as large as replicas are otherwise.
+    pub const WIDE: Chunking = Chunking::Fixed { bytes: CHUNK_MAX_BYTES };
     /// The library's and the CLI's.
     pub const CONTENT: Chunking =
         Chunking::FastCdc2020 { min: CHUNK_MIN_BYTES, average: CHUNK_AVERAGE_BYTES, max: CHUNK_MAX_BYTES };

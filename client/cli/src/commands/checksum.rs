@@ -53,7 +53,7 @@ enum Cut {
     /// By content, as `cairn put` does
     #[default]
     Content,
-    /// Every MiB, as gateways do
+    /// Every MiB, as gateways do; S3 only while no code cuts chunks into fragments
     Fixed,
 }
 

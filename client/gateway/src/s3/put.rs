@@ -57,6 +57,13 @@ pub(crate) async fn put_object(caller: &Caller, input: PutObjectInput) -> Answer
     Ok(S3Response::with_headers(output, headers))
 }
 
+/// How objects are cut. Each fragment costs a request and a seek, so a code that cuts chunks gets larger ones. The HTTP API does not follow:
+/// its ETag depends on the cuts, and can be computed ahead.
+pub(super) fn chunking(client: &Client) -> Chunking {
+    let code = client.view().coding().and_then(|coding| coding.code);
+    if code.is_some_and(|code| !code.is_mirror()) { Chunking::WIDE } else { Chunking::FIXED }
+}
+
 /// Stores an object as `options` say, encrypted as its client wishes; answers how it is encrypted, too.
 pub(super) async fn store(
     (keyring, client): (&Keyring, &Client),
@@ -71,7 +78,7 @@ pub(super) async fn store(
     let attributes = Attributes { encryption, ..options.attributes };
     let options = PutOptions {
         attributes,
-        chunking: Some(Chunking::FIXED),
+        chunking: Some(chunking(client)),
         // The tag that S3 clients expect; it also answers `Content-MD5`.
         md5: true,
         inspector: Some(Box::new(inspector)),

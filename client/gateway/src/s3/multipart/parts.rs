@@ -9,11 +9,11 @@ use crate::s3::error::{self, error};
 use crate::s3::get::{signed, with_version};
 use crate::s3::lifecycle;
 use crate::s3::list::{limit, shown_limit};
+use crate::s3::put::chunking;
 use crate::s3::service::{Answer, Caller};
 use crate::sse::{self, CustomerKey, KeyError, ObjectKey, OpenOutcome};
 use crate::upload::{BodyInspector, ExpectedChecksum, ExpectedDigests};
 use cairn_client::{Encryptor, GetError, GetOptions, PutOptions, StreamSource};
-use cairn_common::chunk::Chunking;
 use cairn_common::encryption::Encryption;
 use cairn_common::file::Condition;
 use cairn_common::limits::PARTS_MAX;
@@ -47,7 +47,7 @@ pub(crate) async fn upload_part(caller: &Caller, input: UploadPartInput) -> Answ
     }
     let body = arrival.open(caller.secret(), wanted.map_or(Algorithm::Crc64Nvme, |wanted| wanted.algorithm))?;
     let options = PutOptions {
-        chunking: Some(Chunking::FIXED),
+        chunking: Some(chunking(&caller.client)),
         length: Some(body.length),
         inspector: Some(Box::new(body.inspector)),
         sealer,
@@ -147,7 +147,7 @@ async fn stream(
         ..ExpectedDigests::default()
     };
     let options = PutOptions {
-        chunking: Some(Chunking::FIXED),
+        chunking: Some(chunking(&caller.client)),
         length: Some(end - start),
         inspector: Some(Box::new(BodyInspector::new(expected, Arc::default()))),
         sealer: sealer(caller, keys.encryption, keys.customer).await?,
