@@ -3,9 +3,8 @@
 use crate::operation::{Changed, Done, Needs, Route, operations};
 use crate::{AdminError, Missing, Operation, moment};
 use cairn_client::Client;
-use cairn_common::backup::pieces;
 use cairn_common::ids::Stamp;
-use cairn_common::wire::master::{BackupState, ClusterStatus, Hold, Status};
+use cairn_common::wire::master::{Hold, Status};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -76,15 +75,8 @@ impl Operation for DeleteHold {
     type Output = Done;
 
     async fn run(self, client: &Client) -> Result<Done, AdminError> {
-        let ClusterStatus { status, details } = client.cluster_status().await?;
-        let hold = status.holds.into_iter().find(|hold| hold.stamp.to_string() == self.commit);
+        let hold = client.status().await?.holds.into_iter().find(|hold| hold.stamp.to_string() == self.commit);
         let hold = hold.ok_or(Missing::Hold(self.commit))?;
-        if hold.purpose == pieces::PURPOSE && details.backup != BackupState::Off && client.view().coding().is_some() {
-            return Err(AdminError::invalid(
-                "this hold is that of an automatic backup: without it, a restore would lose files that were converted since. It ends by \
-                 itself when it alone keeps retired forms, or space that is needed",
-            ));
-        }
         client.hold(hold.stamp, Duration::ZERO, "").await?;
         Ok(Done)
     }

@@ -6,11 +6,13 @@
 
 use crate::server::MasterServer;
 use crate::server::peers::{PeerReply, rows_of_page};
-use cairn_common::backup::BackupHeader;
+use crate::store::key::HoldKey;
+use cairn_common::backup::{BackupHeader, pieces};
+use cairn_common::ids::Stamp;
 use cairn_common::limits::BACKUP_BEGUN_HOLD_MS;
 use cairn_common::wire;
-use cairn_common::wire::command::Command;
-use cairn_common::wire::master::{BackupPage, MasterError, MasterReply};
+use cairn_common::wire::command::{Command, Refusal};
+use cairn_common::wire::master::{BackupPage, BackupState, MasterError, MasterReply};
 
 impl MasterServer {
     pub(super) async fn begin_backup(&self) -> Result<MasterReply, MasterError> {
@@ -29,6 +31,19 @@ impl MasterServer {
             self.keyring.cluster_key(),
         );
         Ok(MasterReply::BackupBegun { id: tag.id, header: wire::encode(&header).into() })
+    }
+
+    /// Refuses to end or shorten the hold of an automatic backup where chunks can change their form (C4). Replicas that it would let go are
+    /// those of removed files, but a retired form is all that the backup knows of a file that exists.
+    pub(super) fn check_hold(&self, stamp: Stamp) -> Result<(), MasterError> {
+        let is_automatic =
+            self.read(|view| Ok(view.row(&HoldKey(stamp))?))?.is_some_and(|hold| hold.purpose == pieces::PURPOSE);
+        if !is_automatic || self.backup_state() == BackupState::Off || self.members()?.coding.is_none() {
+            return Ok(());
+        }
+        let reason = "this hold is that of an automatic backup: without it, a restore would lose files that were converted since. It ends by \
+                      itself when it alone keeps retired forms, or space that is needed";
+        Err(Refusal::Invalid(reason.to_owned()).into())
     }
 
     pub(super) async fn backup_page(&self, id: u64, page: u64) -> Result<BackupPage, MasterError> {

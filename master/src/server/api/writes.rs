@@ -84,6 +84,7 @@ impl MasterServer {
                 self.check_newer_node(newer)?;
                 self.check_not_running(newer.node).await?;
             }
+            Command::SetHold { stamp, .. } if !matches!(request.caller, Caller::Node(_)) => self.check_hold(*stamp)?,
             Command::SetNode { zone: Some(zone), .. } => check_node_text("zone", zone)?,
             _ => {}
         }
