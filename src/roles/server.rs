@@ -75,6 +75,10 @@ pub(super) struct Shared {
 pub(super) async fn serve(settings: RoleSettings, shutdown: Shutdown, health: Health) -> anyhow::Result<()> {
     let metrics = install_metrics().map_err(anyhow::Error::msg)?;
     let clock = Arc::new(SystemClock::new());
+    anyhow::ensure!(
+        cairn_common::stripe::is_parity_right(),
+        "this machine computes wrong parity, so nothing is stored with it: check its processor and memory, and report this with their names"
+    );
     cluster::check_required(&settings)?;
     let data = DataFolder::wait_for(&RealDisk, &settings.data, &*clock).await?;
     cluster::check_first_start(&settings, &data)?;

@@ -25,3 +25,4 @@ pub use encode::{PackedChunk, Stripe};
 pub use gather::{Bodies, Failures, gather};
 pub use head::{HEAD_MAX_BYTES, StripeHead};
 pub use id::{StripeId, StripeName};
+pub use parity::is_parity_right;

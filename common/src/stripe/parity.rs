@@ -31,3 +31,17 @@ pub(super) fn complete(code: Code, bodies: &mut Bodies, wanted: impl IntoIterato
     bodies.extend(lacking.into_iter().zip(made.into_iter().map(Bytes::from)));
     true
 }
+
+/// Whether this processor computes the parity that the format has. The library picks its instructions when it runs, and parity that is wrong
+/// would show only when a disk is lost. Takes some microseconds.
+pub fn is_parity_right() -> bool {
+    // Longer than any vector, with a rest.
+    const LENGTH: usize = 293;
+    let code = Code::new(4, 2).expect("a code within the limits");
+    let byte = |j: u8, at: usize| (at as u8).wrapping_mul(2 * j + 1) ^ j;
+    let mut bodies: Bodies = (0..code.data()).map(|j| (j, (0..LENGTH).map(|at| byte(j, at)).collect())).collect();
+    let sum =
+        |i: u8, at: usize| (0..code.data()).fold(0, |sum, j| sum ^ gf::mul(gf::mul(i, gf::inv(i ^ j)), byte(j, at)));
+    complete(code, &mut bodies, code.numbers())
+        && (code.data()..code.width()).all(|i| bodies[&i].iter().copied().eq((0..LENGTH).map(|at| sum(i, at))))
+}
