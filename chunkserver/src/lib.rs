@@ -18,6 +18,7 @@ mod window_quota;
 
 pub use service::Service;
 pub use start::{
-    Chunkserver, ChunkserverConfig, ChunkserverIdentity, ChunkserverSeams, DiskConfig, FailedDisk, StartError, owner_of,
+    AddDiskError, Chunkserver, ChunkserverConfig, ChunkserverIdentity, ChunkserverSeams, DiskAdder, DiskConfig,
+    FailedDisk, StartError, owner_of,
 };
 pub use upkeep::UpkeepSettings;

@@ -244,7 +244,8 @@ pub(crate) struct TestNode {
 
 impl TestNode {
     pub(crate) fn new(disks: &[&str]) -> TestNode {
-        let disk_config = |path: &&str| DiskConfig { path: path.into(), capacity_bytes: Some(200 << 20) };
+        let disk_config =
+            |path: &&str| DiskConfig { path: path.into(), capacity_bytes: Some(200 << 20), may_be_new: true };
         let config = ChunkserverConfig {
             disks: disks.iter().map(disk_config).collect(),
             address: "http://node".to_owned(),

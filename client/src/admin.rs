@@ -8,6 +8,7 @@ use cairn_common::name::WebhookName;
 use cairn_common::wire::Extensible;
 use cairn_common::wire::command::{CertificateName, Command, Grant};
 use cairn_common::wire::damage::{DamagePage, FindDamage};
+use cairn_common::wire::disks::{AddDisk, AddedDisk};
 use cairn_common::wire::master::{
     AuditCursor, AuditPage, ClusterKeyStatus, ClusterStatus, ClusterTime, Credential, KeyCursor, KeyInfo,
     MastersStatus, NodeCursor, Status, StatusDetails, UpgradeOrder, UpgradeStatus, WebhookInfo, call,
@@ -251,6 +252,14 @@ impl Client {
     pub async fn drain_disk(&self, node: NodeId, volume: VolumeId, undo: bool) -> Result<(), Error> {
         self.write(Command::DrainVolume { node, volume, undo }).await?;
         Ok(())
+    }
+
+    /// Has a node that runs put the disk in the directory `path` of its machine into service: an empty one, or one of its own that was away. The
+    /// node remembers it for its next start. `force`: also if it is on one file system with another disk or the data directory.
+    ///
+    /// It may be repeated. If the future is dropped, the node may still go on.
+    pub async fn add_disk(&self, node: NodeId, path: String, force: bool) -> Result<AddedDisk, Error> {
+        Ok(self.call(call::AddDisk(Extensible(AddDisk { node, path, force }))).await?)
     }
 
     /// Forgets a node that is drained. `force`: also one that may hold what no other node has.

@@ -341,13 +341,15 @@ pub const REPORTED_CHECKS_MAX: usize = 4;
 pub const INVENTORY_PAGE_MAX: usize = 1000;
 /// Slots that a chunkserver compares with the masters at a time.
 pub const COMPARED_SLOTS_MAX: u16 = 64;
+/// Chunks in a question which of them nothing refers to, and released ones in its answer.
+pub const UNREFERENCED_MAX: usize = 4096;
 /// Chunks whose placement is asked for at a time.
 pub const PLACEMENT_MAX: usize = 256;
-/// Chunks that a chunkserver fetches from others at the same time.
+/// Chunks that a chunkserver fetches from others at the same time; with several disks, two for each.
 pub const FETCHES_MAX: usize = 4;
-/// Bytes that a chunkserver fetches in a second, so that its clients come first.
+/// Bytes that a chunkserver fetches in a second for each of its disks, so that its clients come first.
 pub const FETCH_BYTES_PER_SECOND: u64 = 64 << 20;
-/// Bytes that a chunkserver scrubs per second.
+/// Bytes that a chunkserver scrubs in a second on each of its disks.
 pub const SCRUB_BYTES_PER_SECOND: u64 = 8 << 20;
 /// Pause between two rounds of a chunkserver's upkeep when the last one found nothing to do.
 pub const UPKEEP_PAUSE_MS: u64 = 60_000;

@@ -145,7 +145,7 @@ pub(super) struct RoleArgs {
     #[arg(help_heading = MASTERS)]
     pub(super) replicas: Option<u8>,
     /// Erasure code of a new cluster: `auto` follows its disks and machines, `K+M` is fixed; change it later with
-    /// `cairn admin code set` [default: replicas]
+    /// `cairn admin code set` [default: auto if this node has several disks and --replicas is not given, else replicas]
     #[arg(long, env = "CAIRN_CODE", value_name = "CODE")]
     #[arg(help_heading = MASTERS)]
     pub(super) code: Option<cairn_common::coding::CodeSetting>,
@@ -236,7 +236,7 @@ pub(super) struct RoleArgs {
     #[arg(long, env = "CAIRN_REPAIR_PAUSE", value_name = "SECONDS", value_parser = value_parser!(u64).range(1..PAUSE_MAX))]
     #[arg(help_heading = CHUNKSERVERS)]
     pub(super) repair_pause: Option<u64>,
-    /// Maximum rate of fetching from other nodes [default: 64]
+    /// Maximum rate of fetching from other nodes. Without it, each disk has the default rate [default: 64]
     #[arg(long, env = "CAIRN_REPAIR_RATE", value_name = "MIB/S", value_parser = value_parser!(u64).range(1..1 << 20))]
     #[arg(help_heading = CHUNKSERVERS)]
     pub(super) repair_rate: Option<u64>,
@@ -244,7 +244,7 @@ pub(super) struct RoleArgs {
     #[arg(long, env = "CAIRN_SCRUB_PAUSE", value_name = "SECONDS", value_parser = value_parser!(u64).range(1..PAUSE_MAX))]
     #[arg(help_heading = CHUNKSERVERS)]
     pub(super) scrub_pause: Option<u64>,
-    /// Maximum read rate of the scrub, on all disks together [default: 8]
+    /// Maximum read rate of the scrub, on all disks together. Without it, each disk has the default rate [default: 8]
     #[arg(long, env = "CAIRN_SCRUB_RATE", value_name = "MIB/S", value_parser = value_parser!(u64).range(1..1 << 20))]
     #[arg(help_heading = CHUNKSERVERS)]
     pub(super) scrub_rate: Option<u64>,

@@ -32,8 +32,8 @@ pub(super) struct Started {
     pub(super) chunkserver: Option<Chunkserver>,
     /// The run of a node that is no chunkserver.
     pub(super) boot: Option<BootCount>,
-    /// Disks that are out of service, and that no heartbeat names.
-    pub(super) unreported: Vec<FailedDisk>,
+    /// The disks of a node that serves without its chunkserver.
+    pub(super) unfit: Vec<FailedDisk>,
 }
 
 /// Starts the chunkserver, or says that a node without one has started; and waits until its master's group is as it should be.
@@ -57,10 +57,7 @@ pub(super) async fn start_with_masters(
         started => started,
     };
     let started = match started {
-        Ok(Some(chunkserver)) => {
-            let unreported = chunkserver.faults().iter().filter(|fault| !fault.is_in_heartbeats()).cloned().collect();
-            Started { chunkserver: Some(chunkserver), boot: None, unreported }
-        }
+        Ok(Some(chunkserver)) => Started { chunkserver: Some(chunkserver), ..Started::default() },
         Ok(None) => {
             Started { boot: Some(announce(shared, identity.node, master.as_ref()).await?), ..Started::default() }
         }
@@ -68,7 +65,7 @@ pub(super) async fn start_with_masters(
             // The other masters may need its vote. As a chunkserver the node is silent.
             Some(StartError::NoDisk(faults)) if own.is_some_and(|own| own.has_others() && !own.is_waiting()) => {
                 tracing::error!("this node serves without its chunkserver: {error}");
-                Started { unreported: faults.clone(), ..Started::default() }
+                Started { unfit: faults.clone(), ..Started::default() }
             }
             _ => return Err(error),
         },
@@ -122,7 +119,11 @@ async fn start_chunkserver(
         key: identity.key.clone(),
         key_id: KeyId(identity.generation.0),
     };
-    let disk = |path: &std::path::PathBuf| DiskConfig { path: path.clone(), capacity_bytes: settings.disk_capacity };
+    let disk = |path: &std::path::PathBuf| DiskConfig {
+        path: path.clone(),
+        capacity_bytes: settings.disk_capacity,
+        may_be_new: !settings.added_disks.contains(path),
+    };
     let config = cairn_chunkserver::ChunkserverConfig {
         disks: settings.disks.iter().map(disk).collect(),
         address: shared.node_url.clone().unwrap_or_default(),

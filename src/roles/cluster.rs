@@ -195,7 +195,7 @@ pub(super) async fn make_if_new(shared: &Shared, data: &DataFolder, own: &Master
     let path = write_admin_key(data, &access, &secret)?;
     let bootstrap = Bootstrap {
         replicas: settings.replicas,
-        code: settings.code,
+        code: settings.code_of_new_cluster(),
         name: settings.name.clone(),
         zone: settings.zone.clone(),
         weight: if settings.roles.chunkserver { settings.weight()? } else { 0 },

@@ -4,6 +4,7 @@
 //! the same start: settings, identity (from the directory, from a join, or of a new cluster), listeners, then master,
 //! chunkserver and gateway in this order, each using the one before through memory.
 
+mod added_disks;
 mod addresses;
 mod admission;
 mod announce;
@@ -39,6 +40,7 @@ mod restore_plan;
 mod server;
 mod settings;
 mod tls;
+mod upkeep_master;
 mod welcome;
 
 use clap::{CommandFactory as _, FromArgMatches as _};

@@ -140,8 +140,14 @@ pub(super) fn advice(told: &str, folders: &[PathBuf]) -> Option<String> {
         let path = out_of_reach(folder, &mut looks)?;
         let (user, group) = (own_user(), rustix::process::getegid().as_raw());
         let owner = std::fs::symlink_metadata(&path).map_or(0, |found| found.uid());
+        let is_empty = std::fs::read_dir(folder).is_ok_and(|mut names| names.next().is_none());
+        let cause = if is_empty {
+            "it is empty, so see first whether its disk is mounted. If it is, type"
+        } else {
+            "was it started as another user once? Type"
+        };
         Some(format!(
-            "{} belongs to user {owner}, and this process runs as user {user}: was it started as another user once? Type: \
+            "{} belongs to user {owner}, and this process runs as user {user}: {cause}: \
              chown -R {user}:{group} {}",
             path.display(),
             shell_path(folder)

@@ -1,5 +1,6 @@
 //! What a process listens on, and the frames that come in on its node port.
 
+use super::added_disks::DiskFrames;
 use super::reach;
 use super::settings::RoleSettings;
 use super::tls::Slots;
@@ -14,7 +15,7 @@ use cairn_common::net::handshake::{SecretLookup, Verifier, VerifierUnavailable};
 use cairn_common::net::{FrameHandler, Peer};
 use cairn_common::wire::frame::Service;
 use cairn_common::wire::master::Caller;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 
 /// The ports of a process, bound.
 pub(super) struct Ports {
@@ -76,7 +77,9 @@ pub(super) struct NodePort {
     master: OnceLock<RoleHandler>,
     chunkserver: OnceLock<RoleHandler>,
     /// The backups on this node's disks, which can be read before its chunkserver has started.
-    backups: OnceLock<RoleHandler>,
+    backups: RwLock<Option<RoleHandler>>,
+    /// What adds disks.
+    disks: OnceLock<DiskFrames>,
 }
 
 /// What a role answers with.
@@ -88,8 +91,8 @@ pub(super) struct RoleHandler {
 
 impl NodePort {
     pub(super) fn new(cluster: ClusterId, generation: Generation) -> NodePort {
-        let (master, chunkserver, backups) = Default::default();
-        NodePort { identity: (cluster, generation), master, chunkserver, backups }
+        let (master, chunkserver, backups, disks) = Default::default();
+        NodePort { identity: (cluster, generation), master, chunkserver, backups, disks }
     }
 
     pub(super) fn set_master(&self, role: RoleHandler) {
@@ -101,18 +104,26 @@ impl NodePort {
     }
 
     pub(super) fn set_backups(&self, role: RoleHandler) {
-        let _ = self.backups.set(role);
+        *self.backups.write().unwrap_or_else(PoisonError::into_inner) = Some(role);
+    }
+
+    pub(super) fn set_disks(&self, frames: DiskFrames) {
+        let _ = self.disks.set(frames);
+    }
+
+    fn backups(&self) -> Option<RoleHandler> {
+        self.backups.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// The roles that may know an identity. Masters prove themselves as such to chunkservers only.
-    fn verifiers(&self, identity: &Caller) -> impl Iterator<Item = &RoleHandler> {
-        self.master.get().filter(|_| *identity != Caller::Master).into_iter().chain(self.role(Service::Chunk))
+    fn verifiers(&self, identity: &Caller) -> impl Iterator<Item = RoleHandler> {
+        self.master.get().cloned().filter(|_| *identity != Caller::Master).into_iter().chain(self.role(Service::Chunk))
     }
 
-    fn role(&self, service: Service) -> Option<&RoleHandler> {
+    fn role(&self, service: Service) -> Option<RoleHandler> {
         match service {
-            Service::Master | Service::Raft => self.master.get(),
-            Service::Chunk => self.chunkserver.get().or(self.backups.get()),
+            Service::Master | Service::Raft => self.master.get().cloned(),
+            Service::Chunk => self.chunkserver.get().cloned().or_else(|| self.backups()),
             Service::Connection => None,
         }
     }
@@ -121,8 +132,12 @@ impl NodePort {
 #[async_trait]
 impl FrameHandler for NodePort {
     async fn request(&self, caller: &Caller, peer: Option<Peer>, service: Service, body: Bytes) -> Option<Bytes> {
+        if let Some(disks) = self.disks.get().filter(|_| service == Service::Chunk && DiskFrames::takes(caller, &body))
+        {
+            return disks.request(caller, peer, service, body).await;
+        }
         let is_search = service == Service::Chunk && BackupFrames::takes(caller, &body);
-        let role = if is_search { self.backups.get() } else { self.role(service) };
+        let role = if is_search { self.backups() } else { self.role(service) };
         role?.handler.request(caller, peer, service, body).await
     }
 

@@ -18,12 +18,10 @@ pub(super) async fn run(
     master: &dyn Master,
     node: NodeId,
     own: Option<&MasterServer>,
-    faults: &[FailedDisk],
+    faults: impl Fn() -> Vec<FailedDisk>,
 ) -> Infallible {
-    let unidentified: Vec<_> = faults
-        .iter()
-        .map(|fault| UnidentifiedDisk { path: fault.path.display().to_string(), reason: fault.reason.clone() })
-        .collect();
+    let unidentified =
+        |fault: FailedDisk| UnidentifiedDisk { path: fault.path.display().to_string(), reason: fault.reason };
     let (caller, started) = (Caller::Node(node), clock.monotonic());
     let send = async |request| master.call(&caller, MasterCall { actor: None, request }).await;
     loop {
@@ -31,7 +29,7 @@ pub(super) async fn run(
         let mut report = NodeReport::new(VERSION, feature_level(), up_ms);
         report.clock_ms = Some(clock.wall_ms());
         report.master_disk = own.map(MasterServer::disk_report);
-        report.unidentified_disks = unidentified.clone();
+        report.unidentified_disks = faults().into_iter().map(unidentified).collect();
         if send(MasterRequest::Report(Extensible(report))).await.is_err_and(|error| error.is_unknown_request()) {
             let _ = send(MasterRequest::Running { version: VERSION.to_owned() }).await;
         }

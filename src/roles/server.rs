@@ -4,6 +4,7 @@
 //! the others can ask it; the node port, without which masters do not hear each other; the chunkserver, which needs a master to
 //! start; the gateway, which is a client of both. Shutdown runs in reverse: no call reaches a part that has ended.
 
+use super::added_disks::{self, DiskFrames};
 use super::addresses;
 use super::backup_sources;
 use super::backups::{BackupMarks, BackupTask};
@@ -23,6 +24,7 @@ use super::ready;
 use super::report;
 use super::settings::RoleSettings;
 use super::tls::{self, OwnCertificates, Slots, TrustingTransport};
+use super::upkeep_master::UpkeepMaster;
 use super::welcome;
 use cairn_chunkserver::Chunkserver;
 use cairn_client::{Client, ClientConfig, LocalNode};
@@ -72,7 +74,7 @@ pub(super) struct Shared {
 }
 
 /// Runs until `shutdown` begins. `health` says how it is.
-pub(super) async fn serve(settings: RoleSettings, shutdown: Shutdown, health: Health) -> anyhow::Result<()> {
+pub(super) async fn serve(mut settings: RoleSettings, shutdown: Shutdown, health: Health) -> anyhow::Result<()> {
     let metrics = install_metrics().map_err(anyhow::Error::msg)?;
     let clock = Arc::new(SystemClock::new());
     anyhow::ensure!(
@@ -81,6 +83,7 @@ pub(super) async fn serve(settings: RoleSettings, shutdown: Shutdown, health: He
     );
     cluster::check_required(&settings)?;
     let data = DataFolder::wait_for(&RealDisk, &settings.data, &*clock).await?;
+    added_disks::include(&mut settings)?;
     cluster::check_first_start(&settings, &data)?;
     modes::narrow(&settings.data);
     ready::remove(&data)?;
@@ -90,6 +93,7 @@ pub(super) async fn serve(settings: RoleSettings, shutdown: Shutdown, health: He
         make_folder(disk);
         modes::narrow(disk);
     }
+    added_disks::warn_of_shared(&settings.disks);
     join::trust_as_the_token_says(&settings, &data)?;
     let trust = Arc::new(TrustingTransport::new(&settings, &data)?);
     let shared = Shared {
@@ -211,13 +215,22 @@ async fn run(
         Some(own) => Arc::new(LocalMaster::new(Arc::clone(own), Arc::clone(&remote))),
         None => Arc::clone(&remote) as Arc<_>,
     };
-    let started = start_with_masters(shared, data, identity, &master, own.as_ref());
+    let (node, clock, chosen) = (identity.node, Arc::clone(&shared.clock), Default::default());
+    let of_chunkserver: Arc<dyn Master> = Arc::new(UpkeepMaster {
+        node,
+        master: Arc::clone(&master),
+        own: own.clone(),
+        remote: Arc::clone(&remote),
+        clock,
+        chosen,
+    });
+    let started = start_with_masters(shared, data, identity, &of_chunkserver, own.as_ref());
     // A start may wait for the end of an upgrade, which waits for this node's report.
     let late_reports = async {
         shared.clock.sleep(START_PATIENCE).await;
-        report::run(shared.clock.as_ref(), &*master, identity.node, own.as_deref(), &[]).await
+        report::run(shared.clock.as_ref(), &*master, identity.node, own.as_deref(), Vec::new).await
     };
-    let Started { chunkserver, boot, unreported } = tokio::select! {
+    let Started { chunkserver, boot, unfit } = tokio::select! {
         biased;
         started = started => started?,
         () = shared.shutdown.begun() => Started::default(),
@@ -231,6 +244,7 @@ async fn run(
         chunkserver.set_keys(&identity.key, identity.next_key.as_ref());
         chunk_routes.set(chunkserver.router());
         node_port.set_chunkserver(RoleHandler { handler: chunkserver.frames(), verifier: chunkserver.verifier() });
+        node_port.set_disks(DiskFrames::new(&shared.settings, identity, chunkserver.adder(), &node_port));
     }
     if let (Some(own), Some(pause)) = (&own, shared.settings.backup_pause) {
         let keeper = BackupTask {
@@ -278,8 +292,8 @@ async fn run(
                 never = imports => match never {},
             }
         });
-        let (given, setting) = (shared.settings.code, client.view().coding().map(|it| it.setting).unwrap_or_default());
-        if given != setting && given != Default::default() {
+        let setting = client.view().coding().map(|it| it.setting).unwrap_or_default();
+        if let Some(given) = shared.settings.code.filter(|given| *given != setting) {
             tracing::warn!(
                 "--code {given} is only for a new cluster, and this one has {setting}. To convert it: cairn admin code set {given}"
             );
@@ -295,7 +309,6 @@ async fn run(
         gateway = Some((made, client));
     }
     let (clock, health) = (shared.clock.as_ref(), &shared.health);
-    let node = identity.node;
     let readiness = ReadinessCheck { clock, master: &*master, own: own.as_deref(), node, boot, health };
     if !shared.shutdown.has_begun() {
         health.set(readiness.first().await);
@@ -305,13 +318,18 @@ async fn run(
     }
     let (own_master, identity) = (own.as_deref(), identity.clone());
     let chunks = chunkserver.as_ref();
+    // Disks that are out of service, and that no heartbeat names.
+    let unreported = || match chunks {
+        Some(chunkserver) => chunkserver.faults().into_iter().filter(|fault| !fault.is_in_heartbeats()).collect(),
+        None => unfit.clone(),
+    };
     let keys = NodeKeysFollower { shared, data, identity, master: &*master, own: own_master, chunkserver: chunks };
     let is_replaced = tokio::select! {
         biased;
         is_replaced = until_the_end(shared, chunkserver.as_ref()) => is_replaced,
         never = keys.run() => match never {},
         never = readiness.run() => match never {},
-        never = report::run(clock, &*master, node, own_master, &unreported) => match never {},
+        never = report::run(clock, &*master, node, own_master, unreported) => match never {},
     };
 
     while serving.join_next().await.is_some() {}

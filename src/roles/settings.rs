@@ -1,9 +1,11 @@
 //! Settings, checked once and turned into what the roles need.
 
+use super::added_disks::is_same_folder;
 use super::args::{LogFormat, RoleArgs};
 use anyhow::{Context as _, anyhow, bail};
 use cairn_chunkserver::UpkeepSettings;
 use cairn_client::settings::{is_exposed, variable};
+use cairn_common::coding::CodeSetting;
 use cairn_common::lifecycle::DayLength;
 use cairn_common::limits::{DEAD_AFTER_MS, REPLICAS_MAX};
 use cairn_common::listen::{TlsFiles, TrustedProxy};
@@ -33,13 +35,15 @@ pub(super) struct RoleSettings {
     /// The data directory must have an identity.
     pub(super) require_data: bool,
     pub(super) disks: Vec<PathBuf>,
+    /// Those among them that no setting names: see [`super::added_disks`].
+    pub(super) added_disks: Vec<PathBuf>,
     pub(super) disk_capacity: Option<u64>,
     pub(super) name: String,
     pub(super) zone: String,
     /// `None`: as large as its disks, once they exist.
     pub(super) weight: Option<u32>,
     pub(super) replicas: Option<u8>,
-    pub(super) code: cairn_common::coding::CodeSetting,
+    pub(super) code: Option<CodeSetting>,
     pub(super) listen: String,
     pub(super) s3_listen: String,
     pub(super) api_listen: String,
@@ -103,12 +107,13 @@ impl RoleSettings {
         let settings = RoleSettings {
             roles,
             disks: if roles.chunkserver { disks } else { Vec::new() },
+            added_disks: Vec::new(),
             require_data: args.require_data.unwrap_or(false),
             disk_capacity: args.disk_capacity,
             zone: args.zone.unwrap_or_else(|| name.clone()),
             weight: args.weight,
             replicas: args.replicas,
-            code: args.code.unwrap_or_default(),
+            code: args.code,
             listen: args.listen.unwrap_or_else(|| "127.0.0.1:7070".to_owned()),
             s3_listen: args.s3_listen.unwrap_or_else(|| "127.0.0.1:9000".to_owned()),
             api_listen: args.api_listen.unwrap_or_else(|| "127.0.0.1:7080".to_owned()),
@@ -136,9 +141,9 @@ impl RoleSettings {
             lifecycle_day: args.test_lifecycle_day.map_or_else(DayLength::default, DayLength::of_seconds),
             upkeep: UpkeepSettings {
                 pause: args.repair_pause.map_or(upkeep.pause, Duration::from_secs),
-                fetch_bytes_per_second: args.repair_rate.map_or(upkeep.fetch_bytes_per_second, |mib| mib << 20),
+                fetch_bytes_per_second: args.repair_rate.map(|mib| mib << 20),
                 scrub_pause: args.scrub_pause.map_or(upkeep.scrub_pause, Duration::from_secs),
-                scrub_bytes_per_second: args.scrub_rate.map_or(upkeep.scrub_bytes_per_second, |mib| mib << 20),
+                scrub_bytes_per_second: args.scrub_rate.map(|mib| mib << 20),
             },
             backup_pause: Some(args.backup_pause.unwrap_or(BACKUP_PAUSE_S)).filter(|s| *s > 0).map(Duration::from_secs),
             inline_budget: args.inline_budget,
@@ -168,6 +173,11 @@ impl RoleSettings {
         if self.roles.chunkserver && self.disks.is_empty() {
             bail!("--disks 0: a chunkserver needs a disk");
         }
+        let is_repeated =
+            |(at, disk): &(usize, &PathBuf)| self.disks[..*at].iter().any(|other| is_same_folder(other, disk));
+        if let Some((_, disk)) = self.disks.iter().enumerate().find(is_repeated) {
+            bail!("--disk {} names a directory that is named already: give each disk once", disk.display());
+        }
         if let Some(file) = &self.ca_file {
             super::tls::check_file(file)?;
         }
@@ -193,6 +203,12 @@ impl RoleSettings {
             }
         }
         Ok(())
+    }
+
+    /// The code with which this node makes a cluster. Replicas lie on distinct nodes, so several disks in one are of use only with a code.
+    pub(super) fn code_of_new_cluster(&self) -> CodeSetting {
+        let is_auto = self.disks.len() > 1 && self.replicas.is_none();
+        self.code.unwrap_or(if is_auto { CodeSetting::Auto } else { CodeSetting::Replicas })
     }
 
     /// The node's weight: as set, or the size of its disks in GiB. The disks must be there.

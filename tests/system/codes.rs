@@ -61,5 +61,16 @@ fn a_fragment_that_rots_is_rebuilt() {
 
 #[test]
 fn growth_never_lowers_what_is_survived() {
-    codes::growth(seed(), &["2+2", "4+2", "4+2", "4+2"]).unwrap();
+    let codes = ["2+2", "4+2", "4+2", "4+2", "4+2", "4+2", "4+2", "4+2"];
+    codes::growth(seed(), &codes[..by_effort(4, 8, 8)]).unwrap();
+}
+
+#[test]
+fn uploading_again_repairs_a_lost_stripe() {
+    codes::a_lost_stripe_is_uploaded_again().unwrap();
+}
+
+#[test]
+fn a_cluster_that_is_nearly_full_converts_as_far_as_room_allows() {
+    codes::a_full_cluster_converts().unwrap();
 }

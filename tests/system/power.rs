@@ -64,3 +64,9 @@ fn one_machine_with_a_code_loses_nothing_acknowledged() {
     let counted = power::whole_cluster(codes::plan(1, 6), seed(), by_effort(2, 5, 20)).unwrap();
     println!("{counted:?}");
 }
+
+#[test]
+fn power_cuts_during_conversion_lose_nothing_acknowledged() {
+    let codes = ["2+2", "replicas", "4+2"];
+    power::whole_cluster_converting(codes::plan(1, 6), seed(), by_effort(3, 6, 30), &codes).unwrap();
+}

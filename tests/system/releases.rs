@@ -29,3 +29,8 @@ fn a_master_that_0_2_0_has_stopped_as_diverged_comes_back() {
 fn an_upgrade_is_not_said_to_be_finished_under_a_leader_of_0_2_0() {
     an_upgrade_has_begun_under_a_leader_of_0_2_0().unwrap();
 }
+
+#[test]
+fn no_stripe_is_written_beside_0_2_0_and_its_command_line_is_refused_clearly() {
+    cairn_tests::suites::releases::a_code_waits_for_every_node().unwrap();
+}

@@ -36,8 +36,8 @@ impl ChunkFrames {
             ChunkRequest::Confirm(request) => ChunkReply::Confirmed(self.service.confirm(request).await?),
             ChunkRequest::Digests(first, count) => ChunkReply::Digests(self.service.digests(first, count).await?),
             ChunkRequest::Inventory(slot, after) => ChunkReply::Inventory(self.service.inventory(slot, after).await?),
-            // `BackupFrames` answers it, to masters.
-            ChunkRequest::Backup(_) => return Err(ChunkError::Denied),
+            // `BackupFrames` answers the one and the node's process the other, to masters.
+            ChunkRequest::Backup(_) | ChunkRequest::TakeDisk(_) => return Err(ChunkError::Denied),
             ChunkRequest::Whoami => {
                 let (node, boot) = self.service.whoami().await?;
                 ChunkReply::Node(node, boot)

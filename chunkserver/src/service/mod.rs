@@ -18,8 +18,8 @@ use cairn_common::seam::{Clock, DiskErrorKind, seeded_bug};
 use cairn_common::wire::chunk::{
     ChunkError, ChunkService, ChunkSlice, ChunkStat, ConfirmChunk, GetChunk, HeldChunk, PutChunk, SlotDigest, StatChunk,
 };
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Semaphore;
 
 /// A chunkserver in this process.
@@ -31,8 +31,8 @@ pub struct Service {
     clock: Arc<dyn Clock>,
     windows: WindowQuotas,
     view: Arc<ClusterView>,
-    /// Disks of the node's list that this run began without.
-    failed_disks: Vec<FailedDisk>,
+    /// Disks of the node's list that this run began without, and has not got since.
+    failed_disks: Mutex<Vec<FailedDisk>>,
     /// Limits concurrent verifications of replicas for other nodes.
     confirms: Semaphore,
     /// Another process runs under this node's name: this one must no longer attest anything.
@@ -44,13 +44,18 @@ impl Service {
     pub fn new(store: Arc<Store>, keys: TokenKeys, node: NodeId, boot: BootCount, clock: Arc<dyn Clock>) -> Service {
         let (windows, confirms) = (WindowQuotas::default(), Semaphore::new(CONFIRMS_MAX));
         let (view, keys) = (Arc::new(ClusterView::new(node)), ReplaceableTokenKeys::new(keys));
-        let (failed_disks, fenced) = (Vec::new(), AtomicBool::new(false));
+        let (failed_disks, fenced) = (Mutex::default(), AtomicBool::new(false));
         Service { store, keys, node, boot, clock, windows, view, failed_disks, confirms, fenced }
     }
 
     /// The same in a run that began without these disks of the node's list.
     pub(crate) fn without(self, failed_disks: Vec<FailedDisk>) -> Service {
-        Service { failed_disks, ..self }
+        Service { failed_disks: Mutex::new(failed_disks), ..self }
+    }
+
+    /// Disks of the node's list that are not among its volumes.
+    pub(crate) fn failed_disks(&self) -> MutexGuard<'_, Vec<FailedDisk>> {
+        self.failed_disks.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The cluster as this node knows it.
@@ -116,7 +121,7 @@ impl Service {
         let membership = self.view.membership()?;
         let is_here = |id: VolumeId| self.store.volumes().iter().any(|volume| volume.id() == id);
         let is_listed =
-            |id: VolumeId| self.failed_disks.iter().any(|disk| disk.volume.is_none_or(|volume| volume == id));
+            |id: VolumeId| self.failed_disks().iter().any(|disk| disk.volume.is_none_or(|volume| volume == id));
         let known = &membership.nodes.get(&self.node)?.volumes;
         let is_replaced = |id: VolumeId, label: &str| {
             !is_listed(id) && known.range(id..).any(|(newer, volume)| volume.label == label && is_here(*newer))
@@ -172,6 +177,7 @@ impl ChunkService for Service {
             stored => stored.map_err(put_error)?,
         };
         charge.keep();
+        self.store.note_unsettled(address);
         metrics::counter!("cairn_chunks_put_total").increment(1);
         metrics::counter!("cairn_chunk_bytes_put_total").increment(length);
         Ok(self.receipt(&address, stored, token.window))
@@ -202,11 +208,7 @@ impl ChunkService for Service {
     }
 
     async fn stat(&self, request: StatChunk) -> Result<ChunkStat, ChunkError> {
-        let (StatChunk { address, token }, now_ms) = (&request, self.clock.wall_ms());
-        // A node that is to drop a fragment may ask for the others of its stripe, and read none.
-        if !address.is_fragment() || self.keys.check_confirm(token, &address.form(), Stamp::ZERO, now_ms).is_err() {
-            self.keys.check_read(token, address, now_ms)?;
-        }
+        self.keys.check_read(&request.token, &request.address, self.clock.wall_ms())?;
         let stat = self.store.stat(request.address).await;
         stat.map_err(|error| read_error(error.into()))?.ok_or(ChunkError::Absent)
     }
@@ -220,7 +222,12 @@ impl ChunkService for Service {
     /// The ring is checked before and after the disk read: the reply holds for the requested ring, or is an error.
     async fn confirm(&self, request: ConfirmChunk) -> Result<u32, ChunkError> {
         let ConfirmChunk { address, token, epoch, stamp } = request;
-        self.keys.check_confirm(&token, &address, stamp, self.clock.wall_ms())?;
+        let check = |address| self.keys.check_confirm(&token, &address, stamp, self.clock.wall_ms());
+        // A node that is to drop a fragment has a token for the stripe, with which it asks for the others. Those are not read.
+        let is_sibling = address.is_fragment() && check(address.form()).is_ok();
+        if !is_sibling {
+            check(address)?;
+        }
         let spared = if seeded_bug("confirm-without-touch") { Stamp::ZERO } else { stamp };
         let at_epoch = || {
             let own = self.view.epoch();
@@ -231,7 +238,11 @@ impl ChunkService for Service {
             return Err(ChunkError::Unavailable("another run of this node has begun".to_owned()));
         }
         let _permit = self.confirms.acquire().await.expect("never closed");
-        let length = self.store.confirm(address, spared).await.map_err(put_error)?.ok_or(ChunkError::Absent)?;
+        let length = match is_sibling {
+            true => self.store.confirm_unread(address, spared).await,
+            false => self.store.confirm(address, spared).await,
+        };
+        let length = length.map_err(put_error)?.ok_or(ChunkError::Absent)?;
         at_epoch()?;
         Ok(length)
     }

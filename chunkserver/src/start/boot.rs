@@ -42,6 +42,7 @@ pub(super) async fn boot(
         let membership = membership.map_err(StartError::Refused)?;
         let known = membership.nodes.get(&identity.node).map(|node| &node.volumes);
         disks = set_apart(disks, known.into_iter().flatten(), faults);
+        disks.retain(|disk| disk.config.may_be_new || !disk.may_be_unmounted());
         if disks.is_empty() {
             return Err(StartError::NoDisk(std::mem::take(faults)));
         }
@@ -167,7 +168,7 @@ async fn take_in(
     }
 }
 
-fn admit(
+pub(super) fn admit(
     disks: Vec<Candidate>,
     boot: BootCount,
     new_volumes: Vec<VolumeId>,
@@ -248,7 +249,7 @@ pub(super) async fn serve(
 }
 
 /// Sends a command until it is answered by the leader. The commands of a start may be executed twice.
-async fn command_until_answered(
+pub(super) async fn command_until_answered(
     seams: &ChunkserverSeams,
     master: &dyn Master,
     node: NodeId,

@@ -49,6 +49,8 @@ pub struct DiskConfig {
     pub path: PathBuf,
     /// Bytes that may be used; `None`: all of the file system.
     pub capacity_bytes: Option<u64>,
+    /// Whether an empty directory becomes a new disk at a start, if none is missing. If not, it is passed over.
+    pub may_be_new: bool,
 }
 
 /// The real world, or a simulated one.

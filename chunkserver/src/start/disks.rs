@@ -115,7 +115,8 @@ pub(super) fn set_apart<'a>(
         let path = disk.config.path;
         let reason = format!(
             "it is empty, and the disk {name} of this node is missing: nothing is stored here. If the disk is not mounted, mount it and \
-             start this node again. If this is a new disk, type: {} and start this node again",
+             start this node again. If this is a new disk, type: {} and start this node again. In both cases \
+             `cairn admin disk add` with the node's name and this directory does it without a restart",
             to_declare_new(&path)
         );
         faults.push(FailedDisk { path, volume, reason, retire: false });
@@ -173,7 +174,10 @@ pub(super) async fn probe_disks(
 }
 
 /// Its directory, locked; its state; and what an operator has declared it to be.
-fn look(disk: Arc<dyn Disk>, path: PathBuf) -> Result<(VolumeFolder, FolderState, Option<&'static str>), FolderError> {
+pub(super) fn look(
+    disk: Arc<dyn Disk>,
+    path: PathBuf,
+) -> Result<(VolumeFolder, FolderState, Option<&'static str>), FolderError> {
     let folder = VolumeFolder::lock(Arc::clone(&disk), &path)?;
     match disk.doubt(&path) {
         Ok(None) | Err(_) => {}
@@ -190,7 +194,7 @@ fn look(disk: Arc<dyn Disk>, path: PathBuf) -> Result<(VolumeFolder, FolderState
     Ok((folder, state, declared))
 }
 
-fn check_belonging(
+pub(super) fn check_belonging(
     identity: &ChunkserverIdentity,
     disk: &DiskConfig,
     volume: &VolumeIdentity,

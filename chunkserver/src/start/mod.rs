@@ -5,10 +5,12 @@
 //! One disk that fails takes itself out, not the node, and may be back in the next run; a disk that belongs elsewhere keeps the
 //! node from starting, because an operator made a mistake.
 
+mod add_disk;
 pub(crate) mod boot;
 mod config;
 mod disks;
 
+pub use add_disk::{AddDiskError, DiskAdder};
 pub use config::{ChunkserverConfig, ChunkserverIdentity, ChunkserverSeams, DiskConfig};
 pub use disks::{FailedDisk, owner_of};
 
@@ -99,7 +101,7 @@ pub struct Chunkserver {
     verifier: NodeVerifier,
     clock: Arc<dyn Clock>,
     computing: Pool,
-    faults: Vec<FailedDisk>,
+    adder: Arc<DiskAdder>,
     signals: Signals,
     /// Ended when this is dropped.
     tasks: JoinSet<()>,
@@ -118,8 +120,8 @@ impl Chunkserver {
         let (clock, random) = (Arc::clone(&seams.clock), Arc::clone(&seams.random));
         let ways = RemoteChunkservers::new(identity.cluster, Arc::clone(&seams.transport), clock, random);
         let mut server = Chunkserver::start_among(identity, config, seams, master, Box::new(ways)).await?;
-        for volume in server.service.store().volumes() {
-            server.tasks.spawn(probe::run(Arc::clone(volume), Arc::clone(&server.clock), server.signals.clone()));
+        for volume in server.service.store().volumes().iter() {
+            server.tasks.spawn(probe::run(Arc::downgrade(volume), Arc::clone(&server.clock), server.signals.clone()));
         }
         Ok(server)
     }
@@ -165,6 +167,9 @@ impl Chunkserver {
             seams.computing.clone(),
             config.upkeep,
         );
+        let computing = seams.computing.clone();
+        let parts = (Arc::clone(&service), Arc::clone(&progress), signals.clone());
+        let adder = Arc::new(DiskAdder::new((identity.clone(), boot), config, seams, Arc::clone(&master), parts));
         let heartbeats = Heartbeats {
             node: identity.node,
             boot,
@@ -172,16 +177,14 @@ impl Chunkserver {
             master,
             clock: Arc::clone(&clock),
             signals: signals.clone(),
-            faults: faults.clone(),
             view,
             progress,
         };
         let mut tasks = JoinSet::new();
         tasks.spawn(heartbeats.run());
         tasks.spawn(upkeep.run(signals.clone()));
-        let computing = seams.computing;
         let verifier = NodeVerifier::new(identity.cluster, identity.generation, &identity.key);
-        Ok(Chunkserver { identity, boot, service, verifier, clock, computing, faults, signals, tasks })
+        Ok(Chunkserver { identity, boot, service, verifier, clock, computing, adder, signals, tasks })
     }
 
     /// The calls to this chunkserver, for clients in the same process.
@@ -221,9 +224,14 @@ impl Chunkserver {
         self.service.store().volumes().iter().map(|volume| volume.id()).collect()
     }
 
-    /// Disks that were out of service when it started.
-    pub fn faults(&self) -> &[FailedDisk] {
-        &self.faults
+    /// Disks that have been out of service since it started.
+    pub fn faults(&self) -> Vec<FailedDisk> {
+        self.service.failed_disks().clone()
+    }
+
+    /// What puts more disks into service. It must be dropped for the disks to be unlocked.
+    pub fn adder(&self) -> &Arc<DiskAdder> {
+        &self.adder
     }
 
     /// Waits until the masters say that another process has taken this node's place. The process should then end. Cancel-safe.
@@ -235,7 +243,7 @@ impl Chunkserver {
     pub async fn stop(mut self) {
         self.signals.stop();
         while self.tasks.join_next().await.is_some() {}
-        for volume in self.service.store().volumes() {
+        for volume in self.service.store().volumes().iter() {
             match volume.stop().await {
                 Ok(()) => {}
                 Err(error) => tracing::warn!(volume = %volume.id(), %error, "a volume did not stop cleanly"),

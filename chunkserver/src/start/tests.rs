@@ -158,7 +158,7 @@ async fn two_copies_of_one_volume_on_a_node_are_noticed() {
     let (mut node, master) = (TestNode::new(&TWO[..1]), TestMaster::new());
     node.stop(node.start(&master).await.unwrap()).await;
     copy(&node, "/disk-1", "/copy");
-    node.config.disks.push(DiskConfig { path: "/copy".into(), capacity_bytes: None });
+    node.config.disks.push(DiskConfig { path: "/copy".into(), capacity_bytes: None, may_be_new: true });
     assert!(matches!(node.start(&master).await.err().unwrap(), StartError::Twice { .. }));
 }
 

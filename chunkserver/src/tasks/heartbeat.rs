@@ -31,7 +31,6 @@ pub(crate) struct Heartbeats {
     pub(crate) master: Arc<dyn Master>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) signals: Signals,
-    pub(crate) faults: Vec<FailedDisk>,
     pub(crate) view: Arc<ClusterView>,
     pub(crate) progress: Arc<UpkeepProgress>,
 }
@@ -40,19 +39,21 @@ impl Heartbeats {
     /// Runs until it is told to stop, or the masters say that this run has ended.
     pub(crate) async fn run(self) {
         // Volumes whose retirement the masters have not acknowledged yet.
-        let known = self.faults.iter().filter(|fault| fault.retire);
+        let known = self.service.failed_disks().clone().into_iter().filter(|fault| fault.retire);
         let mut retiring: BTreeMap<VolumeId, String> =
-            known.filter_map(|fault| Some((fault.volume?, fault.reason.clone()))).collect();
+            known.filter_map(|fault| Some((fault.volume?, fault.reason))).collect();
         let mut retired: Vec<VolumeId> = Vec::new();
         let mut out: Vec<VolumeId> = Vec::new();
         let failed = self.signals.failed();
         let (mut state, mut heard_at) = (StatePosition::default(), self.clock.monotonic());
         let (mut missed, mut damaged) = (MissedWrites::default(), 0);
         loop {
-            for volume in self.service.store().volumes() {
+            for volume in self.service.store().volumes().iter() {
                 let health = volume.health();
                 // Whatever took it out, its chunks must be re-replicated.
-                if health != VolumeHealth::Serving && !out.contains(&volume.id()) {
+                if health == VolumeHealth::Serving {
+                    out.retain(|back| *back != volume.id());
+                } else if !out.contains(&volume.id()) {
                     out.push(volume.id());
                     self.progress.volume_lost();
                     self.view.kick();
@@ -126,7 +127,7 @@ impl Heartbeats {
         match newer_membership(&*self.master, &Caller::Node(self.node), self.view.revision()).await {
             Ok(Some((membership, coding))) => {
                 let disks = membership.nodes.get(&self.node).map(|node| node.volumes.clone()).unwrap_or_default();
-                for volume in self.service.store().volumes() {
+                for volume in self.service.store().volumes().iter() {
                     let is_leaving = disks.get(&volume.id()).is_some_and(|disk| disk.state != VolumeState::Live);
                     volume.set_draining(is_leaving);
                 }
@@ -154,7 +155,7 @@ impl Heartbeats {
             () = self.clock.sleep(Duration::from_millis(HEARTBEAT_MS / 2)) => {}
         }
         let mut volumes = store.reports();
-        volumes.extend(self.faults.iter().filter_map(report_of));
+        volumes.extend(self.service.failed_disks().iter().filter_map(report_of));
         let was_away = |heard_at: Duration| self.clock.monotonic().saturating_sub(heard_at) > AWAY;
         if was_away(*heard_at) && !seeded_bug("no-round-after-absence") {
             self.progress.doubt();

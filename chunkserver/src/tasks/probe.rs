@@ -3,7 +3,7 @@
 use super::Signals;
 use crate::store::volume::Volume;
 use cairn_common::seam::{Clock, Pool, Shortage};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 /// Pause between two reads.
@@ -11,13 +11,15 @@ const PAUSE: Duration = Duration::from_secs(10);
 /// A disk that takes longer for one hangs.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Runs until it is told to stop. A disk counts as unreadable only while it is: one that was gone for a moment needs no restart.
-pub(crate) async fn run(volume: Arc<Volume>, clock: Arc<dyn Clock>, signals: Signals) {
+/// Runs until it is told to stop, or the volume is closed. A disk counts as unreadable only while it is: one that was gone for a moment needs no
+/// restart.
+pub(crate) async fn run(volume: Weak<Volume>, clock: Arc<dyn Clock>, signals: Signals) {
     // Not the pool of the readers, which a disk that hangs may have used up.
     let pool = Pool::new(1);
     let probing = async {
         loop {
             clock.sleep(PAUSE).await;
+            let Some(volume) = volume.upgrade() else { return };
             let probed = Arc::clone(&volume);
             let hangs = async {
                 clock.sleep(PATIENCE).await;

@@ -1,9 +1,11 @@
 //! What differs between what a node holds and what it should. Pure.
 
 use cairn_common::chunk::ChunkAddress;
+use cairn_common::coding::Coding;
 use cairn_common::ids::{NodeId, Slot};
 use cairn_common::limits::COMPARED_SLOTS_MAX;
 use cairn_common::ring::{Ring, SLOTS};
+use cairn_common::stripe::StripeId;
 use cairn_common::wire::chunk::{HeldChunk, SlotDigest};
 use cairn_common::wire::repair::ReferencedChunk;
 use std::collections::BTreeMap;
@@ -81,6 +83,23 @@ pub(super) fn difference(
     }
     difference.unreferenced = held.into_values().collect();
     difference
+}
+
+/// Splits what a node lacks of one slot into what is restored now, and fragments of stripes that survive another failure even so: as far as the
+/// node knows, which is what it lacks itself and who is `down`.
+pub(super) fn by_urgency(
+    missing: Vec<ReferencedChunk>,
+    coding: &Coding,
+    down: &[NodeId],
+) -> (Vec<ReferencedChunk>, Vec<ReferencedChunk>) {
+    let mut lacking: BTreeMap<ChunkAddress, usize> = BTreeMap::new();
+    missing.iter().for_each(|chunk| *lacking.entry(chunk.address.form()).or_default() += 1);
+    missing.into_iter().partition(|chunk| {
+        let Some((stripe, _)) = StripeId::split(&chunk.address) else { return true };
+        let is_down = |number: &u8| coding.owner(stripe, *number).is_none_or(|owner| down.contains(&owner));
+        lacking[&chunk.address.form()] + stripe.code().numbers().filter(is_down).count()
+            >= stripe.code().parity().into()
+    })
 }
 
 #[cfg(test)]

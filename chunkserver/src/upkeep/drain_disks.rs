@@ -10,8 +10,8 @@ use std::sync::Arc;
 impl Context {
     /// Makes one pass over each of them. What stays is retried by the next pass.
     pub(super) async fn drain_disks(&self) {
-        for volume in self.store.volumes().iter().filter(|volume| volume.is_serving() && volume.is_draining()) {
-            if let Err(error) = self.empty(volume).await {
+        for volume in self.store.each_volume().filter(|volume| volume.is_serving() && volume.is_draining()) {
+            if let Err(error) = self.empty(&volume).await {
                 return tracing::debug!(%error, "a disk that is to be taken out is not emptied now");
             }
         }
@@ -25,10 +25,10 @@ impl Context {
             after = ScanStart::Chunk(last.slot(), *last);
             let horizon = self.peers.placement(Vec::new()).await?.horizon;
             for (address, length) in chunks {
-                if !volume.is_draining() {
+                if !volume.is_draining() || !volume.is_serving() {
                     return Ok(());
                 }
-                self.scrubbing.spend(u64::from(length)).await;
+                self.copying.spend(u64::from(length)).await;
                 if let Err(error) = self.store.move_off(volume, address, horizon).await {
                     tracing::debug!(%address, %error, "a chunk stays on a disk that is to be taken out");
                 }

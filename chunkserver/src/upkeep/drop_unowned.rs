@@ -18,7 +18,7 @@ use cairn_common::auth::ReadToken;
 use cairn_common::ids::{Epoch, NodeId, Stamp};
 use cairn_common::seam::seeded_bug;
 use cairn_common::stripe::StripeId;
-use cairn_common::wire::chunk::{ConfirmChunk, StatChunk};
+use cairn_common::wire::chunk::ConfirmChunk;
 use cairn_common::wire::repair::{ChunkPlacement, ReferencedChunk};
 use std::sync::Arc;
 
@@ -44,7 +44,7 @@ impl Context {
         }
         let mut owners = place.nodes;
         if let Some((stripe, number)) = StripeId::split(&address)
-            && !self.others_are_home(stripe, number, owners.split_off(1)).await
+            && !self.others_are_home(stripe, number, owners.split_off(1), moment).await
         {
             return false;
         }
@@ -76,15 +76,26 @@ impl Context {
     }
 
     /// Whether the owners of the other fragments of a stripe have theirs (C6). Until then this one may be what the stripe needs to outlast the
-    /// loss of the node that it moves to.
-    async fn others_are_home(&self, stripe: StripeId, number: u8, tokens: Vec<(NodeId, ReadToken)>) -> bool {
+    /// loss of the node that it moves to. They answer at the same ring and touch theirs, as its own owner does, but need not read them.
+    async fn others_are_home(
+        &self,
+        stripe: StripeId,
+        number: u8,
+        tokens: Vec<(NodeId, ReadToken)>,
+        moment: PlacementVersion,
+    ) -> bool {
+        let PlacementVersion { epoch, stamp, .. } = moment;
         let coding = self.view.coding().unwrap_or_default();
         let Some(table) = coding.table(stripe.code()) else { return false };
         for (other, owner) in table.owners(stripe.slot()).into_iter().filter(|(other, _)| *other != number) {
             let (address, token) = (stripe.fragment(other), tokens.iter().find(|(node, _)| *node == owner));
             let is_home = match self.peers.chunkserver(&self.view, owner).zip(token) {
-                _ if owner == self.view.node() => matches!(self.store.stat(address).await, Ok(Some(_))),
-                Some((peer, (_, token))) => peer.stat(StatChunk { address, token: token.clone() }).await.is_ok(),
+                _ if owner == self.view.node() => {
+                    matches!(self.store.confirm_unread(address, stamp).await, Ok(Some(_)))
+                }
+                Some((peer, (_, token))) => {
+                    peer.confirm(ConfirmChunk { address, token: token.clone(), epoch, stamp }).await.is_ok()
+                }
                 None => false,
             };
             if !is_home {

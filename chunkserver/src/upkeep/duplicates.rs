@@ -1,7 +1,7 @@
 //! Chunks stored on several disks of this node: all replicas but one are removed.
 //!
-//! It happens when a disk returns that was out while its node ran, or could not say what it has while a chunk was written. Disks
-//! return at a start only, so this ends when one pass has found nothing; what the other makes after that stays until the next run.
+//! It happens when a disk returns that was out while its node ran, or could not say what it has while a chunk was written. So
+//! passes begin at a start, when a disk is added, and when a round counts a chunk twice; they end when one has found nothing.
 
 use super::Context;
 use super::round::RoundError;

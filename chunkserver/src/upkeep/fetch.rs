@@ -29,7 +29,7 @@ impl Context {
     pub(super) async fn fetch(&self, chunk: ReferencedChunk, nodes: Vec<(NodeId, ReadToken)>) -> FetchOutcome {
         if matches!(self.store.is_quarantined(chunk.address).await, Ok(true)) {
             // It may be good after all, and then it need not come from anywhere.
-            self.scrubbing.spend(u64::from(chunk.length)).await;
+            self.fetching.spend(u64::from(chunk.length)).await;
             match self.store.verify(chunk.address).await {
                 Ok(true) => return FetchOutcome::Stored,
                 Ok(false) => {}

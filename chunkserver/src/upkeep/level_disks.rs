@@ -14,6 +14,7 @@ use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::Slot;
 use cairn_common::stripe::StripeId;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// Disks whose fill differs by less, in parts of a thousand, are level enough.
@@ -43,30 +44,30 @@ impl Context {
     /// Moves fragments until the disks are level, or time is up. Returns the pause before it is worth trying again.
     pub(super) async fn level_disks(&self) -> Result<Duration, RoundError> {
         let takes = |volume: &&Arc<Volume>| volume.is_serving() && !volume.is_draining() && fill(volume).1 > 0;
-        let volumes: Vec<&Arc<Volume>> = self.store.volumes().iter().filter(takes).collect();
+        let volumes: Vec<Arc<Volume>> = self.store.volumes().iter().filter(takes).cloned().collect();
         if self.view.coding().is_none() || self.view.orders().rebalance.paused {
             return Ok(Duration::ZERO);
         }
-        self.separate_fragments(&volumes).await?;
+        self.set_fetch_rate();
+        if self.may_share_disks.swap(false, Ordering::SeqCst) {
+            self.separate_fragments(&volumes)
+                .await
+                .inspect_err(|_| self.may_share_disks.store(true, Ordering::SeqCst))?;
+        }
         let (end, mut tried, mut has_moved) = (self.clock.monotonic() + PASS_MAX, Vec::new(), false);
         while self.clock.monotonic() < end
+            && volumes.iter().all(|volume| volume.is_serving())
             && let Some((from, to, bytes)) =
                 next_move(&Vec::from_iter(volumes.iter().map(|volume| fill(volume))), &tried)
         {
-            has_moved |= self.move_fragments((volumes[from], volumes[to]), bytes, end).await? > 0;
+            has_moved |= self.move_fragments((&volumes[from], &volumes[to]), bytes, end).await? > 0;
             tried.push(from);
         }
         Ok(if tried.is_empty() || has_moved { Duration::ZERO } else { self.settings.pause * FRUITLESS_PAUSES })
     }
 
     /// Gives each fragment that follows another of its stripe on a disk to one that has none, if there is one.
-    async fn separate_fragments(&self, volumes: &[&Arc<Volume>]) -> Result<(), RoundError> {
-        // The indexes are read only where it can happen: there has been another node, and this one owns several fragments of a stripe.
-        let (coding, own) = (self.view.coding().unwrap_or_default(), self.view.node());
-        let is_alone = self.view.membership().is_none_or(|membership| membership.nodes.len() < 2);
-        if is_alone || coding.tables.iter().all(|table| table.most_on(own) < 2) {
-            return Ok(());
-        }
+    async fn separate_fragments(&self, volumes: &[Arc<Volume>]) -> Result<(), RoundError> {
         for from in volumes {
             let (mut after, mut previous) = (ScanStart::SlotStart(Slot(0)), None);
             loop {
@@ -76,6 +77,8 @@ impl Context {
                 for (address, length) in chunks {
                     let stripe = StripeId::of(&address);
                     if std::mem::replace(&mut previous, stripe) == stripe && stripe.is_some() {
+                        // The next pass shows whether it has moved.
+                        self.may_share_disks.store(true, Ordering::SeqCst);
                         self.move_apart((address, length), from, volumes).await?;
                     }
                 }
@@ -88,7 +91,7 @@ impl Context {
         &self,
         (address, length): (ChunkAddress, u32),
         from: &Arc<Volume>,
-        volumes: &[&Arc<Volume>],
+        volumes: &[Arc<Volume>],
     ) -> Result<(), RoundError> {
         let horizon = self.peers.placement(Vec::new()).await?.horizon;
         for to in volumes.iter().filter(|to| to.id() != from.id()) {

@@ -1,6 +1,7 @@
 //! Upkeep: keeps every chunk on the nodes that own it, and nothing else on this one.
 //!
 //! - [`round`]: compares all slots with the masters' references, repeatedly, and repairs what differs:
+//!   - [`settle`]: what was written or released lately explains most differences, and spares listing their slots;
 //!   - [`fetch`]: chunks that this node owns and lacks come from nodes that have them (repair, moves, hand-offs going home);
 //!   - [`rebuild`]: the same for fragments, which can be made of k others;
 //!   - [`drop_unowned`]: chunks that belong to others are dropped once those have them (the drop rule);
@@ -32,6 +33,7 @@ mod rebuild;
 mod reclaim;
 mod round;
 mod scrub;
+mod settle;
 #[cfg(test)]
 mod tests;
 mod view;
@@ -42,11 +44,13 @@ pub(crate) use view::ClusterView;
 
 use crate::store::Store;
 use crate::tasks::Signals;
+use cairn_common::ids::Stamp;
 use cairn_common::limits::{FETCH_BYTES_PER_SECOND, SCRUB_BYTES_PER_SECOND, UPKEEP_PAUSE_MS, UPKEEP_RETRY_MS};
 use cairn_common::seam::{Clock, Pool};
 use pace::{IDLE_PARTS, Pace};
 use rate_limit::RateLimiter;
-use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 /// Nothing waits for longer than this to be compared again.
@@ -65,21 +69,21 @@ const SCRUB_PAUSE: Duration = Duration::from_secs(24 * 60 * 60);
 pub struct UpkeepSettings {
     /// Pause between two rounds that found nothing to do.
     pub pause: Duration,
-    /// Bytes a second that are fetched from others.
-    pub fetch_bytes_per_second: u64,
+    /// Bytes a second that are fetched from others; `None`: [`FETCH_BYTES_PER_SECOND`] for each disk.
+    pub fetch_bytes_per_second: Option<u64>,
     /// Pause before each pass of the scrub.
     pub scrub_pause: Duration,
-    /// Bytes a second that the scrub reads.
-    pub scrub_bytes_per_second: u64,
+    /// Bytes a second that the scrub reads on all disks together; `None`: [`SCRUB_BYTES_PER_SECOND`] on each.
+    pub scrub_bytes_per_second: Option<u64>,
 }
 
 impl Default for UpkeepSettings {
     fn default() -> UpkeepSettings {
         UpkeepSettings {
             pause: Duration::from_millis(UPKEEP_PAUSE_MS),
-            fetch_bytes_per_second: FETCH_BYTES_PER_SECOND,
+            fetch_bytes_per_second: None,
             scrub_pause: SCRUB_PAUSE,
-            scrub_bytes_per_second: SCRUB_BYTES_PER_SECOND,
+            scrub_bytes_per_second: None,
         }
     }
 }
@@ -94,7 +98,12 @@ pub(crate) struct Context {
     computing: Pool,
     settings: UpkeepSettings,
     fetching: RateLimiter,
-    scrubbing: RateLimiter,
+    /// For compaction and drains, which work on one disk at a time.
+    copying: RateLimiter,
+    /// When the last whole round began: what was released before that, it has seen.
+    settled: Mutex<Stamp>,
+    /// Whether a disk may have two fragments of a stripe. Only then are the indexes read for that.
+    may_share_disks: AtomicBool,
 }
 
 impl Context {
@@ -107,9 +116,38 @@ impl Context {
         computing: Pool,
         settings: UpkeepSettings,
     ) -> Context {
-        let fetching = RateLimiter::new(Arc::clone(&clock), settings.fetch_bytes_per_second);
-        let scrubbing = RateLimiter::new(Arc::clone(&clock), settings.scrub_bytes_per_second);
-        Context { store, view, peers, progress, clock, computing, settings, fetching, scrubbing }
+        let fetching =
+            RateLimiter::new(Arc::clone(&clock), settings.fetch_bytes_per_second.unwrap_or(FETCH_BYTES_PER_SECOND));
+        let copying =
+            RateLimiter::new(Arc::clone(&clock), settings.scrub_bytes_per_second.unwrap_or(SCRUB_BYTES_PER_SECOND));
+        Context {
+            store,
+            view,
+            peers,
+            progress,
+            clock,
+            computing,
+            settings,
+            fetching,
+            copying,
+            settled: Mutex::default(),
+            may_share_disks: AtomicBool::new(true),
+        }
+    }
+
+    /// Sets the rate of fetching by the administrator's limit, the node's setting, or else its disks.
+    fn set_fetch_rate(&self) -> u64 {
+        let limit = Some(self.view.orders().rebalance.bytes_per_second).filter(|limit| *limit > 0);
+        let rate = limit
+            .or(self.settings.fetch_bytes_per_second)
+            .unwrap_or(FETCH_BYTES_PER_SECOND * self.store.disks() as u64);
+        self.fetching.set(rate);
+        rate
+    }
+
+    /// Bytes a second that the scrub reads from one of `disks` that it reads.
+    fn scrub_rate(&self, disks: usize) -> u64 {
+        self.settings.scrub_bytes_per_second.map_or(SCRUB_BYTES_PER_SECOND, |all| all / disks.max(1) as u64)
     }
 
     /// Runs until it is told to stop, or the masters say that this run has ended.
@@ -124,11 +162,14 @@ impl Context {
     }
 
     async fn rounds(&self) {
-        let (mut single, mut pace, mut next_levelling) = (false, Pace::default(), Duration::ZERO);
+        let (mut pace, mut next_levelling) = (Pace::default(), Duration::ZERO);
         loop {
             let (compared, pause, parts) = match self.round().await {
                 Ok(round) => {
-                    single = single || matches!(self.leave_one_of_each().await, Ok(true));
+                    if self.store.set_may_have_duplicates(false) && !matches!(self.leave_one_of_each().await, Ok(true))
+                    {
+                        self.store.set_may_have_duplicates(true);
+                    }
                     self.drain_disks().await;
                     if self.clock.monotonic() >= next_levelling {
                         let pause = self.level_disks().await.unwrap_or_default();

@@ -10,7 +10,7 @@ use cairn_common::wire::Extensible;
 use cairn_common::wire::chunk::ChunkService;
 use cairn_common::wire::coding::GetLostChunks;
 use cairn_common::wire::master::{Call, Caller, Master, MasterError, call};
-use cairn_common::wire::repair::{CompareSlots, Placement, ReferencePage, SlotsDiff};
+use cairn_common::wire::repair::{CompareSlots, GetUnreferenced, Placement, ReferencePage, SlotsDiff};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -85,6 +85,14 @@ impl Peers {
 
     pub(super) async fn compare(&self, asked: CompareSlots) -> Result<SlotsDiff, MasterError> {
         self.call(call::Compare(asked)).await
+    }
+
+    /// Nothing from masters that do not know the question: then slots are listed.
+    pub(super) async fn unreferenced(&self, asked: GetUnreferenced) -> Result<Vec<ChunkAddress>, MasterError> {
+        match self.call(call::Unreferenced(Extensible(asked))).await {
+            Err(MasterError::BadRequest(_)) => Ok(Vec::new()),
+            chunks => chunks,
+        }
     }
 
     pub(super) async fn references(

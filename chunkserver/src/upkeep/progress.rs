@@ -87,6 +87,7 @@ impl UpkeepProgress {
         metrics::counter!("cairn_upkeep_fetched_bytes_total").increment(0);
         metrics::counter!("cairn_upkeep_dropped_bytes_total").increment(0);
         metrics::counter!("cairn_upkeep_collected_bytes_total").increment(0);
+        metrics::counter!("cairn_upkeep_listed_slots_total").increment(0);
         metrics::counter!("cairn_scrub_bad_total").increment(0);
     }
 

@@ -16,6 +16,7 @@ use cairn_common::wire::chunk::{ChunkError, GetChunk, StatChunk};
 use cairn_common::wire::coding::PlacedStripe;
 use cairn_common::wire::repair::ReferencedChunk;
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// Beside a node that takes longer, another fragment is asked for.
@@ -57,7 +58,13 @@ impl Context {
             tracing::error!(%address, "the fragments of a stripe do not give the one that it lacks");
             return FetchOutcome::Lost;
         };
-        self.note_stored(address, length, self.store.put_fragment(rebuilt.cold(), Stamp::ZERO, choice).await)
+        let stored = self.store.put_fragment(rebuilt.cold(), Stamp::ZERO, choice).await;
+        if let Ok(stored) = &stored
+            && self.store.has_several_fragments(stored.volume, id).await
+        {
+            self.may_share_disks.store(true, Ordering::SeqCst);
+        }
+        self.note_stored(address, length, stored)
     }
 
     /// The fragment itself, or k others.
@@ -122,6 +129,11 @@ impl Context {
     }
 
     async fn own_fragment(&self, address: ChunkAddress) -> Result<(Bytes, Bytes), ReadError> {
+        let (on, volumes) = (self.store.stat(address).await?.map(|stat| stat.volume), self.store.volumes());
+        let _turn = match volumes.iter().find(|volume| Some(volume.id()) == on) {
+            Some(volume) => Some(volume.upkeep_turn().await),
+            None => None,
+        };
         let reader = self.store.open(address).await?;
         Ok((reader.outboard().clone(), self.store.read(&reader, 0, reader.length()).await?))
     }

@@ -43,16 +43,16 @@ impl Context {
 
     /// Compacts what is worth it, one pack after the other: first those that free most for what they cost.
     pub(super) async fn reclaim(&self) {
-        for volume in self.store.volumes().iter().filter(|volume| volume.is_serving()) {
-            let free = free_percent(volume);
+        for volume in self.store.each_volume() {
+            let free = free_percent(&volume);
             let mut sparse = volume.packs();
             sparse.retain(|(_, written, live)| is_sparse(*written, *live, free));
             sparse.sort_by_key(|(_, written, live)| live.saturating_mul(1000) / written.max(&1));
-            for (pack, _, live) in sparse {
+            for (pack, _, live) in sparse.into_iter().take_while(|_| volume.is_serving()) {
                 // What is copied is read and written once each: in the background, or at the repair rate.
-                let rate = if is_short(free) { &self.fetching } else { &self.scrubbing };
+                let rate = if is_short(free) { &self.fetching } else { &self.copying };
                 rate.spend(live).await;
-                let compacted: Arc<Volume> = Arc::clone(volume);
+                let compacted: Arc<Volume> = Arc::clone(&volume);
                 match self.store.run(move || compacted.compact(pack)).await {
                     Ok(Compaction::Dropped { freed_bytes }) => {
                         tracing::info!(volume = %volume.id(), %pack, freed_bytes, "a pack was compacted");

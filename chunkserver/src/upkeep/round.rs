@@ -1,13 +1,14 @@
 //! A round: every slot compared with the masters' references, and what differs repaired.
 //!
 //! Most slots are as they should be and cost sixteen bytes in groups of sixty-four. Nothing is remembered between rounds but
-//! the reports to the masters, so a round that is interrupted, by a restart or a change of the ring, starts over.
+//! hints and the reports to the masters, so a round that is interrupted, by a restart or a change of the ring, starts over.
 
 use super::Context;
 use super::collect::Candidates;
-use super::compare::{SlotDiff, SlotRange, combined, difference, differing, groups};
+use super::compare::{SlotDiff, SlotRange, by_urgency, difference, groups};
 use super::drop_unowned::PlacementVersion;
 use super::fetch::FetchOutcome;
+use super::settle::GroupDiff;
 use crate::store::index::IndexError;
 use cairn_common::backup::pieces;
 use cairn_common::chunk::ChunkAddress;
@@ -17,10 +18,14 @@ use cairn_common::ring::Ring;
 use cairn_common::stripe::StripeId;
 use cairn_common::wire::chunk::HeldChunk;
 use cairn_common::wire::master::MasterError;
-use cairn_common::wire::repair::{ChunkTotals, CompareSlots, Placement, Rebalance, ReferencedChunk, SlotsDiff};
+use cairn_common::wire::repair::{ChunkTotals, Placement, ReferencedChunk};
 use futures::StreamExt as _;
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::PoisonError;
 use std::time::Duration;
+
+/// Fetches at a time, however many disks the node has: each holds a chunk in memory.
+const FETCHES_OF_MANY_DISKS_MAX: usize = 16;
 
 /// A round that did not come to its end.
 #[derive(Debug, thiserror::Error)]
@@ -44,6 +49,10 @@ pub(super) struct Round {
     began: Stamp,
     horizon: Stamp,
     missing: ChunkTotals,
+    /// The slots of those.
+    deferred_slots: BTreeSet<Slot>,
+    /// Missing fragments of stripes that survive another failure, by slot. They are restored when no other stripe waits.
+    postponed: BTreeMap<Slot, ChunkTotals>,
     foreign: ChunkTotals,
     lost: Vec<ChunkAddress>,
     candidates: Candidates,
@@ -54,6 +63,20 @@ pub(super) struct Round {
 }
 
 impl Round {
+    /// A chunk stays missing in this round.
+    fn defer(&mut self, chunk: &ReferencedChunk) {
+        self.missing.add(chunk.length);
+        self.deferred_slots.insert(chunk.address.slot());
+    }
+
+    fn missing_so_far(&self) -> ChunkTotals {
+        let add = |sum: ChunkTotals, more: &ChunkTotals| ChunkTotals {
+            chunks: sum.chunks + more.chunks,
+            bytes: sum.bytes + more.bytes,
+        };
+        self.postponed.values().fold(self.missing, add)
+    }
+
     /// Whether another round will find more to do.
     pub(super) fn left_something(&self) -> bool {
         self.left_missing() || self.foreign.chunks > 0
@@ -81,11 +104,13 @@ impl Context {
         let mut round = Round { epoch: ring.epoch(), began, horizon, ..Round::default() };
         for group in groups(&ring, membership.replicas, &self.view.orders().down) {
             self.group(&ring, group, &mut round).await?;
-            self.progress.show(round.missing, round.foreign);
+            self.progress.show(round.missing_so_far(), round.foreign);
         }
+        self.restore_postponed(&ring, &mut round).await?;
         if self.view.epoch() != round.epoch {
             return Err(RoundError::Epoch);
         }
+        *self.settled.lock().unwrap_or_else(PoisonError::into_inner) = began;
         let round_ms = self.clock.wall_ms();
         let at_epoch_if = |so: bool| if so { round.epoch } else { Epoch(0) };
         let known = self.progress.now().lost;
@@ -102,32 +127,62 @@ impl Context {
         Ok(round)
     }
 
-    async fn group(&self, ring: &Arc<Ring>, group: SlotRange, round: &mut Round) -> Result<(), RoundError> {
-        let SlotRange { first, count } = group;
-        let begun = self.clock.monotonic();
-        let held = self.store.digests(first, u32::from(count)).await?;
-        let digest = combined(&held);
-        let compared = self.peers.compare(CompareSlots { epoch: round.epoch, first, count, digest }).await?;
+    async fn group(&self, ring: &Ring, group: SlotRange, round: &mut Round) -> Result<(), RoundError> {
+        let (begun, since) = (self.clock.monotonic(), *self.settled.lock().unwrap_or_else(PoisonError::into_inner));
+        let GroupDiff { unexplained, unreferenced } = self.settle(group, round.epoch, since).await?;
         round.compared += self.clock.monotonic().saturating_sub(begun);
-        match compared {
-            SlotsDiff::Equal => Ok(()),
-            SlotsDiff::EpochMismatch(_) => Err(RoundError::Epoch),
-            SlotsDiff::Differs(wanted) => {
-                for slot in differing(&held, &wanted) {
-                    self.slot(ring, slot, round).await?;
-                }
-                Ok(())
+        self.note_unreferenced(&unreferenced, round);
+        let mut urgent = Vec::new();
+        for (slot, counted) in unexplained {
+            let (SlotDiff { missing, foreign, unreferenced }, listed) = self.list(ring, slot, round).await?;
+            if listed < counted as usize {
+                self.store.set_may_have_duplicates(true);
+            }
+            self.note_unreferenced(&unreferenced, round);
+            let (now, later) = by_urgency(missing, &self.view.coding().unwrap_or_default(), &self.view.orders().down);
+            later.iter().for_each(|fragment| round.postponed.entry(slot).or_default().add(fragment.length));
+            self.fetch_when_many(&mut urgent, now, round).await?;
+            for batch in foreign.chunks(PLACEMENT_MAX) {
+                self.shed_batch(batch, round).await?;
             }
         }
+        self.fetch_batch(&urgent, round).await
     }
 
-    async fn slot(&self, ring: &Ring, slot: Slot, round: &mut Round) -> Result<(), RoundError> {
+    /// Lists the slots again whose fragments could wait, and restores those.
+    async fn restore_postponed(&self, ring: &Ring, round: &mut Round) -> Result<(), RoundError> {
+        let mut waiting = Vec::new();
+        while let Some((slot, _)) = round.postponed.pop_first() {
+            let missing = self.list(ring, slot, round).await?.0.missing;
+            // The others have had their turn, and are counted.
+            let (coding, down) = (self.view.coding().unwrap_or_default(), self.view.orders().down);
+            let (now, later) = by_urgency(missing, &coding, &down);
+            let was_deferred = |chunk: &ReferencedChunk| round.deferred_slots.contains(&chunk.address.slot());
+            let missing = Vec::from_iter(now.into_iter().filter(|chunk| !was_deferred(chunk)).chain(later));
+            if self.fetch_when_many(&mut waiting, missing, round).await? {
+                self.progress.show(round.missing_so_far(), round.foreign);
+            }
+        }
+        self.fetch_batch(&waiting, round).await?;
+        self.progress.show(round.missing, round.foreign);
+        Ok(())
+    }
+
+    fn note_unreferenced(&self, chunks: &[HeldChunk], round: &mut Round) {
+        round.candidates.note(chunks, round.horizon);
+        // Those that are not collected by then explain their slots in the next round.
+        chunks.iter().for_each(|chunk| self.store.note_unsettled(chunk.address));
+    }
+
+    /// What differs in a slot, and how many chunks are held there.
+    async fn list(&self, ring: &Ring, slot: Slot, round: &mut Round) -> Result<(SlotDiff, usize), RoundError> {
         // What is held first: a chunk that comes in between is then missing for a moment, and looked for in vain, instead of
         // unreferenced; and in both cases it is asked about again before anything is done.
         let begun = self.clock.monotonic();
         let held = self.held(slot).await?;
         let references = self.references(slot).await?;
         round.compared += self.clock.monotonic().saturating_sub(begun);
+        metrics::counter!("cairn_upkeep_listed_slots_total").increment(1);
         let (place, coding) = (self.view.position(ring, slot), self.view.coding().unwrap_or_default());
         let mut stripes = references.iter().filter_map(|chunk| StripeId::of(&chunk.address));
         if stripes.any(|stripe| coding.table(stripe.code()).is_none()) {
@@ -138,26 +193,34 @@ impl Context {
             Some((stripe, number)) => coding.owner(stripe, number) == Some(self.view.node()),
             None => usize::from(chunk.copies) > place,
         };
-        let SlotDiff { missing, foreign, unreferenced } = difference(held, references, owns);
-        round.candidates.note(&unreferenced, round.horizon);
-        for batch in missing.chunks(PLACEMENT_MAX) {
+        let listed = held.len();
+        Ok((difference(held, references, owns), listed))
+    }
+
+    /// Adds chunks to those that are `waiting`, and fetches whole batches: a slot has too few to keep the disks busy. Returns whether it did.
+    async fn fetch_when_many(
+        &self,
+        waiting: &mut Vec<ReferencedChunk>,
+        more: Vec<ReferencedChunk>,
+        round: &mut Round,
+    ) -> Result<bool, RoundError> {
+        waiting.extend(more);
+        let whole = Vec::from_iter(waiting.drain(..waiting.len() / PLACEMENT_MAX * PLACEMENT_MAX));
+        for batch in whole.chunks(PLACEMENT_MAX) {
             self.fetch_batch(batch, round).await?;
         }
-        for batch in foreign.chunks(PLACEMENT_MAX) {
-            self.shed_batch(batch, round).await?;
-        }
-        Ok(())
+        Ok(!whole.is_empty())
     }
 
     async fn fetch_batch(&self, batch: &[ReferencedChunk], round: &mut Round) -> Result<(), RoundError> {
-        let Rebalance { paused, bytes_per_second } = self.view.orders().rebalance;
-        if paused && batch.iter().all(|chunk| self.view.moves_here(chunk)) {
-            batch.iter().for_each(|chunk| round.missing.add(chunk.length));
+        let is_paused = self.view.orders().rebalance.paused;
+        let (paused, batch): (Vec<ReferencedChunk>, Vec<_>) =
+            batch.iter().partition(|chunk| is_paused && self.view.moves_here(chunk));
+        paused.iter().for_each(|chunk| round.defer(chunk));
+        if batch.is_empty() {
             return Ok(());
         }
-        let configured = self.settings.fetch_bytes_per_second;
-        let rate = if bytes_per_second > 0 { bytes_per_second } else { configured };
-        self.fetching.set(rate);
+        let rate = self.set_fetch_rate();
         self.progress.change(|upkeep| upkeep.fetch_bytes_per_second = rate);
         let placement = self.peers.placement(batch.iter().map(|chunk| chunk.address).collect()).await?;
         if placement.epoch != round.epoch {
@@ -167,13 +230,14 @@ impl Context {
             let place = place.filter(|place| place.owner)?;
             Some(async { (*chunk, self.fetch(*chunk, place.nodes).await) })
         });
+        let at_once = (2 * self.store.disks()).clamp(FETCHES_MAX, FETCHES_OF_MANY_DISKS_MAX);
         let fetched: Vec<(ReferencedChunk, FetchOutcome)> =
-            futures::stream::iter(fetching.collect::<Vec<_>>()).buffer_unordered(FETCHES_MAX).collect().await;
+            futures::stream::iter(fetching.collect::<Vec<_>>()).buffer_unordered(at_once).collect().await;
         let mut lost = Vec::new();
         for (chunk, fetched) in fetched {
             match fetched {
                 FetchOutcome::Stored => {}
-                FetchOutcome::Deferred => round.missing.add(chunk.length),
+                FetchOutcome::Deferred => round.defer(&chunk),
                 // A restored state refers to backups that were removed since. The leader reads the newest back, and replaces it.
                 FetchOutcome::Lost if chunk.address.domain == pieces::domain() => {}
                 FetchOutcome::Lost => lost.push(chunk.address),

@@ -2,20 +2,30 @@
 //!
 //! A bad replica is quarantined by the store; the next round sees it as missing, and fetches it from a node with a good one.
 //!
+//! The disks are read side by side, each at its own rate, and each a range of slots at a time in the order of its packs: so the heads of a hard
+//! disk sweep it, and do not jump.
+//!
 //! Its progress is stored on the disks, so that a node that restarts every day still completes it; so is each slot's last scrub
 //! time.
 
 use super::Context;
-use crate::store::volume::ScrubCursor;
+use super::rate_limit::RateLimiter;
+use crate::store::index::ScanStart;
+use crate::store::volume::{ScrubCursor, Volume};
+use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::Slot;
-use cairn_common::limits::INVENTORY_PAGE_MAX;
 use cairn_common::ring::SLOTS;
-use cairn_common::wire::chunk::HeldChunk;
 use futures::future::join_all;
+use std::collections::BTreeSet;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 /// Progress is stored after this many slots.
 const NOTED_SLOTS: u16 = 256;
+/// Slots that are read together.
+const RANGE_SLOTS: u16 = 64;
+/// Rows of a disk that are sorted together.
+const SORTED_ROWS: usize = 1 << 14;
 
 impl Context {
     /// Runs forever, with a pause before each pass; resumes where the node's last run stopped.
@@ -43,19 +53,18 @@ impl Context {
 
     /// Scrubs `mark.slot` and all later slots.
     async fn pass(&self, mark: &mut ScrubCursor) {
-        for slot in (mark.slot.0..SLOTS as u16).map(Slot) {
+        for slot in (mark.slot.0..SLOTS as u16).step_by(RANGE_SLOTS.into()).map(Slot) {
             self.progress.change(|upkeep| upkeep.scrub.slot = slot);
             if slot.0 % NOTED_SLOTS == 0 && slot > mark.slot {
                 mark.slot = slot;
                 self.store.leave_scrubbed(*mark).await;
                 self.show_oldest();
             }
-            let begun_ms = self.clock.wall_ms();
-            match self.scrub_slot(slot).await {
-                Ok(true) => self.store.slot_read_back(slot, begun_ms),
-                Ok(false) => {}
-                Err(error) => tracing::warn!(%slot, %error, "a slot was not scrubbed"),
-            }
+            let (begun_ms, last) = (self.clock.wall_ms(), Slot((slot.0 + RANGE_SLOTS).min(SLOTS as u16) - 1));
+            let volumes =
+                Vec::from_iter(self.store.volumes().iter().filter(|volume| volume.is_serving()).map(Arc::downgrade));
+            let rate = self.scrub_rate(volumes.len());
+            join_all(volumes.iter().map(|volume| self.scrub_range(volume, (slot, last), rate, begun_ms))).await;
         }
     }
 
@@ -65,45 +74,60 @@ impl Context {
         metrics::gauge!("cairn_scrub_oldest_slot_timestamp_seconds").set(seconds as f64);
     }
 
-    /// Returns whether the whole slot was read.
-    async fn scrub_slot(&self, slot: Slot) -> Result<bool, crate::store::index::IndexError> {
-        let (mut after, mut all) = (None, true);
+    /// Reads the slots from `first` to `last` of one disk at `rate` bytes a second, and notes there that they were read at `begun_ms`. It holds
+    /// the volume only while it reads, so that the disk can be replaced.
+    async fn scrub_range(
+        &self,
+        volume: &Weak<Volume>,
+        (first, last): (Slot, Slot),
+        rate: u64,
+        begun_ms: u64,
+    ) -> Option<()> {
+        let (limiter, mut after) = (RateLimiter::new(Arc::clone(&self.clock), rate), ScanStart::SlotStart(first));
+        let mut unread = BTreeSet::new();
         loop {
-            let mut page = self.store.inventory(slot, after).await?;
-            after = page.last().map(|held| held.address);
-            page.sort_by_key(|held| held.volume);
-            let disks = page.chunk_by(|one, other| one.volume == other.volume).map(|held| self.scrub_in_turn(held));
-            all &= !join_all(disks).await.contains(&false);
-            if page.len() < INVENTORY_PAGE_MAX {
-                return Ok(all);
+            let scanned = volume.upgrade()?;
+            let rows = self.store.run(move || scanned.scan(after, last, SORTED_ROWS)).await;
+            let mut rows =
+                rows.inspect_err(|error| tracing::warn!(slot = %first, %error, "slots were not scrubbed")).ok()?;
+            let next = rows.get(SORTED_ROWS - 1).map(|(address, _)| ScanStart::Chunk(address.slot(), *address));
+            rows.sort_unstable_by_key(|(_, row)| row.position);
+            for (address, row) in rows {
+                limiter.spend(row.length.into()).await;
+                if !self.scrub_chunk(volume.upgrade().filter(|volume| volume.is_serving())?, address, row.length).await
+                {
+                    unread.insert(address.slot());
+                }
             }
+            let Some(next) = next else { break };
+            after = next;
         }
-    }
-
-    /// Those of one disk: each disk reads one chunk at a time, beside the others. Returns whether all were read.
-    async fn scrub_in_turn(&self, chunks: &[HeldChunk]) -> bool {
-        let mut all = true;
-        for held in chunks {
-            all &= self.scrub_chunk(held).await;
-        }
-        all
+        let volume = volume.upgrade()?;
+        (first.0..=last.0)
+            .map(Slot)
+            .filter(|slot| !unread.contains(slot))
+            .for_each(|slot| volume.slot_read_back(slot, begun_ms));
+        drop(volume);
+        // The last chunk is paid for too.
+        limiter.spend(0).await;
+        Some(())
     }
 
     /// Returns whether the replica was read, good or bad.
-    async fn scrub_chunk(&self, held: &HeldChunk) -> bool {
-        self.scrubbing.spend(u64::from(held.length)).await;
-        match self.store.verify(held.address).await {
-            Ok(true) => self.progress.change(|upkeep| upkeep.scrub.good.add(held.length)),
+    async fn scrub_chunk(&self, volume: Arc<Volume>, address: ChunkAddress, length: u32) -> bool {
+        let (_turn, read) = (volume.upkeep_turn().await, Arc::clone(&volume));
+        match self.store.run(move || read.verify(&address)).await {
+            Ok(Some(_)) => self.progress.change(|upkeep| upkeep.scrub.good.add(length)),
             // It was removed meanwhile, or it is bad.
-            Ok(false) if matches!(self.store.is_quarantined(held.address).await, Ok(false)) => {}
-            Ok(false) => {
-                tracing::warn!(address = %held.address, "the scrub found a bad replica");
+            Ok(None) if matches!(self.store.is_quarantined(address).await, Ok(false)) => {}
+            Ok(None) => {
+                tracing::warn!(%address, "the scrub found a bad replica");
                 metrics::counter!("cairn_scrub_bad_total").increment(1);
                 self.progress.change(|upkeep| upkeep.scrub.bad += 1);
                 self.view.kick();
             }
             Err(error) => {
-                tracing::warn!(address = %held.address, %error, "a replica cannot be scrubbed");
+                tracing::warn!(%address, %error, "a replica cannot be scrubbed");
                 return false;
             }
         }

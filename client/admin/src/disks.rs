@@ -4,12 +4,14 @@ use crate::nodes::{TargetState, find_node};
 use crate::operation::{Changed, Needs, Route, operations};
 use crate::{AdminError, Missing, Operation, backed_up};
 use cairn_client::Client;
+use cairn_common::ids::VolumeId;
 use cairn_common::membership::{NodeState, VolumeState};
+use cairn_common::wire::disks::DiskOrigin;
 use cairn_common::wire::master::Status;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-operations![ListDisks, GetDisk, PatchDisk];
+operations![ListDisks, AddDisk, GetDisk, PatchDisk];
 
 /// List the disks of a node.
 #[derive(Debug, Deserialize, JsonSchema)]
@@ -27,6 +29,52 @@ impl Operation for ListDisks {
         find_node(&status, &self.node)?;
         Ok(Disks { disks: VolumeRecord::all(&status).into_iter().filter(|disk| disk.node == self.node).collect() })
     }
+}
+
+/// Put a disk into service without a restart.
+///
+/// The directory is empty, for a further disk or one that replaces a failed one; or it has a disk of this node that was away. The node remembers
+/// it for its next start. Repeating this changes nothing.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[schemars(extend("example" = { "path": "/mnt/disk-7" }))]
+pub struct AddDisk {
+    /// Name of the node.
+    pub node: String,
+    /// The absolute path of the disk's directory on the node's machine.
+    pub path: String,
+    /// Also take a directory that is on one file system with another disk, or with the data directory.
+    #[serde(default)]
+    pub force: bool,
+}
+
+impl Operation for AddDisk {
+    const ROUTE: Route = Route::post("nodes/{node}/disks").body();
+    type Output = AddedDisk;
+
+    async fn run(self, client: &Client) -> Result<AddedDisk, AdminError> {
+        let AddDisk { node, path, force } = self;
+        let owner = find_node(&client.status().await?, &node)?.id;
+        let added = client.add_disk(owner, path, force).await.map_err(AdminError::blocked)?;
+        backed_up::wait(client).await;
+        let was = match added.origin {
+            DiskOrigin::New => "new",
+            DiskOrigin::Replacement => "replacement",
+            DiskOrigin::Returned => "returned",
+            DiskOrigin::InService => "in_service",
+        };
+        Ok(AddedDisk { node, label: added.label, was })
+    }
+}
+
+/// A disk that is in service now.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct AddedDisk {
+    /// Name of the disk's node.
+    pub node: String,
+    /// The name of the disk on its node.
+    pub label: String,
+    /// new: a further disk; replacement: an empty one in the directory of another; returned: one with its chunks; in_service: nothing was done.
+    pub was: &'static str,
 }
 
 /// Get a disk.
@@ -47,8 +95,8 @@ impl Operation for GetDisk {
     async fn run(self, client: &Client) -> Result<VolumeRecord, AdminError> {
         let GetDisk { node, disk } = self;
         let disks = ListDisks { node: node.clone() }.run(client).await?.disks.into_iter();
-        let found =
-            disks.filter(|known| known.label == disk).max_by_key(|known| (known.state != "retired", known.volume));
+        let found = disks.filter(|known| known.is_called(&disk));
+        let found = found.max_by_key(|known| (known.state != "retired", known.chunks.is_some(), known.volume));
         Ok(found.ok_or(Missing::Disk { node, disk })?)
     }
 }
@@ -73,12 +121,24 @@ impl Operation for PatchDisk {
         let PatchDisk { node, disk, state } = self;
         let status = client.status().await?;
         let owner = find_node(&status, &node)?;
-        // One that was replaced while it was missing keeps its label and its state, since it may come back.
-        let found = owner.volumes.iter().rev().find(|(_, volume)| volume.state.is_in_service() && volume.label == disk);
-        let Some((volume, _)) = found else { return Err(Missing::Disk { node, disk }.into()) };
-        client.drain_disk(owner.id, *volume, state == TargetState::Live).await.map_err(AdminError::blocked)?;
+        let volume = in_service(VolumeRecord::all(&status), &node, &disk)?;
+        client.drain_disk(owner.id, volume, state == TargetState::Live).await.map_err(AdminError::blocked)?;
         backed_up::wait(client).await;
         Ok(Changed(GetDisk { node, disk }))
+    }
+}
+
+/// The disk in service that has this label or number. One that its node reports goes before those that it had earlier.
+fn in_service(mut disks: Vec<VolumeRecord>, node: &str, disk: &str) -> Result<VolumeId, AdminError> {
+    disks.retain(|known| known.node == node && known.state != "retired" && known.is_called(disk));
+    let reported = Vec::from_iter(disks.iter().filter(|known| known.chunks.is_some()).map(|known| known.volume));
+    match (&reported[..], disks.last()) {
+        ([one], _) => Ok(VolumeId(*one)),
+        ([], Some(newest)) => Ok(VolumeId(newest.volume)),
+        ([], None) => Err(Missing::Disk { node: node.to_owned(), disk: disk.to_owned() }.into()),
+        (several, _) => Err(AdminError::invalid(format!(
+            "several disks of this node have that label: name one by its number, of {several:?}. `cairn admin status --json` has their figures"
+        ))),
     }
 }
 
@@ -97,7 +157,7 @@ pub struct VolumeRecord {
     pub node: String,
     /// Its number.
     pub volume: u64,
-    /// The name of the disk on its node.
+    /// The name of the disk on its node: the last part of the path where it is now, or was first.
     pub label: String,
     /// live, draining or retired.
     pub state: &'static str,
@@ -118,6 +178,10 @@ pub struct VolumeRecord {
 }
 
 impl VolumeRecord {
+    fn is_called(&self, name: &str) -> bool {
+        self.label == name || self.volume.to_string() == name
+    }
+
     /// The disks of a status.
     pub(crate) fn all(status: &Status) -> Vec<VolumeRecord> {
         let mut records = Vec::new();
@@ -128,7 +192,7 @@ impl VolumeRecord {
                 records.push(VolumeRecord {
                     node: node.name.clone(),
                     volume: id.0,
-                    label: volume.label.clone(),
+                    label: report.map_or(&volume.label, |report| &report.label).clone(),
                     state: match volume.state {
                         VolumeState::Live => "live",
                         VolumeState::Retired => "retired",

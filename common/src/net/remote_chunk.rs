@@ -12,6 +12,7 @@ use crate::wire::chunk::{
     ChunkError, ChunkReply, ChunkRequest, ChunkService, ChunkSlice, ChunkStat, ConfirmChunk, GetChunk, HeldChunk,
     PutChunk, SlotDigest, StatChunk, header,
 };
+use crate::wire::disks::{AddedDisk, TakeDisk};
 use crate::wire::frame::Service;
 use crate::wire::{Extensible, decode, encode};
 use async_trait::async_trait;
@@ -57,14 +58,24 @@ impl RemoteChunkserver {
 
     /// Asks for the backups on its disks, as a master. A node that has lost an index reads all its packs for that, hence `patience`.
     pub async fn backups(&self, query: BackupQuery, patience: Duration) -> Result<BackupAnswer, ChunkError> {
-        let request = encode(&ChunkRequest::Backup(Extensible(query))).into();
-        let answer = self.frames.call_within(Service::Chunk, request, patience).await.map_err(call_error)?;
-        match decode::<Result<ChunkReply, ChunkError>>(&answer)
-            .map_err(|error| ChunkError::Unknown(error.to_string()))??
-        {
+        match self.frame_within(ChunkRequest::Backup(Extensible(query)), patience).await? {
             ChunkReply::Backup(answer) => Ok(answer.0),
             _ => wrong_reply(),
         }
+    }
+
+    /// For masters: has the node put a disk into service. It goes on with that if the future is dropped, or `patience` is over.
+    pub async fn take_disk(&self, order: TakeDisk, patience: Duration) -> Result<AddedDisk, ChunkError> {
+        match self.frame_within(ChunkRequest::TakeDisk(Extensible(order)), patience).await? {
+            ChunkReply::AddedDisk(disk) => Ok(disk.0),
+            _ => wrong_reply(),
+        }
+    }
+
+    async fn frame_within(&self, request: ChunkRequest, patience: Duration) -> Result<ChunkReply, ChunkError> {
+        let answer =
+            self.frames.call_within(Service::Chunk, encode(&request).into(), patience).await.map_err(call_error)?;
+        decode::<Result<ChunkReply, ChunkError>>(&answer).map_err(|error| ChunkError::Unknown(error.to_string()))?
     }
 
     async fn frame(&self, request: ChunkRequest) -> Result<ChunkReply, ChunkError> {

@@ -91,6 +91,13 @@ impl RemoteMaster {
         RemoteMaster::new(addresses, transport, clock, random, credential, self.cluster)
     }
 
+    /// The same masters for the same caller, with connections of their own, and `address` asked first.
+    pub fn beginning_with(&self, address: &str) -> RemoteMaster {
+        let masters = self.asked_by(self.credential.clone(), None).with_next_secret(self.next_secret.clone());
+        masters.prefer(address);
+        masters
+    }
+
     /// Replaces the addresses, when the membership has changed.
     pub fn set_addresses(&self, addresses: &[String]) {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);

@@ -161,6 +161,7 @@ pub const METRICS: &[Metric] = {
         row("cairn_upkeep_missing_chunks", GAUGE, &[], "Replicas that this chunkserver should hold and has yet to fetch"),
         row("cairn_upkeep_foreign_chunks", GAUGE, &[], "Replicas that this chunkserver holds for others until they have them"),
         row("cairn_upkeep_fetched_bytes_total", COUNTER, &[], "Bytes of replicas fetched from other nodes"),
+        row("cairn_upkeep_listed_slots_total", COUNTER, &[], "Slots whose chunks a round had to list, since no recent write or removal explained their difference"),
         row("cairn_upkeep_dropped_bytes_total", COUNTER, &[], "Bytes of replicas dropped because their owners have them"),
         row("cairn_upkeep_collected_bytes_total", COUNTER, &[], "Bytes of chunks removed because no file needs them"),
         row("cairn_scrub_oldest_slot_timestamp_seconds", GAUGE, &[], "When the least recently verified part of the chunks was last verified (0: never)"),

@@ -5,6 +5,7 @@
 
 use super::Extensible;
 use super::backup_search::{BackupAnswer, BackupQuery};
+use super::disks::{AddedDisk, TakeDisk};
 use crate::auth::{ReadToken, Receipt, TokenError, WriteToken};
 use crate::chunk::{ChunkAddress, Outboard, VerifiedChunk};
 use crate::error::ErrorKind;
@@ -155,6 +156,12 @@ impl SlotDigest {
         self.toggle(address);
     }
 
+    /// Counts all chunks of `other` in, which has none of these.
+    pub fn merge(&mut self, other: &SlotDigest) {
+        self.chunks += other.chunks;
+        self.digest.iter_mut().zip(other.digest).for_each(|(sum, byte)| *sum ^= byte);
+    }
+
     fn toggle(&mut self, address: &ChunkAddress) {
         let hash = blake3::hash(&address.to_bytes());
         self.digest.iter_mut().zip(hash.as_bytes()).for_each(|(sum, byte)| *sum ^= byte);
@@ -252,6 +259,8 @@ pub enum ChunkRequest {
     Confirm(ConfirmChunk),
     /// For masters only: the backups on the node's disks. Nodes of 0.2.0 refuse it as one that they cannot read.
     Backup(Extensible<BackupQuery>),
+    /// For masters only: puts a disk into service. What keeps it out is a [`ChunkError::Volume`].
+    TakeDisk(Extensible<TakeDisk>),
 }
 
 /// Their answers.
@@ -273,6 +282,8 @@ pub enum ChunkReply {
     Confirmed(u32),
     /// To `Backup`.
     Backup(Extensible<BackupAnswer>),
+    /// To `TakeDisk`.
+    AddedDisk(Extensible<AddedDisk>),
 }
 
 /// Names of the HTTP headers of chunk bodies.

@@ -12,6 +12,7 @@ pub mod chunk;
 pub mod coding;
 pub mod command;
 pub mod damage;
+pub mod disks;
 mod extensible;
 pub mod frame;
 pub mod level;

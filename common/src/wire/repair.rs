@@ -35,6 +35,25 @@ pub enum SlotsDiff {
     Differs(Vec<SlotDigest>),
 }
 
+/// A node asks why it holds more in some slots than it should, so that it need not list them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct GetUnreferenced {
+    /// At most [`COMPARED_SLOTS_MAX`](crate::limits::COMPARED_SLOTS_MAX).
+    pub slots: Vec<Slot>,
+    /// What was released in them from this stamp on is wanted.
+    pub since: Stamp,
+    /// And which of these nothing refers to; at most [`UNREFERENCED_MAX`](crate::limits::UNREFERENCED_MAX).
+    pub chunks: Vec<ChunkAddress>,
+}
+
+/// The answer: a hint, on which nothing is removed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnreferencedChunks {
+    /// Those that were asked about, and up to [`UNREFERENCED_MAX`](crate::limits::UNREFERENCED_MAX) released chunks and stripes.
+    pub chunks: Vec<ChunkAddress>,
+}
+
 /// A chunk that something refers to, or a stripe of one: then its length is that of a fragment, and its copies are the fragments.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReferencedChunk {

@@ -5,15 +5,15 @@ use super::{QueryError, oldest_window};
 use crate::state::MembershipIndex;
 use crate::store::key::{
     AnyReference, AnyReferenceKey, ClockKey, Collection, CollectionKey, MisplacedKey, RebalanceKey, ReferenceKey,
-    StripeKey, decode_row,
+    ReleasedKey, StripeKey, decode_row,
 };
 use crate::store::{Holding, KeyRange, MetaView, ScanDirection, Table, successor};
 use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::{Epoch, NodeId, Slot, Stamp};
-use cairn_common::limits::REPLICAS_MAX;
+use cairn_common::limits::{REPLICAS_MAX, UNREFERENCED_MAX};
 use cairn_common::ring::{Ring, SLOTS};
 use cairn_common::stripe::StripeId;
-use cairn_common::wire::repair::{CompareSlots, Rebalance, ReferencePage, ReferencedChunk, SlotsDiff};
+use cairn_common::wire::repair::{CompareSlots, GetUnreferenced, Rebalance, ReferencePage, ReferencedChunk, SlotsDiff};
 use std::collections::BTreeSet;
 
 /// The stamps of one state that collection relies on.
@@ -120,6 +120,30 @@ pub fn references(
         cursor.advance()?;
     }
     Ok(page)
+}
+
+/// Those of the chunks asked about that nothing refers to, and the chunks and stripes of the slots that were released lately. Reads no
+/// reference but those of the chunks.
+pub fn unreferenced(view: &dyn MetaView, asked: &GetUnreferenced) -> Result<Vec<ChunkAddress>, QueryError> {
+    let mut found = Vec::new();
+    for slot in &asked.slots {
+        let of_slot = KeyRange::prefix(ReleasedKey::of_slot(*slot));
+        let mut cursor = view.scan(Table::System, of_slot, ScanDirection::Forward)?;
+        while found.len() < UNREFERENCED_MAX
+            && let Some((ReleasedKey(key), released)) = decode_row(&*cursor)?
+        {
+            found.extend((released >= asked.since).then_some(key.address));
+            cursor.advance()?;
+        }
+    }
+    for address in &asked.chunks {
+        match view.row(&AnyReferenceKey(ReferenceKey::of(address.form())))? {
+            Some(AnyReference::Chunk(row)) if row.forms.replicas.is_some() => {}
+            Some(AnyReference::Stripe(_)) => {}
+            Some(AnyReference::Chunk(_)) | None => found.push(*address),
+        }
+    }
+    Ok(found)
 }
 
 /// Where replicas and fragments belong, and the horizon of that state. `None`: nothing refers to it.

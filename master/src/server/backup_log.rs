@@ -119,6 +119,7 @@ fn is_change(command: &Command) -> bool {
         | Command::SetBucketSetting(_)
         | Command::SetCode(_)
         | Command::Recode(_)
+        | Command::AdmitDisk(_)
         | Command::TakeIn(_) => true,
     }
 }

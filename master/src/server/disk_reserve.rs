@@ -238,6 +238,7 @@ fn brings(command: &Command) -> bool {
         | Command::Boot { .. }
         | Command::ConfirmBoot { .. }
         | Command::TakeIn(_)
+        | Command::AdmitDisk(_)
         | Command::RetireVolume { .. }
         | Command::SetNode { .. }
         | Command::RetireEpochs { .. }

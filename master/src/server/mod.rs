@@ -96,6 +96,8 @@ const BUFFER_BYTES: usize = 16 << 20;
 const SETTLE_PAUSE: Duration = Duration::from_millis(20);
 /// Listings and the like at a time.
 const SCANS_MAX: usize = 8;
+/// Queries of chunkservers' rounds at a time.
+const UPKEEP_SCANS_MAX: usize = 4;
 
 /// A running master.
 pub struct MasterServer {
@@ -112,6 +114,8 @@ pub struct MasterServer {
     pub(crate) random: Arc<dyn Random>,
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) scans: Pool,
+    /// For the rounds of chunkservers, which must not keep users' listings waiting.
+    pub(crate) upkeep: Pool,
     /// Held by the one audit that recounts the state. That outlasts a caller who gives up, and must not take all of `scans`.
     pub(crate) recounting: Arc<tokio::sync::Mutex<()>>,
     /// The chunkservers' last heartbeats, and their times on the monotonic clock.
@@ -235,6 +239,7 @@ impl MasterServer {
             random: seams.random,
             transport: seams.transport,
             scans: Pool::new(SCANS_MAX),
+            upkeep: Pool::new(UPKEEP_SCANS_MAX),
             recounting: Arc::default(),
             heartbeats: Mutex::default(),
             watch: ChunkserverMonitor::new(dead_after, room),
@@ -507,9 +512,18 @@ impl MasterServer {
         &self,
         look: impl FnOnce(&dyn MetaView) -> Result<T, QueryError> + Send + 'static,
     ) -> Result<T, MasterError> {
+        self.read_on(&self.scans, look).await
+    }
+
+    /// The same on a thread of `pool`.
+    pub(crate) async fn read_on<T: Send + 'static>(
+        &self,
+        pool: &Pool,
+        look: impl FnOnce(&dyn MetaView) -> Result<T, QueryError> + Send + 'static,
+    ) -> Result<T, MasterError> {
         let store = self.stores.current();
         let scanned = move || look(store.snapshot().map_err(QueryError::from)?.as_ref());
-        Ok(self.scans.run(scanned).await?)
+        Ok(pool.run(scanned).await?)
     }
 
     /// The membership in the state.

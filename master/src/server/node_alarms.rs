@@ -80,7 +80,8 @@ fn clock_alarm(name: &str, machine: &Machine<'_>) -> Option<String> {
 fn alarms_of(name: &str, machine: &Machine<'_>) -> Vec<String> {
     let unidentified = machine.unidentified.iter().map(|UnidentifiedDisk { path, reason }| {
         format!(
-            "disk {path} of {name} is out of service: {reason}. Mend that and start the node again, or take the disk off its list. {}",
+            "disk {path} of {name} is out of service: {reason}. Mend that and start the node again, or take the disk off its list: the node's settings, \
+             or the file added-disks in its data directory. {}",
             NodeRemedy::KeepDisk
         )
     });

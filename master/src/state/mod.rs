@@ -251,6 +251,7 @@ fn dispatch(tx: &mut Tx<'_>, command: &Command) -> ApplyResult<CommandOutput> {
             let boot = membership::Booting { node: *node, address, weight: *weight, zone, volumes, new_disks };
             membership::boot(tx, &boot)
         }
+        Command::AdmitDisk(disk) => membership::admit_disk(tx, disk),
         Command::TakeIn(newer) => membership::take_in(tx, newer),
         Command::ConfirmBoot { node, boot, volumes } => membership::serve(tx, *node, *boot, volumes),
         Command::RetireVolume { node, volume, reason: _ } => membership::retire_volume(tx, *node, *volume),

@@ -224,6 +224,7 @@ pub(crate) fn named(command: &Command) -> Option<(&BucketName, Vec<&Key>)> {
         | Command::Boot { .. }
         | Command::ConfirmBoot { .. }
         | Command::TakeIn(_)
+        | Command::AdmitDisk(_)
         | Command::RetireVolume { .. }
         | Command::SetNode { .. }
         | Command::RetireEpochs { .. }

@@ -38,6 +38,7 @@ use cairn_common::wire::command::{
     Origin, Rights, SecretChange, TakeBack, TakeBackStep,
 };
 use cairn_common::wire::damage::FindDamage;
+use cairn_common::wire::disks::{AddDisk, AdmitDisk};
 use cairn_common::wire::encode;
 use cairn_common::wire::frame::Service;
 use cairn_common::wire::master::{
@@ -140,6 +141,7 @@ fn needs(request: &MasterRequest) -> Needs {
         | R::Drain { .. }
         | R::RemoveNode { .. }
         | R::ReplaceNode { .. }
+        | R::AddDisk(_)
         | R::SetOldStore { .. }
         | R::Upgrade(UpgradeOrder::Hold | UpgradeOrder::Resume | UpgradeOrder::Finish)
         | R::Audit { .. } => Needs::Administrator,
@@ -155,6 +157,7 @@ fn needs(request: &MasterRequest) -> Needs {
         R::Heartbeat(_)
         | R::Unattested(_)
         | R::LostChunks(_)
+        | R::Unreferenced(_)
         | R::Certificate { .. }
         | R::NodeKeys { .. }
         | R::Compare(_)
@@ -208,7 +211,9 @@ fn command_needs(command: &Command) -> Needs {
         | C::CopyPart { .. }
         | C::CompleteMultipart(_)
         | C::AbortMultipart { .. } => Needs::Files,
-        C::Boot { .. } | C::ConfirmBoot { .. } | C::RetireVolume { .. } | C::TakeIn(_) => Needs::ThatNode,
+        C::Boot { .. } | C::ConfirmBoot { .. } | C::RetireVolume { .. } | C::TakeIn(_) | C::AdmitDisk(_) => {
+            Needs::ThatNode
+        }
         C::SetNode { .. }
         | C::SetReplicas { .. }
         | C::SetCode(_)
@@ -378,6 +383,13 @@ fn commands(session: SessionId) -> Vec<Command> {
         Command::Init { cluster: ClusterId([9; 16]), replicas: 1, rise: false },
         Command::SetMaster { node: THERE, master: false },
         Command::SetVoters { voters: 5 },
+        Command::AdmitDisk(Extensible(AdmitDisk {
+            node: THERE,
+            boot: BootCount(0),
+            label: text(),
+            known: None,
+            replaces: None,
+        })),
         Command::TakeIn(Extensible(TakeIn { node: THERE, chunkserver: None, disks: vec![] })),
         Command::SetBucketSetting(Extensible(SetSetting { bucket: photos(), value: Tags::new().into() })),
         Command::SetBucket {
@@ -533,6 +545,8 @@ fn requests(session: SessionId) -> Vec<MasterRequest> {
         MasterRequest::HeartbeatsPage(Extensible::default()),
         MasterRequest::CertificateNamesPage(Extensible::default()),
         MasterRequest::Time,
+        MasterRequest::Unreferenced(Extensible::default()),
+        MasterRequest::AddDisk(Extensible(AddDisk { node: THERE, path: text(), force: false })),
         MasterRequest::CodeStatus(Extensible::default()),
         MasterRequest::RecodeWork(Extensible::default()),
         MasterRequest::RecodeTokens(Extensible(GetRecodeTokens { window: WindowId(1), domain: Domain(1) })),
@@ -572,13 +586,13 @@ fn forged_write_token() -> WriteToken {
 /// That nothing was forgotten: numbers of variants on the wire have no gaps.
 fn check_complete(requests: &[MasterRequest]) {
     let kinds: BTreeSet<u8> = requests.iter().map(|request| encode(request)[1]).collect();
-    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..86).collect::<Vec<u8>>());
+    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..88).collect::<Vec<u8>>());
     let commands = requests.iter().filter_map(|request| match request {
         MasterRequest::Write { command, .. } => Some(encode(command)[1]),
         _ => None,
     });
     let kinds: BTreeSet<u8> = commands.collect();
-    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..77).collect::<Vec<u8>>());
+    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..78).collect::<Vec<u8>>());
 }
 
 /// Somebody, and what of all this somebody may do.

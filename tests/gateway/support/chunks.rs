@@ -42,7 +42,7 @@ impl TestChunkserver {
             key_id: KeyId(GENERATION.0),
         };
         let config = ChunkserverConfig {
-            disks: vec![DiskConfig { path: VOLUME.into(), capacity_bytes: None }],
+            disks: vec![DiskConfig { path: VOLUME.into(), capacity_bytes: None, may_be_new: true }],
             address: ADDRESS.to_owned(),
             zone: ZONE.to_owned(),
             weight: 1,

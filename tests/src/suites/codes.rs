@@ -1,164 +1,28 @@
 //! Clusters that store stripes: what they survive, how they heal, and how they change their code.
 
 use super::backup::{restore, wipe_node};
-use super::healing::{PATIENCE, audited, declare_new, empty, settled};
+use super::coded_scene::Scene;
+use super::healing::{PATIENCE, audited, empty, settled};
 use super::kills::wait;
-use super::{block_on, client_with_bucket, eventually, without_history};
-use crate::cluster::{Cluster, Plan, Shape};
+use super::{block_on, eventually};
+use crate::cluster::{Plan, Shape};
 use crate::content::{TestBody, TestRng};
 use crate::faults::find_one;
-use crate::oracle::Oracle;
-use crate::workload::{BUCKET, Load, LoadOptions, check_everything, path};
+use crate::workload::{Load, LoadOptions, path};
 use anyhow::{Context as _, Result, ensure};
-use cairn_client::{Client, GetOptions, PutOptions};
-use cairn_common::wire::coding::CodeStatus;
+use cairn_client::{GetOptions, PutOptions};
 use futures::TryStreamExt as _;
-use serde_json::Value;
-use std::path::PathBuf;
 use std::process::Command;
-use std::sync::Arc;
+use std::time::Duration;
 
 const AUTO: &str = "code = \"auto\"\nrepair-pause = 1\nscrub-pause = 86400\ndisk-capacity = 838860800\n";
 const SIX_AND_THREE: &str = "code = \"6+3\"\nrepair-pause = 1\nscrub-pause = 86400\n";
 const BACKED_UP: &str = "code = \"auto\"\nrepair-pause = 1\nbackup-pause = 21600\ndisk-capacity = 838860800\n";
-const REPLICAS: &str = "repair-pause = 1\nscrub-pause = 86400\ndisk-capacity = 838860800\n";
-
-/// Lengths of files: a mirrored one, the shortest stripe of 4+2, one that no k divides, and several chunks.
-const LENGTHS: [u64; 5] = [20_000, 128 << 10, 700_001, 2 << 20, (5 << 20) + 1];
+const REPLICAS: &str = "code = \"replicas\"\nrepair-pause = 1\nscrub-pause = 86400\ndisk-capacity = 838860800\n";
 
 /// Nodes with all roles and so many disks each, whose code follows those.
 pub fn plan(nodes: u32, disks: u32) -> Plan {
     Plan { disks, config: AUTO, ..Plan::new(Shape::Nodes(nodes)) }
-}
-
-struct Scene {
-    cluster: Cluster,
-    client: Client,
-    oracle: Arc<Oracle>,
-}
-
-impl Scene {
-    async fn start(plan: Plan) -> Result<Scene> {
-        let cluster = Cluster::start(plan)?;
-        let client = client_with_bucket(&cluster).await?;
-        without_history(&client).await?;
-        Ok(Scene { cluster, client, oracle: Arc::default() })
-    }
-
-    /// Files of all [`LENGTHS`], `rounds` times, which no others have the bytes of.
-    async fn write(&self, name: &str, rounds: usize) -> Result<()> {
-        let mut dice = TestRng::new(0, name);
-        for (number, length) in LENGTHS.repeat(rounds).into_iter().enumerate() {
-            let (key, body) = (format!("{name}/{number}"), TestBody { seed: dice.number(), length });
-            self.oracle.begin(&key, Some(body));
-            self.client.put(&path(&key)?, body.source(), PutOptions::default()).await.with_context(|| key.clone())?;
-            self.oracle.acknowledge(&key);
-        }
-        Ok(())
-    }
-
-    /// One file that the server codes, and not the client of this process.
-    fn write_through_gateway(&self, key: &str) -> Result<()> {
-        let (body, file) = (TestBody { seed: 1, length: 6 << 20 }, self.cluster.folder().join("upload"));
-        std::fs::write(&file, body.bytes())?;
-        self.oracle.begin(key, Some(body));
-        let (from, to) = (file.to_string_lossy(), format!("cairn://{BUCKET}/{key}"));
-        self.cluster.cli_json(&["--endpoint", &self.cluster.api, "--direct=never", "put", &from, &to])?;
-        self.oracle.acknowledge(key);
-        Ok(())
-    }
-
-    async fn check(&self, when: &str) -> Result<()> {
-        check_everything(&self.client, &self.oracle, "").await.with_context(|| when.to_owned()).map(drop)
-    }
-
-    fn admin(&self, words: &str) -> Result<Vec<Value>> {
-        self.cluster.cli_json(&Vec::from_iter(["admin"].into_iter().chain(words.split(' '))))
-    }
-
-    /// Waits until the code is this one, and all chunks are stored so.
-    async fn converted(&self, code: &str) -> Result<CodeStatus> {
-        let name = |status: &CodeStatus| status.code.map_or("replicas".to_owned(), |code| code.to_string());
-        let is_done = |status: CodeStatus| name(&status) == code && status.to_convert.chunks == 0;
-        let done = eventually(PATIENCE, async || Ok(self.client.code_status(None).await.is_ok_and(is_done))).await?;
-        let status = self.client.code_status(None).await?;
-        ensure!(done, "not converted to {code}: {status:?}");
-        Ok(status)
-    }
-
-    /// Waits until the disks hold what the masters list, and nothing else.
-    async fn nothing_is_leaked(&mut self) -> Result<()> {
-        self.admin("collect set --read-grace 1")?;
-        self.reconnect().await?;
-        let counts = async || {
-            let (status, code) = (self.client.status().await?, self.client.code_status(None).await?);
-            let volumes = status.heartbeats.values().flat_map(|(_, heartbeat)| &heartbeat.volumes);
-            let mut listed =
-                if code.code.is_none() { code.chunks.chunks * u64::from(status.membership.replicas) } else { 0 };
-            for key in self.oracle.keys() {
-                let (_, stripes) = self.client.locate_stripes(&path(&key)?, 0).await?;
-                listed += stripes.values().flatten().map(|stripe| u64::from(stripe.id.code().width())).sum::<u64>();
-            }
-            anyhow::Ok((volumes.map(|volume| volume.chunks).sum::<u64>(), listed, code.retired_bytes))
-        };
-        let is_so = |(held, listed, retired): (u64, u64, u64)| retired == 0 && held == listed;
-        let done = eventually(PATIENCE, async || Ok(is_so(counts().await?))).await?;
-        ensure!(done, "pieces that are held and listed, and retired bytes: {:?}", counts().await?);
-        Ok(())
-    }
-
-    /// An open window protects what was written under it.
-    async fn reconnect(&mut self) -> Result<()> {
-        std::mem::replace(&mut self.client, self.cluster.client().await?).close().await;
-        Ok(())
-    }
-
-    async fn health_becomes(&self, word: &str) -> Result<Value> {
-        let cluster = || -> Result<Value> {
-            let records = self.admin("status")?;
-            records.into_iter().find(|record| record["type"] == "cluster").context("no record of the cluster")
-        };
-        let is_so = async || Ok(cluster()?["health"].as_str().is_some_and(|health| health.starts_with(word)));
-        ensure!(eventually(PATIENCE, is_so).await?, "the cluster is not {word}: {}", cluster()?);
-        cluster()
-    }
-
-    /// Restarts a node without some of its disks, by their places. Returns what [`Scene::put_back`] needs.
-    fn take_out(&self, node: &str, places: &[usize]) -> Result<Vec<PathBuf>> {
-        self.cluster.kill(node, "KILL")?;
-        let disks = Vec::from_iter(places.iter().map(|place| self.cluster.disks(node).remove(*place)));
-        for disk in &disks {
-            std::fs::rename(disk, disk.with_extension("away"))?;
-            std::fs::create_dir(disk)?;
-        }
-        self.cluster.start_process(node)?;
-        Ok(disks)
-    }
-
-    /// The node is down afterwards.
-    fn put_back(&self, node: &str, disks: &[PathBuf]) -> Result<()> {
-        self.cluster.kill(node, "KILL")?;
-        for disk in disks {
-            std::fs::remove_dir_all(disk)?;
-            std::fs::rename(disk.with_extension("away"), disk)?;
-        }
-        Ok(())
-    }
-
-    /// Restarts a node with empty disks at these places.
-    fn replace(&self, node: &str, places: &[usize]) -> Result<()> {
-        self.cluster.kill(node, "KILL")?;
-        for disk in places.iter().map(|place| self.cluster.disks(node).remove(*place)) {
-            empty(&disk)?;
-            declare_new(&disk)?;
-        }
-        self.cluster.start_process(node)
-    }
-
-    async fn finish(self) -> Result<()> {
-        self.client.close().await;
-        self.cluster.wipe()
-    }
 }
 
 /// One machine with six disks loses these pairs of them, one pair at a time: every file is read.
@@ -344,6 +208,9 @@ pub fn automatic_backups_follow_a_conversion() -> Result<()> {
         for hold in scene.client.status().await?.holds {
             let released = scene.cluster.cli(&["admin", "collect", "release", &hold.stamp.to_string()])?;
             ensure!(!released.status.success(), "the hold for {} was released", hold.purpose);
+            for time in [Duration::ZERO, Duration::from_secs(1)] {
+                ensure!(scene.client.hold(hold.stamp, time, "").await.is_err(), "the library has shortened the hold");
+            }
         }
         scene.admin("collect set --read-grace 1")?;
         let is_released = async || Ok(scene.client.code_status(None).await?.retired_bytes == 0);
@@ -407,6 +274,63 @@ pub fn growth(seed: u64, codes: &[&str]) -> Result<()> {
         scene.cluster.kill("node-2", "KILL")?;
         scene.cluster.kill(&format!("node-{}", codes.len() + 1), "KILL")?;
         scene.check("without the drained machine and another").await?;
+        scene.finish().await
+    })
+}
+
+/// Three of six disks are lost for good. The files are named as damaged, and uploading one again heals it.
+pub fn a_lost_stripe_is_uploaded_again() -> Result<()> {
+    block_on(async {
+        let scene = Scene::start(plan(1, 6)).await?;
+        let body = TestBody { seed: 5, length: 2 << 20 };
+        scene.client.put(&path("file")?, body.source(), PutOptions::default()).await?;
+        scene.replace("node-1", &[0, 2, 4])?;
+        scene.health_becomes("damaged").await?;
+        let listed = scene.cluster.cli(&["admin", "damaged"])?;
+        ensure!(String::from_utf8_lossy(&listed.stdout).contains("load/file"), "{listed:?}");
+        scene.client.put(&path("file")?, body.source(), PutOptions::default()).await?;
+        scene.health_becomes("good").await?;
+        scene.take_out("node-1", &[1, 3])?;
+        ensure!(scene.cluster.fetch("file")? == body.bytes(), "other bytes were read");
+        scene.finish().await
+    })
+}
+
+/// Replicas fill 85 % of the disks. They become stripes, and with more files replicas again as far as there is room. No write is refused.
+pub fn a_full_cluster_converts() -> Result<()> {
+    const SMALL: &str = "code = \"replicas\"\nrepair-pause = 1\ndisk-capacity = 134217728\n";
+    block_on(async {
+        let mut scene = Scene::start(Plan { config: SMALL, ..plan(3, 2) }).await?;
+        scene.admin("collect set --read-grace 1")?;
+        scene.health_becomes("good").await?;
+        let status = scene.client.status().await?;
+        let disks = status.heartbeats.values().flat_map(|(_, heartbeat)| &heartbeat.volumes);
+        let room: u64 = disks.map(|disk| disk.free_bytes).sum();
+        for (code, percent) in [("4+2", 85), ("replicas", 60)] {
+            for round in 0.. {
+                if scene.client.code_status(None).await?.stored_bytes * 100 >= room * percent {
+                    break;
+                }
+                scene.write(&format!("{code}-{round}"), 1).await?;
+            }
+            scene.reconnect().await?;
+            scene.admin(&format!("code set {code}"))?;
+            scene.write(&format!("{code}-during"), 1).await.context("a write during the conversion")?;
+            if code == "replicas" {
+                let is_out_of_room = async || {
+                    let status = scene.client.code_status(None).await?;
+                    Ok(status.retired_bytes == 0 && status.waits_for.is_some_and(|reason| reason.contains("are free")))
+                };
+                ensure!(eventually(PATIENCE, is_out_of_room).await?, "{:?}", scene.client.code_status(None).await?);
+            } else {
+                scene.converted(code).await?;
+                scene.nothing_is_leaked().await?;
+            }
+            let last = TestBody { seed: percent, length: 1 << 20 };
+            scene.client.put(&path("last")?, last.source(), PutOptions::default()).await.context("a write after it")?;
+            scene.cluster.cli_json(&["rm", "cairn://load/last"])?;
+            scene.check(code).await?;
+        }
         scene.finish().await
     })
 }

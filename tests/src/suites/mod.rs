@@ -5,6 +5,7 @@ pub mod backup;
 pub mod bucket_logs;
 pub mod chaos;
 pub mod clocks;
+mod coded_scene;
 pub mod codes;
 pub mod disks;
 pub mod duplicate_master;

@@ -1,7 +1,7 @@
 //! Power cuts under load: of a whole cluster, every file system of every node in the same instant; and of some of its nodes,
 //! while the others go on.
 
-use super::healing::audited;
+use super::healing::{PATIENCE, audited};
 use super::kills::{Counted, wait};
 use super::masters::leader_first;
 use super::{block_on, chaos, client_with_bucket, eventually};
@@ -123,6 +123,11 @@ async fn cut(cluster: &Cluster, oracle: &Oracle, disks: &mut [LoopDisk], names: 
 /// Cuts the power of all nodes of `plan` at a random moment under load, starts them again and reads everything back, `rounds`
 /// times. No master comes back with an older vote. Each disk is a file system of its own, and so is each node's data folder: the syncs of one must not help another.
 pub fn whole_cluster(plan: Plan, seed: u64, rounds: u64) -> Result<Counted> {
+    whole_cluster_converting(plan, seed, rounds, &[])
+}
+
+/// The same, and just before each cut a conversion to the next of `codes` begins.
+pub fn whole_cluster_converting(plan: Plan, seed: u64, rounds: u64, codes: &[&str]) -> Result<Counted> {
     let folder = new_folder()?;
     let images = new_folder()?;
     let result = block_on(async {
@@ -135,6 +140,11 @@ pub fn whole_cluster(plan: Plan, seed: u64, rounds: u64) -> Result<Counted> {
             let options = LoadOptions { workers: 6, seed, name: format!("r{round}"), strict: false };
             let mut load = Load::start(&client, &oracle, &options);
             load.advance(25).await?;
+            if let Some(code) = codes.iter().cycle().nth(round as usize) {
+                cluster.cli_json(&["admin", "code", "set", code])?;
+                let has_begun = async || Ok(client.code_status(None).await?.retired_bytes > 0);
+                ensure!(eventually(PATIENCE, has_begun).await?, "the conversion to {code} does not begin");
+            }
             wait(&mut dice, 0, 1300).await;
             let processes = cluster.processes()?;
             votes.remember(&cluster)?;
@@ -174,7 +184,7 @@ pub fn whole_cluster(plan: Plan, seed: u64, rounds: u64) -> Result<Counted> {
 }
 
 /// A file system for each data folder, and then one for each disk.
-fn mount_all(plan: &Plan, folder: &Path, images: &Path) -> Result<Vec<LoopDisk>> {
+pub(super) fn mount_all(plan: &Plan, folder: &Path, images: &Path) -> Result<Vec<LoopDisk>> {
     let mut disks = Vec::new();
     for name in plan.names() {
         disks.push(LoopDisk::make(images.join(&name), folder.join(&name), DISK_BYTES)?);

@@ -17,6 +17,36 @@ const ENTRIES: u32 = 70;
 /// For so long no difference must show: masters compare every five seconds, and earlier releases do not say when they have.
 const COMPARISON: Duration = Duration::from_secs(7);
 
+/// While one node runs 0.2.0, no code can be set, and the others can go back. Afterwards its command line is told why it cannot read a file.
+pub fn a_code_waits_for_every_node() -> Result<()> {
+    block_on(async {
+        let (mut cluster, old) = (start("0.2.0")?, release_program("0.2.0")?);
+        let (names, file) = (cluster.plan().names(), cluster.folder().join("file"));
+        let set_code = |cluster: &Cluster| cluster.cli(&["admin", "code", "set", "2+1"]);
+        std::fs::write(&file, TestBody { seed: 1, length: 1 << 20 }.bytes())?;
+        cluster.cli_json(&["mb", "files"])?;
+        for name in &names[1..] {
+            replace(&mut cluster, name, "TERM", &program()?).await?;
+        }
+        ensure!(!set_code(&cluster)?.status.success(), "a code was set beside a node of 0.2.0");
+        cluster.cli_json(&["put", &file.to_string_lossy(), "cairn://files/before"])?;
+        replace(&mut cluster, &names[1], "TERM", &old).await.context("rolling back")?;
+        ensure!(cluster.fetch_from("files", "before")? == std::fs::read(&file)?, "other bytes were read");
+        for name in &names[..2] {
+            replace(&mut cluster, name, "TERM", &program()?).await?;
+        }
+        let is_set =
+            async || Ok(cluster.cli(&["admin", "upgrade", "finish"]).is_ok() && set_code(&cluster)?.status.success());
+        ensure!(eventually(PATIENCE, is_set).await?, "{:?}", set_code(&cluster)?);
+        std::fs::write(&file, TestBody { seed: 2, length: 1 << 20 }.bytes())?;
+        cluster.cli_json(&["put", &file.to_string_lossy(), "cairn://files/coded"])?;
+        cluster.set_program(old);
+        let read = cluster.cli(&["cat", "cairn://files/coded"])?;
+        ensure!(!read.status.success() && String::from_utf8_lossy(&read.stderr).contains("release"), "{read:?}");
+        cluster.wipe()
+    })
+}
+
 /// A cluster of the first of `releases` goes through the others to this one, node by node, without finishing an upgrade on the way. Between
 /// two steps of the last upgrade a bucket is deleted. No master ever finds that its state differs.
 pub fn buckets_are_deleted_during_an_upgrade(releases: &[&str]) -> Result<()> {

@@ -9,10 +9,12 @@
 
 #[cfg(test)]
 mod contract;
+mod digests;
 mod memory;
 mod rocks;
 mod row;
 
+pub(crate) use digests::KeptDigests;
 pub use memory::{MemoryIndex, MemoryIndexes};
 pub use rocks::{RocksIndex, RocksIndexes};
 pub use row::{ChunkRow, PackRow, QuarantineReason, QuarantinedRow};

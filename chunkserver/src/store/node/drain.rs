@@ -54,7 +54,7 @@ impl Store {
         address: ChunkAddress,
         horizon: Stamp,
     ) -> Result<bool, MoveError> {
-        let excluded = self.volumes.iter().map(|volume| volume.id()).filter(|other| *other != to).collect();
+        let excluded = self.volumes().iter().map(|volume| volume.id()).filter(|other| *other != to).collect();
         let (volume, choice) = (Arc::clone(from), DiskChoice { excluded, ..DiskChoice::default() });
         if !self.has_disk_for(address, 1, choice.clone()).await {
             return Ok(false);
@@ -73,11 +73,12 @@ impl Store {
         touched: Stamp,
         stored: StoredCopy,
     ) -> Result<(), MoveError> {
-        let to = self.volumes.iter().find(|volume| volume.id() == stored.volume).cloned();
+        let to = self.volumes().iter().find(|volume| volume.id() == stored.volume).cloned();
         let is_there = move || to.is_some_and(|to| to.is_serving() && to.find(&address).is_ok_and(|row| row.is_some()));
         // A writer that touched it meanwhile relies on this replica.
         let remove_if = Box::new(move |holding: ReplicaTimes| holding.touched <= touched && is_there());
         if from.remove(address, remove_if).await? == RemoveOutcome::Kept {
+            self.set_may_have_duplicates(true);
             tracing::debug!(%address, "a chunk was touched while it was moved to another disk");
         }
         Ok(())

@@ -36,7 +36,7 @@ pub(crate) struct DuplicateChunks {
 impl Store {
     /// Scans the next batch of stored chunks for those on more than one volume in service.
     pub(crate) async fn doubles(&self, after: ScanStart) -> Result<DuplicateChunks, IndexError> {
-        let volumes: Vec<Arc<Volume>> = self.volumes.iter().filter(|volume| volume.is_serving()).cloned().collect();
+        let volumes: Vec<Arc<Volume>> = self.volumes().iter().filter(|volume| volume.is_serving()).cloned().collect();
         if volumes.len() < 2 {
             return Ok(DuplicateChunks::default());
         }
@@ -50,10 +50,10 @@ impl Store {
         address: ChunkAddress,
         horizon: Stamp,
     ) -> Result<bool, DuplicateError> {
-        let volumes: Vec<Arc<Volume>> = self.volumes.iter().filter(|volume| volume.is_serving()).cloned().collect();
+        let volumes: Vec<Arc<Volume>> = self.volumes().iter().filter(|volume| volume.is_serving()).cloned().collect();
         let Some(kept) = self.run(move || good_copy(&volumes, &address, horizon)).await? else { return Ok(false) };
         let mut alone = true;
-        for other in self.volumes.iter().filter(|volume| volume.is_serving() && volume.id() != kept.id()) {
+        for other in self.volumes().iter().filter(|volume| volume.is_serving() && volume.id() != kept.id()) {
             let kept = Arc::clone(&kept);
             let may = move || kept.is_serving() && kept.find(&address).is_ok_and(|row| row.is_some());
             let remove_if =

@@ -7,9 +7,11 @@
 mod drain;
 mod duplicates;
 mod fragments;
+mod unsettled;
 
 pub(crate) use fragments::DiskChoice;
 
+use self::unsettled::UnsettledChunks;
 use super::index::{ChunkRow, IndexError, ScanStart};
 use super::volume::{AppendError, ChunkReader, Prepared, ReadError, RemoveIf, RemoveOutcome, ScrubCursor, Volume};
 use bytes::Bytes;
@@ -22,7 +24,8 @@ use cairn_common::wire::chunk::{ChunkStat, HeldChunk, SlotDigest};
 use cairn_common::wire::master::VolumeReport;
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, PoisonError, RwLock};
 use tokio::sync::Semaphore;
 
 /// Rows of one volume that a digest looks at together.
@@ -32,10 +35,13 @@ const READ_HERE_BYTES: u32 = 256 << 10;
 
 /// The volumes of a node.
 pub struct Store {
-    volumes: Vec<Arc<Volume>>,
+    volumes: RwLock<Arc<[Arc<Volume>]>>,
     pool: Pool,
     checks: Semaphore,
     stripe_locks: Arc<fragments::StripeLocks>,
+    unsettled: UnsettledChunks,
+    /// Whether a chunk may be on more than one volume.
+    may_have_duplicates: AtomicBool,
 }
 
 /// A chunk that is durable on this node.
@@ -128,12 +134,43 @@ pub enum DedupScope {
 impl Store {
     /// A store of these volumes; blocking work runs on `pool`.
     pub fn new(volumes: Vec<Arc<Volume>>, pool: Pool) -> Store {
-        Store { volumes, pool, checks: Semaphore::new(REPORTED_CHECKS_MAX), stripe_locks: Arc::default() }
+        Store {
+            volumes: RwLock::new(volumes.into()),
+            pool,
+            checks: Semaphore::new(REPORTED_CHECKS_MAX),
+            stripe_locks: Arc::default(),
+            unsettled: UnsettledChunks::default(),
+            may_have_duplicates: AtomicBool::new(true),
+        }
     }
 
-    /// The volumes, in service or not.
-    pub fn volumes(&self) -> &[Arc<Volume>] {
-        &self.volumes
+    /// The volumes as they are now, in service or not. One that is replaced is closed only when nobody holds it.
+    pub fn volumes(&self) -> Arc<[Arc<Volume>]> {
+        Arc::clone(&self.volumes.read().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// The same one at a time, for long work: it holds no other than the one that it is at.
+    pub(crate) fn each_volume(&self) -> impl Iterator<Item = Arc<Volume>> + Send + use<> {
+        Vec::from_iter(self.volumes().iter().map(Arc::downgrade)).into_iter().filter_map(|volume| volume.upgrade())
+    }
+
+    /// Adds or removes volumes.
+    pub(crate) fn change_volumes(&self, change: impl FnOnce(&mut Vec<Arc<Volume>>)) {
+        let mut volumes = self.volumes.write().unwrap_or_else(PoisonError::into_inner);
+        let mut changed = volumes.to_vec();
+        change(&mut changed);
+        *volumes = changed.into();
+        self.set_may_have_duplicates(true);
+    }
+
+    /// Notes whether a chunk may be on more than one volume, and returns what was noted before.
+    pub(crate) fn set_may_have_duplicates(&self, may_have: bool) -> bool {
+        self.may_have_duplicates.swap(may_have, Ordering::SeqCst)
+    }
+
+    /// How many volumes take new chunks; one at least.
+    pub(crate) fn disks(&self) -> usize {
+        self.volumes().iter().filter(|volume| volume.is_serving() && !volume.is_draining()).count().max(1)
     }
 
     /// Makes a chunk durable on one volume. `touched`: start of the upload window that wrote it. An existing replica is read from
@@ -143,7 +180,7 @@ impl Store {
         if address.is_fragment() {
             return self.put_fragment(chunk, touched, DiskChoice::default()).await;
         }
-        let volumes = self.volumes.clone();
+        let volumes = self.volumes();
         let (targets, mut failed) = self.pool.run(move || targets(&volumes, &address)).await;
         for WriteCandidate { volume, prepared } in targets {
             match volume.put(chunk.clone(), touched, prepared).await {
@@ -168,7 +205,7 @@ impl Store {
         touched: Stamp,
         finding: DedupScope,
     ) -> Result<Option<StoredCopy>, PutError> {
-        let volumes = self.volumes.clone();
+        let volumes = self.volumes();
         let prepared = self.pool.run(move || {
             let mine = |volume: &&Arc<Volume>| {
                 let row = volume.find(&address).ok().flatten();
@@ -188,11 +225,11 @@ impl Store {
 
     /// A chunk for reading, on whichever volume has it; volumes that no longer take changes are asked last.
     pub(crate) async fn open(&self, address: ChunkAddress) -> Result<ChunkReader, ReadError> {
-        let mut serving = self.volumes.iter().filter(|volume| volume.is_serving());
+        let volumes = self.volumes();
+        let mut serving = volumes.iter().filter(|volume| volume.is_serving());
         if let Some(reader) = serving.find_map(|volume| volume.open_known(&address)) {
             return Ok(reader);
         }
-        let volumes = self.volumes.clone();
         let find = move || {
             let (serving, others): (Vec<_>, Vec<_>) = volumes.iter().partition(|volume| volume.is_serving());
             let mut error = ReadError::Absent;
@@ -210,25 +247,21 @@ impl Store {
 
     /// The scrub's progress: that of the disk that is furthest behind.
     pub(crate) fn scrubbed(&self) -> ScrubCursor {
-        let marks = self.volumes.iter().filter(|volume| volume.is_serving()).map(|volume| volume.scrubbed());
+        let volumes = self.volumes();
+        let marks = volumes.iter().filter(|volume| volume.is_serving()).map(|volume| volume.scrubbed());
         marks.min_by_key(|mark| (mark.ended_ms, mark.slot)).unwrap_or_default()
-    }
-
-    /// Records that the whole slot was scrubbed at `now_ms` or since, on every disk.
-    pub(crate) fn slot_read_back(&self, slot: Slot, now_ms: u64) {
-        let serving = self.volumes.iter().filter(|volume| volume.is_serving());
-        serving.for_each(|volume| volume.slot_read_back(slot, now_ms));
     }
 
     /// The oldest scrub time of any slot, in milliseconds since 1970; 0: some slot was never scrubbed.
     pub(crate) fn oldest_slot_ms(&self) -> u64 {
-        let serving = self.volumes.iter().filter(|volume| volume.is_serving());
+        let volumes = self.volumes();
+        let serving = volumes.iter().filter(|volume| volume.is_serving());
         serving.map(|volume| volume.oldest_slot_ms()).min().unwrap_or(0)
     }
 
     /// Stores the scrub's progress on every disk. Where that fails, the next start reads more.
     pub(crate) async fn leave_scrubbed(&self, mark: ScrubCursor) {
-        let volumes = self.volumes.clone();
+        let volumes = self.volumes();
         let leave = move || {
             for volume in volumes.iter().filter(|volume| volume.is_serving()) {
                 if let Err(error) = volume.leave_scrubbed(mark) {
@@ -257,7 +290,7 @@ impl Store {
 
     /// What is known about a chunk without reading it.
     pub async fn stat(&self, address: ChunkAddress) -> Result<Option<ChunkStat>, IndexError> {
-        let volumes = self.volumes.clone();
+        let volumes = self.volumes();
         let find = move || {
             for volume in volumes.iter().filter(|volume| volume.is_serving()) {
                 if let Some(row) = volume.find(&address)? {
@@ -273,7 +306,7 @@ impl Store {
 
     /// Those of `chunks` that no volume in service is known to have.
     pub(crate) async fn lacking(&self, mut chunks: Vec<ChunkAddress>) -> Vec<ChunkAddress> {
-        let volumes = self.volumes.clone();
+        let volumes = self.volumes();
         let look = move || {
             let has = |volume: &Volume, address: &ChunkAddress| {
                 volume.is_serving() && matches!(volume.find(address), Ok(Some(_)))
@@ -286,7 +319,7 @@ impl Store {
 
     /// Verifies every replica of a chunk from disk; bad ones are quarantined. Returns whether a good one is left.
     pub async fn verify(&self, address: ChunkAddress) -> Result<bool, ReadError> {
-        let volumes = self.volumes.clone();
+        let volumes = self.volumes();
         let check = move || {
             let mut good = false;
             for volume in volumes.iter().filter(|volume| volume.is_serving()) {
@@ -315,7 +348,7 @@ impl Store {
     /// Verifies a chunk from disk, and has every removal spare it that was decided on before `touched` or has been done by now: its
     /// length, if a good replica is on a volume in service, fsynced.
     pub async fn confirm(&self, address: ChunkAddress, touched: Stamp) -> Result<Option<u32>, PutError> {
-        let volumes = self.volumes.clone();
+        let volumes = self.volumes();
         let prepared = self.pool.run(move || {
             let serving = volumes.iter().filter(|volume| volume.is_serving());
             WriteCandidate::with_copy(serving, &address)
@@ -332,7 +365,7 @@ impl Store {
 
     /// Whether a bad record of the chunk is quarantined on any volume.
     pub async fn is_quarantined(&self, address: ChunkAddress) -> Result<bool, IndexError> {
-        let volumes = self.volumes.clone();
+        let volumes = self.volumes();
         let look = move || {
             for volume in volumes.iter().filter(|volume| volume.is_serving()) {
                 if volume.has_quarantined(&address)? {
@@ -351,7 +384,7 @@ impl Store {
         remove_if: impl Fn() -> RemoveIf,
     ) -> Result<RemoveOutcome, AppendError> {
         let mut result = RemoveOutcome::Absent;
-        for volume in self.volumes.iter().filter(|volume| volume.is_serving()) {
+        for volume in self.volumes().iter().filter(|volume| volume.is_serving()) {
             match volume.remove(address, remove_if()).await? {
                 RemoveOutcome::Absent => {}
                 RemoveOutcome::Removed if result == RemoveOutcome::Kept => {}
@@ -365,7 +398,7 @@ impl Store {
     pub async fn digests(&self, first: Slot, count: u32) -> Result<Vec<SlotDigest>, IndexError> {
         let end = (u32::from(first.0).saturating_add(count)).min(SLOTS as u32);
         let Some(last) = end.checked_sub(1).filter(|last| *last >= u32::from(first.0)) else { return Ok(Vec::new()) };
-        let (volumes, last) = (self.volumes.clone(), Slot(last as u16));
+        let (volumes, last) = (self.volumes(), Slot(last as u16));
         let digest = move || {
             let mut digests: BTreeMap<Slot, SlotDigest> = BTreeMap::new();
             let mut after = ScanStart::SlotStart(first);
@@ -384,16 +417,48 @@ impl Store {
         self.pool.run(digest).await
     }
 
+    /// The same from memory, while no chunk is known to be on two volumes. One that is counts twice, and cancels out of its digest.
+    pub(crate) async fn kept_digests(&self, first: Slot, count: u16) -> Result<Vec<SlotDigest>, IndexError> {
+        let volumes = self.volumes();
+        if volumes.len() > 1 && self.may_have_duplicates.load(Ordering::SeqCst) {
+            return self.digests(first, count.into()).await;
+        }
+        let of_slot = move |slot: Slot| {
+            let mut sum = SlotDigest { slot, chunks: 0, digest: [0; 16] };
+            for volume in volumes.iter().filter(|volume| volume.is_serving()) {
+                sum.merge(&volume.digest(slot)?);
+            }
+            Ok(Some(sum).filter(|sum| sum.chunks > 0))
+        };
+        self.pool
+            .run(move || (first.0..first.0 + count).filter_map(|slot| of_slot(Slot(slot)).transpose()).collect())
+            .await
+    }
+
+    /// Those of `chunks` that a volume in service has.
+    pub(crate) async fn held(&self, chunks: Vec<ChunkAddress>) -> Result<Vec<HeldChunk>, IndexError> {
+        let volumes = self.volumes();
+        let find = move |address: ChunkAddress| {
+            let mut newest: Option<HeldChunk> = None;
+            for volume in volumes.iter().filter(|volume| volume.is_serving()) {
+                let held = volume.find(&address)?.map(|row| held_on(volume, address, row));
+                newest = newest.into_iter().chain(held).max_by_key(|held| held.touched);
+            }
+            Ok(newest)
+        };
+        self.pool.run(move || chunks.into_iter().filter_map(|address| find(address).transpose()).collect()).await
+    }
+
     /// What is held in a slot, by address, after `after`, at most [`INVENTORY_PAGE_MAX`].
     pub async fn inventory(&self, slot: Slot, after: Option<ChunkAddress>) -> Result<Vec<HeldChunk>, IndexError> {
-        let volumes = self.volumes.clone();
+        let volumes = self.volumes();
         let after = after.map_or(ScanStart::SlotStart(slot), |address| ScanStart::Chunk(slot, address));
         self.pool.run(move || merged(&volumes, after, slot, INVENTORY_PAGE_MAX)).await
     }
 
     /// Asks every disk for its space, so that [`Store::reports`] are up to date. Waits for the disks.
     pub async fn refresh(&self) {
-        let volumes = self.volumes.clone();
+        let volumes = self.volumes();
         let ask = move || {
             for volume in volumes.iter().filter(|volume| volume.is_serving()) {
                 if let Err(error) = volume.space() {
@@ -406,7 +471,7 @@ impl Store {
 
     /// Each volume's status, as far as is known without waiting for any disk.
     pub fn reports(&self) -> Vec<VolumeReport> {
-        self.volumes.iter().map(|volume| volume.report()).collect()
+        self.volumes().iter().map(|volume| volume.report()).collect()
     }
 }
 
@@ -463,15 +528,18 @@ fn choose(address: &ChunkAddress, weights: &[u64]) -> usize {
     unreachable!("the draw is below the sum of all weights")
 }
 
+fn held_on(volume: &Volume, address: ChunkAddress, row: ChunkRow) -> HeldChunk {
+    HeldChunk { address, length: row.length, volume: volume.id(), touched: row.touched.max(volume.touch_floor()) }
+}
+
 /// Rows of all volumes in service in one order, each chunk once.
 fn merged(volumes: &[Arc<Volume>], after: ScanStart, last: Slot, limit: usize) -> Result<Vec<HeldChunk>, IndexError> {
     let mut rows: BTreeMap<(Slot, ChunkAddress), HeldChunk> = BTreeMap::new();
     for volume in volumes.iter().filter(|volume| volume.is_serving()) {
         for (address, row) in volume.scan(after, last, limit)? {
-            let touched = row.touched.max(volume.touch_floor());
-            let held = HeldChunk { address, length: row.length, volume: volume.id(), touched };
+            let held = held_on(volume, address, row);
             let known = rows.entry((address.slot(), address)).or_insert(held);
-            known.touched = known.touched.max(touched);
+            known.touched = known.touched.max(held.touched);
         }
     }
     // Each volume gave its first rows, so the first ones of all are complete.

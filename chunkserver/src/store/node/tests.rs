@@ -91,7 +91,7 @@ async fn every_copy_is_removed() {
     let store = server.service().store();
     let one = chunk(1, 1_000);
     // A second replica, as it is after one volume was out for a while.
-    for volume in store.volumes() {
+    for volume in store.volumes().iter() {
         let (volume, one) = (Arc::clone(volume), one.clone());
         let prepared = {
             let (volume, address) = (Arc::clone(&volume), one.address());
@@ -177,7 +177,7 @@ async fn a_disk_that_is_to_be_taken_out_gives_its_chunks_to_the_others_and_takes
     for number in 0..20 {
         store.put(chunk(number, 1_000), Stamp(5)).await.unwrap();
     }
-    let [leaving, staying] = store.volumes() else { panic!() };
+    let [leaving, staying] = &*store.volumes() else { panic!() };
     let in_use = chunk(100, 1_000);
     put_twice(store, &in_use, [9, 5]).await;
     leaving.set_draining(true);
@@ -209,7 +209,7 @@ async fn a_write_that_chose_a_disk_before_that_was_to_be_taken_out_is_not_left_o
     node.threads = PoolMode::Inline;
     let server = node.start(&TestMaster::new()).await.unwrap();
     let store = server.service().store();
-    let [leaving, staying] = store.volumes() else { panic!() };
+    let [leaving, staying] = &*store.volumes() else { panic!() };
     staying.set_draining(true);
     let late = chunk(1, 1_000);
     let mut write = server.service().put(put_request(&late, 9), late.clone());
@@ -238,11 +238,11 @@ async fn a_disk_is_not_empty_while_a_write_would_turn_to_it_next() {
     let (_node, server) = started(&["/disk-1", "/disk-2"]).await;
     let volumes = server.service().store().volumes();
     let address = chunk(1, 1_000).address();
-    let (chosen, _) = targets(volumes, &address);
+    let (chosen, _) = targets(&volumes, &address);
     assert_eq!(chosen.len(), 2);
     volumes.iter().for_each(|volume| volume.set_draining(true));
     assert!(!volumes.iter().any(|volume| says_that_it_is_empty(volume)));
     drop(chosen);
     assert!(volumes.iter().all(|volume| says_that_it_is_empty(volume)));
-    assert!(targets(volumes, &address).0.is_empty());
+    assert!(targets(&volumes, &address).0.is_empty());
 }

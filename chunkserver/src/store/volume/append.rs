@@ -197,7 +197,7 @@ impl Appender {
 
     /// Writes changes that are durable to the index. If it does not take them they are kept, and written before anything else.
     pub(super) fn index(&mut self, written: Written) -> Result<(), AppendError> {
-        match self.shared.index.write(&written.batch) {
+        match self.shared.digests.write(&*self.shared.index, &written.batch) {
             Ok(()) => {
                 apply_to(Arc::make_mut(&mut self.rows), &written.batch);
                 self.shared.publish(&written.batch, &written.moved);

@@ -7,6 +7,8 @@
 //! ROOT/scrubbed          the scrub's progress, and each slot's last scrub time
 //! ROOT/retired           the volume will never serve again; says why
 //! ROOT/backed-up         written by the node's master: how far its backups go
+//! ROOT/journal/          written by the node's master: its log since then
+//! ROOT/key.share         written by the node's master: this disk's share of the cluster key
 //! ROOT/reserve           space of one pack, kept free for removal and compaction
 //! ROOT/reserve.index     a little more, for the index
 //! ROOT/packs/NNNNNNNN.pack   numbers in hexadecimal
@@ -15,6 +17,7 @@
 //! Names are made of constants and numbers only: nothing that a user says ever becomes a path.
 
 use super::super::pack::PackNumber;
+use super::anchored::AnchoredDisk;
 use super::identity::{CleanMark, IdentityBytesError, VolumeIdentity};
 use super::scrub_state::SlotScrubTimes;
 use cairn_common::ids::VolumeId;
@@ -26,7 +29,7 @@ use std::sync::Arc;
 
 /// A locked directory that is a volume, or may become one.
 pub struct VolumeFolder {
-    disk: Arc<dyn Disk>,
+    disk: AnchoredDisk,
     root: PathBuf,
     _lock: Option<Box<dyn DiskFile>>,
 }
@@ -80,15 +83,17 @@ impl VolumeFolder {
         }
         .map_err(failed)?;
         match lock.lock() {
-            Ok(()) => Ok(VolumeFolder { disk, root: root.to_owned(), _lock: Some(lock) }),
+            Ok(()) => {
+                Ok(VolumeFolder { disk: AnchoredDisk::new(disk, root), root: root.to_owned(), _lock: Some(lock) })
+            }
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => Err(FolderError::Locked(root.to_owned())),
             Err(error) => Err(failed(error)),
         }
     }
 
     /// The same directory for reading only, whoever serves it.
-    pub(super) fn unlocked(disk: Arc<dyn Disk>, root: &Path) -> VolumeFolder {
-        VolumeFolder { disk, root: root.to_owned(), _lock: None }
+    pub(crate) fn unlocked(disk: Arc<dyn Disk>, root: &Path) -> VolumeFolder {
+        VolumeFolder { disk: AnchoredDisk::new(disk, root), root: root.to_owned(), _lock: None }
     }
 
     /// What the directory is now.
@@ -137,8 +142,23 @@ impl VolumeFolder {
         &self.root
     }
 
+    /// The number of the file system that it was on when it was locked, if that is known.
+    pub fn device(&self) -> Option<u64> {
+        self.disk.own_device()
+    }
+
+    /// Whether its path leads to another directory than when it was locked. Blocks on the disk.
+    pub(crate) fn is_displaced(&self) -> bool {
+        self.disk.is_displaced()
+    }
+
+    /// Whether that is another volume. Blocks on the disk.
+    pub(super) fn has_successor(&self) -> bool {
+        self.disk.successor_has(&self.identity_path())
+    }
+
     pub(super) fn disk(&self) -> &dyn Disk {
-        &*self.disk
+        &self.disk
     }
 
     /// Reads the identity's file from the device, past all caches.

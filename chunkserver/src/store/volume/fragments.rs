@@ -19,6 +19,17 @@ impl Volume {
         Ok(numbers)
     }
 
+    /// As [`Volume::prepare`] for a touch, without reading the fragment; `None`: it is not here. Blocks on the index.
+    pub(crate) fn prepare_unread(&self, address: &ChunkAddress) -> Result<Option<Prepared>, IndexError> {
+        let arrival = self.shared.arrivals.expect();
+        Ok(self.find(address)?.map(|row| Prepared {
+            trusted_from: row.position,
+            verified_ms: row.verified_ms,
+            row: Some(row),
+            arrival,
+        }))
+    }
+
     /// Has [`Volume::fragments_of`] count a fragment from now on.
     pub(crate) fn claim(&self, fragment: ChunkAddress) -> FragmentClaim {
         self.shared.arrivals.claim(fragment)

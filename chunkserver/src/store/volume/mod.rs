@@ -7,6 +7,7 @@
 //! Reads block on the disk and belong on a pool. Changes are sent to the appender (`append`) and awaited.
 
 mod active;
+mod anchored;
 mod append;
 mod backups;
 mod changes;
@@ -52,6 +53,7 @@ use super::pack::{PackNumber, Position};
 use cairn_common::chunk::{ChunkAddress, VerifiedChunk};
 use cairn_common::ids::{Slot, Stamp, VolumeId};
 use cairn_common::seam::seeded_bug;
+use cairn_common::wire::chunk::SlotDigest;
 use cairn_common::wire::master::VolumeReport;
 use inflight::InflightWrite;
 use job::{Answer, VolumeOp};
@@ -91,6 +93,18 @@ impl Volume {
         self.shared.identity.volume
     }
 
+    /// Its directory.
+    pub fn folder(&self) -> &VolumeFolder {
+        &self.shared.folder
+    }
+
+    /// Has it take no more changes, since its directory holds another disk now.
+    pub(crate) fn take_out(&self) {
+        self.shared.worsen(VolumeHealth::Failed(
+            "another disk is in its directory. Mount it anywhere, and name that to `cairn admin disk add`".to_owned(),
+        ));
+    }
+
     /// Its health.
     pub fn health(&self) -> VolumeHealth {
         self.shared.health()
@@ -102,7 +116,7 @@ impl Volume {
     }
 
     /// Whether nothing new is to be stored on it, because it is draining.
-    pub(crate) fn is_draining(&self) -> bool {
+    pub fn is_draining(&self) -> bool {
         self.shared.arrivals.is_draining()
     }
 
@@ -127,6 +141,10 @@ impl Volume {
 
     /// Reads a little from the device. Blocks on the disk.
     pub(crate) fn probe(&self) -> io::Result<()> {
+        // Its index would write its files there.
+        if self.shared.folder.has_successor() {
+            self.take_out();
+        }
         self.shared.folder.probe()
     }
 
@@ -236,6 +254,16 @@ impl Volume {
     /// The row of a chunk. Blocks on the index.
     pub(crate) fn find(&self, address: &ChunkAddress) -> Result<Option<ChunkRow>, IndexError> {
         self.shared.ask_index(|index| index.get(address))
+    }
+
+    /// The digest of the chunks of a slot. Blocks on the index the first time.
+    pub(crate) fn digest(&self, slot: Slot) -> Result<SlotDigest, IndexError> {
+        self.shared.ask_index(|index| self.shared.digests.get(index, slot))
+    }
+
+    /// To be held while upkeep reads from the disk: it reads one chunk at a time. Cancel-safe.
+    pub(crate) async fn upkeep_turn(&self) -> tokio::sync::MutexGuard<'_, ()> {
+        self.shared.upkeep_turn.lock().await
     }
 
     /// Rows in the order of (slot, address). Blocks on the index.

@@ -1,6 +1,6 @@
 //! What the appender, readers and reports of a volume share.
 
-use super::super::index::{ChunkIndex, IndexBatch, IndexError};
+use super::super::index::{ChunkIndex, IndexBatch, IndexError, KeptDigests};
 use super::super::lru::Lru;
 use super::super::pack::{PackKey, PackNumber, Position};
 use super::changes::{PackRows, apply_to};
@@ -49,6 +49,9 @@ pub(super) struct Shared {
     pub(super) settings: VolumeSettings,
     pub(super) pack_bytes: u32,
     pub(super) index: Arc<dyn ChunkIndex>,
+    pub(super) digests: KeptDigests,
+    /// Held for each read of upkeep, so that a client's read waits behind one at most.
+    pub(super) upkeep_turn: tokio::sync::Mutex<()>,
     pub(super) clock: Arc<dyn Clock>,
     failed: Arc<Notify>,
     pub(super) locations: Locations,
@@ -117,6 +120,8 @@ impl Shared {
             index,
             clock,
             failed,
+            digests: KeptDigests::default(),
+            upkeep_turn: tokio::sync::Mutex::default(),
             locations: Locations::default(),
             quarantine,
             arrivals: InflightWrites::default(),

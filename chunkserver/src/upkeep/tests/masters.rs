@@ -10,9 +10,11 @@ use cairn_common::limits::INVENTORY_PAGE_MAX;
 use cairn_common::membership::{Membership, Node, NodeState, Roles};
 use cairn_common::ring::{Member, Ring, RingSpec};
 use cairn_common::seam::{OsRandom, Random as _};
+use cairn_common::wire::Extensible;
 use cairn_common::wire::chunk::SlotDigest;
 use cairn_common::wire::encode;
 use cairn_common::wire::master::{Caller, Master, MasterCall, MasterError, MasterReply, MasterRequest};
+use cairn_common::wire::repair::UnreferencedChunks;
 use cairn_common::wire::repair::{ChunkPlacement, Placement, ReferencePage, ReferencedChunk, SlotsDiff};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -87,6 +89,14 @@ impl MastersState {
             }
             MasterRequest::Released { chunks } => {
                 MasterReply::Released(chunks.iter().map(|address| self.released.contains(address)).collect())
+            }
+            MasterRequest::Unreferenced(asked) => {
+                let released = self.released.iter().filter(|address| asked.slots.contains(&address.slot()));
+                let written =
+                    asked.chunks.iter().filter(|address| !self.chunks.contains_key(&(address.slot(), **address)));
+                MasterReply::Unreferenced(Extensible(UnreferencedChunks {
+                    chunks: released.chain(written).copied().collect(),
+                }))
             }
             other => panic!("upkeep does not ask for {other:?}"),
         }

@@ -6,6 +6,7 @@ mod masters;
 mod near;
 mod race;
 mod scrubbing;
+mod settling;
 mod shedding;
 mod simulation;
 mod world;

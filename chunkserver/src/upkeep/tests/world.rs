@@ -68,8 +68,8 @@ impl World {
                 test.seams().computing,
                 // No test waits for a rate.
                 UpkeepSettings {
-                    fetch_bytes_per_second: u64::MAX,
-                    scrub_bytes_per_second: u64::MAX,
+                    fetch_bytes_per_second: Some(u64::MAX),
+                    scrub_bytes_per_second: Some(u64::MAX),
                     ..Default::default()
                 },
             );

@@ -15,9 +15,6 @@ use model::{CONVERTED_WHOLE, DECODES, NOTHING_FALSE, NOTHING_LEAKED, OUTLASTS, S
 use rules::{Bounds, Rule, VOLUMES};
 use stateright::{Checker, HasDiscoveries, Model};
 
-/// What chunkservers and masters do.
-const AS_BUILT: &[Rule] = &[Rule::OthersConfirm];
-
 /// 2+1 on three of the four volumes, and nothing happens.
 const STORED: Bounds = Bounds {
     codes: &[(2, 1)],
@@ -48,27 +45,20 @@ const CONVERTED: Bounds = Bounds { codes: &[(2, 1), (1, 1)], tables: &[&[0, 1, 2
 /// From two copies to three, of which two are a quorum.
 const WIDENED: Bounds = Bounds { codes: &[(1, 1), (1, 2)], tables: &[&[0, 1, 1, 2, 3]], ..CONVERTED };
 
-/// Searches all that can happen, more than `at_least` states: exactly the promises `broken` are.
-fn breaks_only(broken: &[&str], without: &'static [Rule], bounds: Bounds, at_least: usize) {
-    let checker = Stripes { bounds, without }.checker().threads(2).spawn_bfs().join();
-    let states = checker.unique_state_count();
-    println!("{bounds:?} without {without:?}: {states} states, {} deep", checker.max_depth());
-    for (promise, path) in checker.discoveries() {
-        let actions = path.into_actions();
-        assert!(broken.contains(&promise), "{bounds:?} without {without:?}: {promise}: {actions:?}");
-        println!("{promise}: broken by {actions:?}");
-    }
-    assert_eq!(checker.discoveries().len(), broken.len(), "{bounds:?} without {without:?}: not noticed");
-    assert!(states > at_least, "{states} states are too few to mean anything");
-}
-
+/// Searches all that can happen, more than `at_least` states: no promise is broken.
 fn all_is_well(bounds: Bounds, at_least: usize) {
-    breaks_only(&[], AS_BUILT, bounds, at_least);
+    let checker = Stripes { bounds, without: &[] }.checker().threads(2).spawn_bfs().join();
+    let states = checker.unique_state_count();
+    println!("{bounds:?}: {states} states, {} deep", checker.max_depth());
+    if let Some((promise, path)) = checker.discoveries().into_iter().next() {
+        panic!("{bounds:?}: {promise}: {:?}", path.into_actions());
+    }
+    assert!(states > at_least, "{states} states are too few to mean anything");
 }
 
 /// With a rule left out of what is built, the search finds how a promise is broken, and says so in steps.
 fn is_noticed(rule: Rule, broken: &'static str, bounds: Bounds) {
-    let (without, found) = (vec![rule, Rule::OthersConfirm].leak(), HasDiscoveries::AnyOf([broken].into()));
+    let (without, found) = (vec![rule].leak(), HasDiscoveries::AnyOf([broken].into()));
     let checker = Stripes { bounds, without }.checker().finish_when(found).spawn_bfs().join();
     let path = checker.discovery(broken).unwrap_or_else(|| panic!("without {rule:?}: not noticed: {bounds:?}"));
     println!("without {rule:?}: {broken}: broken in {} steps", path.into_actions().len());
@@ -115,15 +105,14 @@ fn a_conversion_and_its_reversal_lose_and_leak_nothing() {
     all_is_well(Bounds { tables: &[&[0, 1, 2, 2, 3], &[3, 1, 2, 2, 3]], ..CONVERTED }, 1_000);
 }
 
-/// The owners of the other fragments only report theirs, at any ring, and may be about to drop or collect them on an older decision. No
-/// fragment is lost by that, but two may be left on one volume until repair has parted them.
+/// An owner of another fragment that only looked into its index might be about to drop or collect it, on an older decision.
 #[test]
-fn a_drop_on_an_outdated_report_lowers_what_is_survived_and_loses_nothing() {
+fn no_fragment_is_dropped_on_an_outdated_report() {
     let moved_and_removed = Bounds { tables: SHIFTED.tables, hand_offs: 0, ..WRITTEN };
     let handed_off_twice = is_campaign().then_some(Bounds { stored: true, hand_offs: 2, ..WRITTEN });
     for bounds in [EXCHANGED, moved_and_removed].into_iter().chain(handed_off_twice) {
-        breaks_only(&[OUTLASTS], AS_BUILT, bounds, 1_000);
-        breaks_only(&[], &[], bounds, 1_000);
+        is_noticed(Rule::OthersConfirm, OUTLASTS, bounds);
+        all_is_well(bounds, 1_000);
     }
 }
 

@@ -95,7 +95,6 @@ pub(super) enum Rule {
     TouchAtConfirmation,
     /// C6: and only when the owners of all other fragments have theirs.
     OthersAtHome,
-    /// Those answer only at the ring that they are asked about, and touch their fragments. Chunkservers do not keep this rule: they only look
-    /// into their index.
+    /// Those answer only at the ring that they are asked about, and touch their fragments.
     OthersConfirm,
 }

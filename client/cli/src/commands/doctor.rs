@@ -10,7 +10,7 @@ use crate::transfer::{ItemOutcome, Tally};
 use crate::units::{printable, size};
 use cairn_admin::nodes::silent_nodes;
 use cairn_client::Client;
-use cairn_common::coding::Coding;
+use cairn_common::coding::{CodeSetting, Coding};
 use cairn_common::error::ErrorKind;
 use cairn_common::limits::{CLOCK_SKEW_MS, PACK_MIN_BYTES};
 use cairn_common::membership::{Node, NodeState};
@@ -332,6 +332,9 @@ fn fragments(
         0 => (CheckState::Fail, Some("start a chunkserver, or look why it does not join: cairn admin node ls")),
         _ if answering < there => {
             (CheckState::Warn, Some("new files survive less until the others answer: see above why they do not"))
+        }
+        _ if disks < code.numbers().count() && coding.setting == CodeSetting::Auto => {
+            (CheckState::Warn, Some("each fragment needs a disk: replace or add one with cairn admin disk add"))
         }
         _ if disks < code.numbers().count() => {
             (CheckState::Warn, Some("each fragment needs a disk: add disks, or run cairn admin code set auto"))

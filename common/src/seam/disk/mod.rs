@@ -74,6 +74,16 @@ pub trait Disk: Send + Sync {
         Ok(None)
     }
 
+    /// The numbers of the file system that has `path`, while it is mounted, and of its inode; `None`: they are not known.
+    fn inode(&self, _path: &Path) -> Option<(u64, u64)> {
+        None
+    }
+
+    /// The first of those: paths on one file system have it in common.
+    fn device(&self, path: &Path) -> Option<u64> {
+        self.inode(path).map(|(device, _)| device)
+    }
+
     /// Reads a whole small file.
     fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
         let file = self.open(path, OpenMode::Read)?;
@@ -286,6 +296,11 @@ impl Disk for RealDisk {
             free_bytes: stat.f_bavail.saturating_mul(stat.f_frsize),
             free_inodes: if stat.f_files == 0 { u64::MAX } else { stat.f_favail },
         })
+    }
+
+    fn inode(&self, path: &Path) -> Option<(u64, u64)> {
+        use std::os::unix::fs::MetadataExt as _;
+        std::fs::metadata(path).ok().map(|found| (found.dev(), found.ino()))
     }
 
     fn doubt(&self, path: &Path) -> io::Result<Option<DurabilityWarning>> {

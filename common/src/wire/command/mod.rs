@@ -576,6 +576,8 @@ pub enum Command {
     AppendStripes(Box<coding::StripedSegment>),
     /// Converts chunks to the wanted form.
     Recode(Extensible<coding::Recode>),
+    /// Admits a disk to a node that runs. Answer: [`CommandOutput::Boot`], of the same run.
+    AdmitDisk(Extensible<super::disks::AdmitDisk>),
 }
 
 impl Command {
@@ -586,7 +588,9 @@ impl Command {
         match self {
             Command::SetLevel { level } => *level,
             Command::SetBucketSetting(set) => set.level(),
-            Command::SetCode(_) | Command::AppendStripes(_) | Command::Recode(_) => coding::LEVEL,
+            Command::SetCode(_) | Command::AppendStripes(_) | Command::Recode(_) | Command::AdmitDisk(_) => {
+                coding::LEVEL
+            }
             Command::CommitFile(commit) => commit.content.level(),
             Command::CommitPart(part) => part.content.level(),
             Command::ImportFile(import) => match &import.change {

@@ -641,4 +641,9 @@ requests! {
     RecodeTokens(Extensible<coding::GetRecodeTokens>) -> Vec<(NodeId, WriteToken)> { R::WriteTokens { tokens } => tokens }
     /// The chunks of replicas and fragments that are lost.
     LostChunks(Extensible<coding::GetLostChunks>) -> Vec<ChunkAddress> { R::LostChunks(lost) => lost.0.chunks }
+
+    /// Has a node that runs put a disk into service. Durable on return.
+    AddDisk(Extensible<crate::wire::disks::AddDisk>) -> crate::wire::disks::AddedDisk { R::AddedDisk(disk) => disk.0 }
+    /// Chunks that a node may hold though nothing refers to them. Masters of 0.2.0 refuse it as one that they cannot read.
+    Unreferenced(Extensible<crate::wire::repair::GetUnreferenced>) -> Vec<ChunkAddress> { R::Unreferenced(found) => found.0.chunks }
 }

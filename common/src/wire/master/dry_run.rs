@@ -62,6 +62,7 @@ impl MasterRequest {
             | MasterRequest::ReplaceNode { .. } => Effect::Change,
             MasterRequest::TransferLeader { .. }
             | MasterRequest::SetOldStore { .. }
+            | MasterRequest::AddDisk(_)
             | MasterRequest::Upgrade(UpgradeOrder::Hold | UpgradeOrder::Resume | UpgradeOrder::Finish)
             | MasterRequest::Drain { what_if: false, .. } => Effect::IdempotentChange,
             // It is a dry run of its own, which masters of 0.1.0 know.
@@ -93,6 +94,7 @@ impl MasterRequest {
             | MasterRequest::RecodeWork(_)
             | MasterRequest::RecodeTokens(_)
             | MasterRequest::LostChunks(_)
+            | MasterRequest::Unreferenced(_)
             | MasterRequest::References { .. }
             | MasterRequest::Placement { .. }
             | MasterRequest::Audit { .. }

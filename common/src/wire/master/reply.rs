@@ -209,6 +209,10 @@ pub enum MasterReply {
     RecodeWork(Extensible<crate::wire::coding::RecodeWork>),
     /// To `LostChunks`.
     LostChunks(Extensible<crate::wire::coding::LostChunks>),
+    /// To `AddDisk`.
+    AddedDisk(Extensible<crate::wire::disks::AddedDisk>),
+    /// To `Unreferenced`.
+    Unreferenced(Extensible<crate::wire::repair::UnreferencedChunks>),
 }
 
 /// How far the history of a bucket goes back.

@@ -68,6 +68,8 @@ impl MasterReply {
             | MasterReply::CodeStatus(_)
             | MasterReply::RecodeWork(_)
             | MasterReply::LostChunks(_)
+            | MasterReply::AddedDisk(_)
+            | MasterReply::Unreferenced(_)
             | MasterReply::References(_)
             | MasterReply::Placement(_)
             | MasterReply::Audited(_)

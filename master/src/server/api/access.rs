@@ -342,6 +342,7 @@ pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Requireme
         | MasterRequest::Drain { .. }
         | MasterRequest::RemoveNode { .. }
         | MasterRequest::ReplaceNode { .. }
+        | MasterRequest::AddDisk(_)
         | MasterRequest::Upgrade(UpgradeOrder::Hold | UpgradeOrder::Resume | UpgradeOrder::Finish)
         | MasterRequest::Audit { .. }
         | MasterRequest::SetWebhook { .. }
@@ -363,6 +364,7 @@ pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Requireme
         | MasterRequest::NodeKeys { .. }
         | MasterRequest::Compare(_)
         | MasterRequest::LostChunks(_)
+        | MasterRequest::Unreferenced(_)
         | MasterRequest::References { .. }
         | MasterRequest::Released { .. }
         | MasterRequest::Running { .. }
@@ -506,6 +508,7 @@ fn need_of_command(command: &Command, stated: Option<Action>) -> Requirement<'_>
         Command::AbortMultipart { upload } => {
             vec![Demand::file(&upload.path, &[Action::AbortMultipartUpload])]
         }
+        Command::AdmitDisk(disk) => return Requirement::Node(Some(disk.node)),
         Command::TakeIn(newer) => return Requirement::Node(Some(newer.node)),
         Command::Boot { node, .. } | Command::ConfirmBoot { node, .. } | Command::RetireVolume { node, .. } => {
             return Requirement::Node(Some(*node));

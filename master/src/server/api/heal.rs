@@ -4,11 +4,13 @@ use super::request::Request;
 use crate::query::{self, ChunkOwners};
 use crate::server::MasterServer;
 use cairn_common::chunk::ChunkAddress;
-use cairn_common::ids::{NodeId, Slot, Stamp};
-use cairn_common::limits::{COMPARED_SLOTS_MAX, INVENTORY_PAGE_MAX, PLACEMENT_MAX, READ_TOKEN_TTL_MS};
+use cairn_common::ids::{NodeId, Slot};
+use cairn_common::limits::{
+    COMPARED_SLOTS_MAX, INVENTORY_PAGE_MAX, PLACEMENT_MAX, READ_TOKEN_TTL_MS, UNREFERENCED_MAX,
+};
 use cairn_common::wire::Extensible;
 use cairn_common::wire::master::{Caller, MasterError, MasterReply};
-use cairn_common::wire::repair::{ChunkPlacement, CompareSlots, Placement};
+use cairn_common::wire::repair::{ChunkPlacement, CompareSlots, GetUnreferenced, Placement, UnreferencedChunks};
 use cairn_common::wire::unattested::GetUnattested;
 
 impl MasterServer {
@@ -20,7 +22,16 @@ impl MasterServer {
         let members = self.members()?;
         // No snapshot: each slot is compared separately, and the store knows the current sums.
         let store = self.stores.current();
-        Ok(MasterReply::Compared(self.scans.run(move || query::compare(&*store, &members, node, &asked)).await?))
+        Ok(MasterReply::Compared(self.upkeep.run(move || query::compare(&*store, &members, node, &asked)).await?))
+    }
+
+    pub(super) async fn unreferenced(&self, asked: GetUnreferenced) -> Result<MasterReply, MasterError> {
+        if asked.slots.len() > COMPARED_SLOTS_MAX.into() || asked.chunks.len() > UNREFERENCED_MAX {
+            let reason = format!("at most {COMPARED_SLOTS_MAX} slots and {UNREFERENCED_MAX} chunks at a time");
+            return Err(MasterError::BadRequest(reason));
+        }
+        let chunks = self.read_on(&self.upkeep, move |view| query::unreferenced(view, &asked)).await?;
+        Ok(MasterReply::Unreferenced(Extensible(UnreferencedChunks { chunks })))
     }
 
     pub(super) async fn unattested_chunks(
@@ -33,8 +44,9 @@ impl MasterServer {
 
     pub(super) async fn references(&self, slot: Slot, after: Option<ChunkAddress>) -> Result<MasterReply, MasterError> {
         let members = self.members()?;
-        let page =
-            self.read_on_pool(move |view| query::references(view, &members, slot, after, INVENTORY_PAGE_MAX)).await?;
+        let page = self
+            .read_on(&self.upkeep, move |view| query::references(view, &members, slot, after, INVENTORY_PAGE_MAX))
+            .await?;
         Ok(MasterReply::References(page))
     }
 
@@ -52,7 +64,8 @@ impl MasterServer {
         let members = self.members()?;
         let epoch = members.membership.epoch();
         let asked = chunks.clone();
-        let (moment, owned) = self.read_on_pool(move |view| query::place_chunks(view, &members, &asked)).await?;
+        let (moment, owned) =
+            self.read_on(&self.upkeep, move |view| query::place_chunks(view, &members, &asked)).await?;
         let expires_ms = self.clock.wall_ms() + READ_TOKEN_TTL_MS;
         let place = |(address, owned): (&ChunkAddress, Option<ChunkOwners>)| {
             let ChunkOwners { copies, owners, nodes, siblings } = owned?;
@@ -62,7 +75,7 @@ impl MasterServer {
                 others.map(|other| (other, self.keyring.read_token(other, address, expires_ms))).collect()
             } else {
                 let confirm = |owner| (owner, self.keyring.confirm_token(owner, address, moment.stamp, expires_ms));
-                let ask = |other| (other, self.keyring.confirm_token(other, &address.form(), Stamp::ZERO, expires_ms));
+                let ask = |other| (other, self.keyring.confirm_token(other, &address.form(), moment.stamp, expires_ms));
                 let siblings = siblings.into_iter().filter(|_| !owners.is_empty()).map(ask);
                 owners.iter().copied().map(confirm).chain(siblings).collect()
             };
@@ -79,7 +92,7 @@ impl MasterServer {
         if chunks.len() > PLACEMENT_MAX {
             return Err(MasterError::BadRequest(format!("at most {PLACEMENT_MAX} chunks at a time")));
         }
-        self.read_on_pool(move |view| query::released(view, &chunks)).await.map(MasterReply::Released)
+        self.read_on(&self.upkeep, move |view| query::released(view, &chunks)).await.map(MasterReply::Released)
     }
 }
 

@@ -14,6 +14,7 @@ mod certificates;
 mod cluster_keys;
 mod damage;
 mod described;
+mod disks;
 mod drain;
 mod files;
 mod frames;
@@ -324,6 +325,8 @@ impl MasterServer {
             MasterRequest::RecodeWork(_) => self.recode_work().await,
             MasterRequest::RecodeTokens(get) => self.tokens_of_domain(request, get.window, get.domain, true),
             MasterRequest::LostChunks(get) => self.lost_chunks(get.0).await,
+            MasterRequest::AddDisk(disk) => self.add_disk(request, disk.0).await,
+            MasterRequest::Unreferenced(asked) => self.unreferenced(asked.0).await,
             MasterRequest::Compare(asked) => self.compare(request, asked).await,
             MasterRequest::References { slot, after } => self.references(slot, after).await,
             MasterRequest::Placement { chunks } => self.placement(request, chunks).await,

@@ -85,6 +85,7 @@ impl<'a> Payload<'a> {
             | Command::Boot { .. }
             | Command::ConfirmBoot { .. }
             | Command::TakeIn(_)
+            | Command::AdmitDisk(_)
             | Command::RetireVolume { .. }
             | Command::SetNode { .. }
             | Command::RetireEpochs { .. }

@@ -88,6 +88,8 @@ fn version_in(reply: &mut MasterReply) -> Option<(&mut FileInfo, Option<&mut Opt
         | MasterReply::CodeStatus(_)
         | MasterReply::RecodeWork(_)
         | MasterReply::LostChunks(_)
+        | MasterReply::AddedDisk(_)
+        | MasterReply::Unreferenced(_)
         | MasterReply::References(_)
         | MasterReply::Placement(_)
         | MasterReply::Audited(_)

@@ -41,6 +41,7 @@ impl MasterServer {
                     | Command::Boot { .. }
                     | Command::ConfirmBoot { .. }
                     | Command::TakeIn(_)
+                    | Command::AdmitDisk(_)
                     | Command::RetireVolume { .. }
             )
         {

@@ -15,6 +15,7 @@ use cairn_common::ids::{BootCount, NodeId, VolumeId};
 use cairn_common::limits::{JOIN_TOKENS_MAX, VOLUMES_MAX};
 use cairn_common::membership::{Membership, Node, NodeState, Volume, VolumeState};
 use cairn_common::wire::command::{CommandOutput, Refusal};
+use cairn_common::wire::disks::AdmitDisk;
 
 /// A node that starts.
 pub(in crate::state) struct Booting<'a> {
@@ -58,6 +59,33 @@ pub(in crate::state) fn boot(tx: &mut Tx<'_>, booting: &Booting<'_>) -> ApplyRes
     }
     write(tx, membership)?;
     Ok(CommandOutput::Boot { boot, new_volumes, stamp: tx.stamp() })
+}
+
+/// As [`boot`] for one disk, in the node's current run: receipts of its other disks go on counting.
+pub(in crate::state) fn admit_disk(tx: &mut Tx<'_>, disk: &AdmitDisk) -> ApplyResult<CommandOutput> {
+    check_text(&disk.label)?;
+    let mut membership = tx.members().membership.clone();
+    let node = find_node(&mut membership, disk.node)?;
+    if node.boot != disk.boot || !node.roles.chunkserver {
+        return Err(Refusal::StaleBoot { node: disk.node, boot: disk.boot }.into());
+    }
+    let new_volumes = match disk.known {
+        Some((volume, stored)) => check_volume(node, volume, stored).map(|()| Vec::new())?,
+        None if node.volumes.values().filter(|volume| volume.state.is_in_service()).count() >= VOLUMES_MAX => {
+            return Err(Refusal::Invalid(format!("a node has at most {VOLUMES_MAX} disks")).into());
+        }
+        None => admit_disks(tx, node, std::slice::from_ref(&disk.label))?,
+    };
+    let replaced = disk.replaces.and_then(|volume| node.volumes.get_mut(&volume));
+    // Not retired: it may have the last of something. But no table must count on it.
+    replaced
+        .filter(|volume| volume.state == VolumeState::Live)
+        .into_iter()
+        .for_each(|it| it.state = VolumeState::Draining);
+    if membership != tx.members().membership {
+        write(tx, membership)?;
+    }
+    Ok(CommandOutput::Boot { boot: disk.boot, new_volumes, stamp: tx.stamp() })
 }
 
 /// Whether a disk is in service and its last run is one that it can have seen.

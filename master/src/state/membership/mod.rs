@@ -7,7 +7,7 @@ mod boot;
 mod leave;
 mod take_in;
 
-pub(super) use boot::{Booting, boot, serve};
+pub(super) use boot::{Booting, admit_disk, boot, serve};
 pub(super) use leave::{drain, drain_volume, forget_node, remove_node};
 pub(super) use take_in::take_in;
 

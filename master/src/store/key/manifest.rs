@@ -251,6 +251,11 @@ impl ReleasedKey {
     pub(crate) fn all() -> Vec<u8> {
         KeyWriter::system(SystemKind::Released).prefix()
     }
+
+    /// Key prefix of those of a slot.
+    pub(crate) fn of_slot(slot: Slot) -> Vec<u8> {
+        [ReleasedKey::all(), slot.0.to_be_bytes().to_vec()].concat()
+    }
 }
 
 impl RowKey for ReleasedKey {

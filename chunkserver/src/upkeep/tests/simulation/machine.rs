@@ -212,7 +212,11 @@ impl Machine {
             key,
             key_id: KeyId(1),
         };
-        let disk = |path: String| DiskConfig { path: path.into(), capacity_bytes: Some(self.layout.disk_bytes) };
+        let disk = |path: String| DiskConfig {
+            path: path.into(),
+            capacity_bytes: Some(self.layout.disk_bytes),
+            may_be_new: true,
+        };
         let config = ChunkserverConfig {
             disks: self.disks.paths().map(disk).collect(),
             address: format!("http://n{id}"),
@@ -222,9 +226,9 @@ impl Machine {
             index_lag_bytes: Some(64 << 10),
             upkeep: UpkeepSettings {
                 pause: Duration::from_secs(8),
-                fetch_bytes_per_second: u64::MAX,
+                fetch_bytes_per_second: Some(u64::MAX),
                 scrub_pause: self.scrub_pause,
-                scrub_bytes_per_second: u64::MAX,
+                scrub_bytes_per_second: Some(u64::MAX),
             },
         };
         let master = Arc::new(MastersOf(Arc::clone(masters), Arc::clone(network)));

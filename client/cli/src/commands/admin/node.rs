@@ -78,7 +78,12 @@ impl OutputRecord for VolumeRecord {
         vec![
             printable(&self.node),
             printable(&self.label),
-            self.state.to_owned(),
+            match (self.state, self.chunks, &self.fault) {
+                ("retired", ..) | (_, Some(_), None) => self.state,
+                (_, _, Some(_)) => "failed",
+                (_, None, None) => "absent",
+            }
+            .to_owned(),
             bytes(self.capacity_bytes),
             bytes(self.used_bytes),
             bytes(self.free_bytes),

@@ -33,8 +33,14 @@ pub(super) fn alarms(
         if let Some(first) = upkeep.lost.first() {
             let count = upkeep.lost.len();
             let count = if count < LOST_NAMED_MAX { count.to_string() } else { format!("{count} or more") };
+            let first_disks = match has_absent_disk(membership, facts) {
+                true => {
+                    "They may be on disks that are out of service: bring those back first, and keep them as they are. "
+                }
+                false => "",
+            };
             alarms.push(format!(
-                "damaged: {count} chunks that {name} should have are good on no node, the first is {first}. `cairn admin damaged` \
+                "damaged: {count} chunks that {name} should have are good on no node, the first is {first}. {first_disks}`cairn admin damaged` \
                  lists their files; uploading those again heals them, and `cairn verify` checks the result"
             ));
         }
@@ -49,6 +55,17 @@ pub(super) fn alarms(
     }
 }
 
+/// Whether a disk is out of service that may come back with its chunks.
+fn has_absent_disk(membership: &Membership, facts: &ClusterFacts<'_>) -> bool {
+    facts.heard.iter().any(|(node, heard)| {
+        let may_return = |report: &VolumeReport| {
+            let known = membership.nodes.get(node).and_then(|node| node.volumes.get(&report.volume));
+            report.fault.is_some() && known.is_some_and(|known| known.may_hold_data())
+        };
+        heard.heartbeat.volumes.iter().any(may_return)
+    })
+}
+
 /// The alarm about a disk, if any.
 fn disk(node: &Node, report: &VolumeReport) -> Option<String> {
     let (label, name) = (&report.label, &node.name);
@@ -57,16 +74,21 @@ fn disk(node: &Node, report: &VolumeReport) -> Option<String> {
         Some(_) if seeded_bug("hide-failed-disks") => None,
         Some(fault) if state.is_in_service() => Some(format!("disk {label} of {name} is out of service: {fault}")),
         Some(fault) => Some(format!(
-            "disk {label} of {name} is out of service for good: {fault}. Replace it, or take it off the node's list of disks"
+            "disk {label} of {name} is out of service for good: {fault}. Replace it, or take it off the node's list of disks. Once \
+             another is mounted in its directory, `cairn admin disk add` puts that into service"
         )),
         None if !state.is_in_service() => None,
         // Until its node knows, it may get more.
         None if state == VolumeState::Draining && !report.draining => {
             Some(format!("disk {label} of {name} begins draining"))
         }
-        None if state == VolumeState::Draining => {
-            Some(format!("disk {label} of {name} is draining: {} chunks to go", report.chunks))
-        }
+        None if state == VolumeState::Draining => Some(format!(
+            "disk {label} of {name} is draining: {} chunks to go. If that does not fall, the node's other disks are full, or have the other fragments of \
+                 their stripes: add a disk, or keep this one with `cairn admin disk drain {} {} --undo`",
+            report.chunks,
+            shell_word(name),
+            shell_word(label)
+        )),
         None if report.slow => Some(format!(
             "disk {label} of {name} takes seconds for every write: new chunks go to other disks. If that does not end, take it out \
              with `cairn admin disk drain {} {}`",

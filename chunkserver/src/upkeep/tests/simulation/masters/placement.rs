@@ -3,13 +3,13 @@
 use super::{MastersInner, keys};
 use crate::upkeep::compare::combined;
 use cairn_common::chunk::{ChunkAddress, ChunkId, IdKind};
-use cairn_common::ids::{Domain, NodeId, Slot, Stamp};
+use cairn_common::ids::{Domain, NodeId, Slot};
 use cairn_common::stripe::StripeId;
 use cairn_common::wire::Extensible;
 use cairn_common::wire::chunk::SlotDigest;
 use cairn_common::wire::coding::LostChunks;
 use cairn_common::wire::master::{MasterError, MasterReply, MasterRequest};
-use cairn_common::wire::repair::{ChunkPlacement, CompareSlots, SlotsDiff};
+use cairn_common::wire::repair::{ChunkPlacement, CompareSlots, SlotsDiff, UnreferencedChunks};
 use std::collections::{BTreeMap, BTreeSet};
 
 impl MastersInner {
@@ -41,6 +41,14 @@ impl MastersInner {
             }
             MasterRequest::Released { chunks } => {
                 MasterReply::Released(chunks.iter().map(|it| self.state.released.contains(&it.form())).collect())
+            }
+            // One node gets no hints, as from masters of an earlier release.
+            MasterRequest::Unreferenced(Extensible(asked)) if asking != NodeId(1) => {
+                let released = self.state.released.iter().filter(|form| asked.slots.contains(&form.slot()));
+                // A new reference ends the record of a release.
+                let is_free = |piece: &ChunkAddress| !self.state.chunks.contains_key(&(piece.slot(), piece.form()));
+                let chunks = released.chain(&asked.chunks).copied().filter(is_free).collect();
+                MasterReply::Unreferenced(Extensible(UnreferencedChunks { chunks }))
             }
             MasterRequest::LostChunks(Extensible(asked)) => {
                 let chunks = asked.lost.iter().filter_map(|lost| self.listed_chunk(&lost.form())).collect();
@@ -80,7 +88,7 @@ impl MastersInner {
             let others = stripe.fragments().filter(|other| other != address && !owners.is_empty());
             let siblings: BTreeSet<NodeId> = others.flat_map(|other| self.owners(&other)).collect();
             let confirm = |node| (node, keys(node).confirm_token(address, self.state.stamp, expires_ms));
-            let ask = |node| (node, keys(node).confirm_token(&address.form(), Stamp::ZERO, expires_ms));
+            let ask = |node| (node, keys(node).confirm_token(&address.form(), self.state.stamp, expires_ms));
             owners.into_iter().map(confirm).chain(siblings.into_iter().map(ask)).collect()
         };
         Some(ChunkPlacement { copies: 1, owner, nodes })
