@@ -16,6 +16,7 @@ use cairn_common::wire::disks::{AddedDisk, DiskOrigin, TakeDisk};
 use cairn_common::wire::frame::Service;
 use cairn_common::wire::master::Caller;
 use cairn_common::wire::{Extensible, decode, encode};
+use cairn_master::{JournalDisk, JournalDisks};
 use rustix::fs::Access;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
@@ -83,6 +84,22 @@ pub(super) fn warn_of_shared(disks: &[PathBuf]) {
             );
         }
     }
+}
+
+/// The disks in service, for the master of this process.
+pub(super) fn for_journal(adder: &Arc<DiskAdder>) -> JournalDisks {
+    let adder = Arc::downgrade(adder);
+    Box::new(move || {
+        let volumes = adder.upgrade().map(|adder| adder.volumes()).unwrap_or_default();
+        let serving = volumes.iter().filter(|volume| volume.report().fault.is_none());
+        let disks = serving.map(|volume| JournalDisk {
+            volume: volume.id(),
+            path: volume.folder().root().to_owned(),
+            device: volume.folder().device(),
+            is_draining: volume.is_draining(),
+        });
+        disks.collect()
+    })
 }
 
 /// Answers the leader's [`ChunkRequest::TakeDisk`], and no other call.

@@ -28,7 +28,8 @@ type Claims = BTreeMap<u32, BTreeSet<ChunkAddress>>;
 /// What the disks and nodes that could be searched hold.
 pub(super) struct BackupFinder {
     sources: Vec<Source>,
-    key: ClusterKey,
+    /// Several, if the disks give those of a change of the key.
+    keys: Vec<ClusterKey>,
     /// Which sources have a chunk, by their place in the list.
     holders: BTreeMap<ChunkAddress, Vec<usize>>,
     backups: BTreeMap<BackupId, Claims>,
@@ -38,10 +39,10 @@ pub(super) struct BackupFinder {
 
 impl BackupFinder {
     /// Searches all `sources` at once.
-    pub(super) async fn search(sources: Vec<Source>, key: ClusterKey) -> anyhow::Result<BackupFinder> {
+    pub(super) async fn search(sources: Vec<Source>, keys: Vec<ClusterKey>) -> anyhow::Result<BackupFinder> {
         let listed = join_all(sources.iter().map(Source::heads)).await;
         let (holders, backups, segments) = Default::default();
-        let mut finder = BackupFinder { sources: Vec::new(), key, holders, backups, segments };
+        let mut finder = BackupFinder { sources: Vec::new(), keys, holders, backups, segments };
         for (source, heads) in sources.into_iter().zip(listed) {
             match heads {
                 Ok(heads) => finder.note(source, heads),
@@ -65,6 +66,11 @@ impl BackupFinder {
             self.holders.entry(address).or_default().push(self.sources.len());
         }
         self.sources.push(source);
+    }
+
+    /// The keys that it tries.
+    pub(super) fn keys(&self) -> &[ClusterKey] {
+        &self.keys
     }
 
     /// What was searched, and the node that each is or belongs to.
@@ -132,7 +138,7 @@ impl BackupFinder {
         }
         for (of, claims) in self.backups.iter().rev().take_while(|(of, _)| of.stamp > newest) {
             let Some(number) = claims.keys().next() else { continue };
-            if piece(&self.key, (*of, *number), claims, &async |address| self.read(address).await).await.is_ok() {
+            if piece(&self.keys, (*of, *number), claims, &async |address| self.read(address).await).await.is_ok() {
                 return of.stamp;
             }
         }
@@ -140,7 +146,11 @@ impl BackupFinder {
     }
 
     async fn segment(&self, address: ChunkAddress) -> anyhow::Result<(Span, Segment)> {
-        Segment::open(&self.key, &self.read(address).await?).context("it does not open with this cluster key")
+        let sealed = self.read(address).await?;
+        self.keys
+            .iter()
+            .find_map(|key| Segment::open(key, &sealed).ok())
+            .context("it does not open with this cluster key")
     }
 
     /// Puts a backup together and checks it from end to end.
@@ -152,7 +162,7 @@ impl BackupFinder {
         RealDisk.remove(file)?;
         for number in 0.. {
             let (is_last, bytes) =
-                piece(&self.key, (of, number), claims, &async |address| self.read(address).await).await?;
+                piece(&self.keys, (of, number), claims, &async |address| self.read(address).await).await?;
             out.write_all(&bytes)?;
             if is_last {
                 break;
@@ -176,14 +186,17 @@ impl BackupFinder {
 
 /// The first of those that say they are a piece of a backup which is it: what is in it, and whether it is the last.
 async fn piece(
-    key: &ClusterKey,
+    keys: &[ClusterKey],
     (of, number): (BackupId, u32),
     claims: &Claims,
     read: &impl AsyncFn(ChunkAddress) -> anyhow::Result<Bytes>,
 ) -> anyhow::Result<(bool, Vec<u8>)> {
     let mut reason = None;
     for address in claims.get(&number).into_iter().flatten() {
-        let opened = read(*address).await.and_then(|piece| Ok(pieces::open(key, &piece)?));
+        let opened = read(*address).await.and_then(|piece| {
+            let opened = keys.iter().map(|key| pieces::open(key, &piece)).reduce(Result::or);
+            Ok(opened.context("there is no key")??)
+        });
         match opened {
             Ok((head, bytes)) if (head.of, head.number) == (of, number) => return Ok((head.is_last, bytes)),
             Ok(_) => {}
@@ -229,14 +242,14 @@ mod tests {
             let read = async |address| Ok(chunks[&address].clone());
             let mut found = Vec::new();
             for number in 0.. {
-                let (is_last, bytes) = piece(&key(1), (of, number), &claims, &read).await.unwrap();
+                let (is_last, bytes) = piece(&[key(4), key(1)], (of, number), &claims, &read).await.unwrap();
                 found.extend(bytes);
                 if is_last {
                     break;
                 }
             }
             assert!(found == content);
-            assert!(piece(&key(3), (of, 0), &claims, &read).await.is_err());
+            assert!(piece(&[key(3)], (of, 0), &claims, &read).await.is_err());
         }
     }
 }

@@ -18,8 +18,9 @@ use cairn_common::ids::{ClusterId, Generation, NodeId};
 use cairn_common::membership::{Membership, NodeState};
 use cairn_common::remedy::NodeRemedy;
 use cairn_common::seam::{Disk as _, RealDisk, seeded_bug};
+use cairn_common::text::shell_path;
 use cairn_common::wire;
-use cairn_master::{Bootstrap, MasterServer};
+use cairn_master::{Bootstrap, MasterServer, has_key_share};
 use std::path::{Path, PathBuf};
 
 /// The identity of this node. A directory that has none gets one, and keeps it.
@@ -77,10 +78,10 @@ pub(super) fn check_first_start(settings: &RoleSettings, data: &DataFolder) -> a
         if let Some(cluster) = owner.with_context(|| format!("cannot see whether {} is a new disk", disk.display()))? {
             bail!(
                 "the disk {} belongs to {cluster}, and the data directory {shown}, which should say which node of it this is, does not. If \
-                 {shown} is on a disk that is not mounted, mount it and start again. If it is lost and other masters run, put a copy of cluster.key into it, and \
+                 {shown} is on a disk that is not mounted, mount it and start again. If it is lost and other masters vote, put a copy of cluster.key into it, and \
                  give --join URL of one of them. {}. For a new cluster, name other disks",
                 disk.display(),
-                NodeRemedy::RestoreMasters { data: &settings.data }
+                how_to_restore(settings)
             );
         }
     }
@@ -103,6 +104,21 @@ pub(super) fn check_first_start(settings: &RoleSettings, data: &DataFolder) -> a
         First::read(variable)?;
     }
     Ok(())
+}
+
+/// What brings back a master whose state is gone: the whole command, if its disks are all that it needs.
+fn how_to_restore(settings: &RoleSettings) -> String {
+    let (data, mut disks) = (&settings.data, settings.disks.clone());
+    disks.retain(|disk| matches!(owner_of(&RealDisk, disk), Ok(Some(_))));
+    if !disks.iter().any(|disk| has_key_share(&RealDisk, disk)) {
+        return NodeRemedy::RestoreMasters { data }.to_string();
+    }
+    let disks = String::from_iter(disks.iter().map(|disk| format!(" --disk {}", shell_path(disk))));
+    format!(
+        "If it is lost and this was the only master, its disks bring it back: type `cairn master restore --data {}{disks}`, with a --disk \
+         for every other disk that it had, and start again",
+        shell_path(data)
+    )
 }
 
 /// The membership that this node joined; `None` if it made its cluster.
@@ -186,7 +202,7 @@ pub(super) async fn make_if_new(shared: &Shared, data: &DataFolder, own: &Master
                 "the disk {} belongs to {cluster}, and the state of its master is gone from {shown}/master. If that is on a disk that is not \
                  mounted, mount it and start again. {}",
                 disk.display(),
-                NodeRemedy::RestoreMasters { data: &settings.data }
+                how_to_restore(settings)
             );
         }
     }

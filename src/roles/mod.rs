@@ -36,6 +36,7 @@ mod ready;
 mod reference;
 mod report;
 mod restore;
+mod restore_journal;
 mod restore_plan;
 mod server;
 mod settings;

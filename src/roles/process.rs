@@ -42,8 +42,17 @@ fn disable_core_dumps() -> rustix::io::Result<()> {
 fn end_process_on_panic() {
     let report = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
-        report(panic);
-        tracing::error!(%panic, "a broken invariant; this process ends. Please report it");
+        // raft-engine panics on purpose when a sync fails, since the log's end is unknown then.
+        if panic.location().is_some_and(|at| at.file().contains("raft-engine")) && panic.to_string().contains("sync") {
+            tracing::error!(
+                %panic,
+                "the disk of the data directory has failed to sync the master's log; this process ends. See `dmesg`. If that disk is lost, put \
+                 an empty directory in its place and start again: the node then says what brings it back"
+            );
+        } else {
+            report(panic);
+            tracing::error!(%panic, "a broken invariant; this process ends. Please report it");
+        }
         std::process::abort();
     }));
 }

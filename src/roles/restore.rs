@@ -1,10 +1,12 @@
 //! `cairn master restore`: a master made from a backup, when all masters are lost.
 
+use super::added_disks;
 use super::backup_finder::BackupFinder;
 use super::backup_sources::Source;
 use super::cluster::{self, parse_key, write_key};
 use super::identity::{DataFolder, Identity};
 use super::modes;
+use super::restore_journal::Journals;
 use super::restore_plan::{Plan, next_steps};
 use anyhow::{Context as _, bail, ensure};
 use cairn_chunkserver::store::volume::{VolumeIdentity, identity_of};
@@ -15,7 +17,9 @@ use cairn_common::membership::{Membership, check_name};
 use cairn_common::seam::{
     Clock as _, Disk as _, HttpTransport, OpenMode, RealDisk, SystemClock, TlsTrust, Transport, seeded_bug,
 };
-use cairn_master::{Replay, RestoreError, RestoredMaster, has_state, rehearse, restore};
+use cairn_master::{
+    Replay, RestoreError, RestoredMaster, has_key_share, has_state, keys_from_shares, rehearse, restore,
+};
 use clap::Parser;
 use futures::future::join_all;
 use std::fs::DirBuilder;
@@ -39,12 +43,15 @@ pub(super) struct RestoreArgs {
     /// Base URLs of the other nodes that have disks. They must run, and may be waiting for masters
     #[arg(long, value_name = "URL", value_delimiter = ',', conflicts_with = "file")]
     from_chunkservers: Vec<String>,
-    /// The file cluster.key of any master: automatic backups are encrypted with it [default: that in the data directory]
+    /// The file cluster.key of any master: automatic backups are encrypted with it. Two disks of a single server with a code give it too [default: that in the data directory]
     #[arg(long, value_name = "FILE")]
     cluster_key: Option<PathBuf>,
     /// Use this automatic backup alone, instead of the newest and the log since
     #[arg(long, conflicts_with = "file")]
     stamp: Option<u64>,
+    /// Go on although no disk that is here has the journal of a single server. Its last writes are then lost for good
+    #[arg(long)]
+    without_journal: bool,
     /// Read and check the backup, say what would be restored, and restore nothing
     #[arg(long)]
     dry_run: bool,
@@ -72,11 +79,15 @@ pub(super) fn run(args: RestoreArgs) -> anyhow::Result<()> {
     {
         bail!(
             "{data} is of cluster {}, and the disk {} of cluster {}. A node that starts with an empty data directory and without its \
-             disks begins a new cluster. To restore that of the disk, move {data} away, and give --cluster-key FILE with a copy of the \
-             earlier cluster.key",
+             disks begins a new cluster. To restore that of the disk, move {data} away, and repeat this{}",
             known.cluster,
             path.display(),
             disk.cluster,
+            if has_key_share(&RealDisk, path) {
+                ""
+            } else {
+                " with --cluster-key FILE, a copy of the earlier cluster.key"
+            },
             data = args.data.display()
         );
     }
@@ -97,17 +108,25 @@ pub(super) fn run(args: RestoreArgs) -> anyhow::Result<()> {
         );
     }
     let now_ms = SystemClock::new().wall_ms();
+    let journals =
+        Journals::on(&paths(&disks), finder.as_ref().map_or(&[header.cluster_key()][..], BackupFinder::keys));
+    let journal_end = journals.end();
     let decide = |state: &mut Replay<'_>| {
         if let Some(finder) = finder.as_ref().filter(|_| args.stamp.is_none()) {
             runtime.block_on(finder.replay(state))?;
+            journals.replay(state)?;
         }
-        let (membership, log_end) = (&state.membership()?, finder.as_ref().and_then(BackupFinder::log_end));
+        let log_end = finder.as_ref().and_then(|finder| finder.log_end().max(journal_end));
+        let has_journal =
+            finder.is_some() && args.stamp.is_none() && journals.exist() && log_end <= Some(state.header.stamp);
+        let membership = &state.membership()?;
         let (searched, stamps) = &finder.as_ref().map(|it| (it.searched(), it.stamps())).unwrap_or_default();
         let volumes = &Vec::from_iter(disks.iter().map(|(_, disk)| (disk.node, disk.volume)));
         let plan = Plan {
             header: &state.header,
             backup: header.stamp,
             log_end,
+            has_journal,
             membership,
             now_ms,
             searched,
@@ -115,6 +134,14 @@ pub(super) fn run(args: RestoreArgs) -> anyhow::Result<()> {
             stamps,
         };
         eprint!("{plan}");
+        let had_journal =
+            finder.is_some() && args.stamp.is_none() && disks.iter().any(|(disk, _)| has_key_share(&RealDisk, disk));
+        // The next start would remove it.
+        ensure!(
+            args.without_journal || !had_journal || journals.exist() || plan.missing_disks().next().is_none(),
+            "the master's journal, which has its last writes, is on disks that are not here. Mount them, and name each with --disk. If they are \
+             lost, give --without-journal"
+        );
         choose_master(&args, known.as_ref().map(|known| known.node), &disks, membership)
     };
     if args.dry_run {
@@ -124,17 +151,22 @@ pub(super) fn run(args: RestoreArgs) -> anyhow::Result<()> {
         return Ok(());
     }
     modes::narrow(&args.data);
-    let (cluster_key, mut stamp) = (header.cluster_key(), header.stamp);
+    let (mut cluster_key, mut stamp) = (header.cluster_key(), header.stamp);
     let restored = restore(&folder, &RealDisk, &backup, now_ms, |state| {
         let master = decide(state)?;
-        stamp = state.header.stamp;
+        (cluster_key, stamp) = (state.cluster_key(), state.header.stamp);
         replace_key(&data, &cluster_key)?;
         give_admin_key(&data, state)?;
-        anyhow::Ok((master, finder.as_ref().map_or(stamp, |finder| runtime.block_on(finder.newest_stamp()))))
+        let given_out = finder.as_ref().map_or(stamp, |finder| runtime.block_on(finder.newest_stamp()));
+        anyhow::Ok((master, given_out.max(journal_end.unwrap_or(stamp))))
     });
     let restored = restored.context("the state was not restored")?;
     cluster::write_joined(&data, &restored.membership)?;
     let identity = Identity::derive(&cluster_key, header.cluster, header.key_generation, restored.node);
+    // Those that were added to the lost node while it ran are in none of its settings.
+    for (disk, _) in disks.iter().filter(|(_, disk)| !args.disk.is_empty() && disk.node == restored.node) {
+        added_disks::remember(&args.data, &std::path::absolute(disk)?)?;
+    }
     data.store_identity(&RealDisk, &identity)?;
     let (generation, node) = (restored.membership.generation.0, restored.node);
     println!(
@@ -198,16 +230,35 @@ fn open_backup(
         !disks.is_empty() || !args.from_chunkservers.is_empty(),
         "say where the backup is: a FILE, --disk DIR, or --from-chunkservers URL"
     );
-    let file = args.cluster_key.clone().unwrap_or_else(|| data.file("cluster.key"));
-    let key = parse_key(&file).with_context(|| format!("--cluster-key FILE is needed: {}", file.display()))?;
+    let keys = cluster_keys(args, data, &paths(disks))?;
     runtime.block_on(async {
         let mut sources: Vec<Source> = disks.iter().map(|(path, disk)| Source::disk(path, disk.node)).collect();
         sources.retain(|_| !seeded_bug("restore-without-disks"));
-        sources.extend(connect(args, &key).await?);
-        let finder = BackupFinder::search(sources, key).await?;
+        sources.extend(connect(args, &keys[0]).await?);
+        let finder = BackupFinder::search(sources, keys).await?;
         let backup = finder.newest(args.stamp.map(Stamp), &data.file("gathered.backup")).await?;
         Ok((backup, Some(finder)))
     })
+}
+
+fn paths(disks: &[(PathBuf, VolumeIdentity)]) -> Vec<PathBuf> {
+    disks.iter().map(|(path, _)| path.clone()).collect()
+}
+
+/// The key that was named or is in the data directory, and those that the disks give together. One at least.
+fn cluster_keys(args: &RestoreArgs, data: &DataFolder, disks: &[PathBuf]) -> anyhow::Result<Vec<ClusterKey>> {
+    let file = args.cluster_key.clone().unwrap_or_else(|| data.file("cluster.key"));
+    let shared = keys_from_shares(&RealDisk, disks);
+    match parse_key(&file) {
+        Ok(key) => Ok([key].into_iter().chain(shared).collect()),
+        Err(_) if args.cluster_key.is_none() && !shared.is_empty() => Ok(shared),
+        Err(error) => {
+            let has_share = args.cluster_key.is_none() && disks.iter().any(|disk| has_key_share(&RealDisk, disk));
+            let or_disk =
+                if has_share { ", or another --disk of this node, since it takes two to give the key" } else { "" };
+            Err(error.context(format!("--cluster-key FILE is needed{or_disk}: {}", file.display())))
+        }
+    }
 }
 
 /// Those of the chunkservers that can be reached.

@@ -3,7 +3,7 @@
 use cairn_cli::{moment, printable};
 use cairn_common::backup::BackupHeader;
 use cairn_common::ids::{NodeId, Stamp, VolumeId};
-use cairn_common::membership::{Membership, Node, NodeState};
+use cairn_common::membership::{Membership, Node, NodeState, Volume};
 use std::fmt;
 
 /// What is about to be restored.
@@ -14,6 +14,8 @@ pub(super) struct Plan<'a> {
     pub(super) backup: Stamp,
     /// Where the log that was found ends.
     pub(super) log_end: Option<Stamp>,
+    /// Whether a journal was found, and all of it is applied.
+    pub(super) has_journal: bool,
     /// As the state has it.
     pub(super) membership: &'a Membership,
     pub(super) now_ms: u64,
@@ -25,17 +27,37 @@ pub(super) struct Plan<'a> {
     pub(super) stamps: &'a [Stamp],
 }
 
+impl Plan<'_> {
+    /// The disks of this machine that may hold data, and were not named.
+    pub(super) fn missing_disks(&self) -> impl Iterator<Item = (&Node, &Volume)> {
+        let here =
+            self.membership.nodes.values().filter(|node| self.volumes.iter().any(|(owner, _)| *owner == node.id));
+        here.flat_map(|node| {
+            let is_missing =
+                |(id, disk): &(&VolumeId, &Volume)| disk.may_hold_data() && !self.volumes.contains(&(node.id, **id));
+            node.volumes.iter().filter(is_missing).map(move |(_, disk)| (node, disk))
+        })
+    }
+}
+
 impl fmt::Display for Plan<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (header, nodes) = (self.header, &self.membership.nodes);
         let minutes = self.now_ms.saturating_sub(header.made_ms) / 60_000;
         writeln!(
             f,
-            "The backup is of cluster {} as it was at {}, {} h {} min ago. Every change after that is lost.",
+            "The backup is of cluster {} as it was at {}, {} h {} min ago. {}",
             header.cluster,
             moment(header.made_ms),
             minutes / 60,
-            minutes % 60
+            minutes % 60,
+            match (self.has_journal, self.missing_disks().next()) {
+                (true, None) =>
+                    "That is the end of the journal on its disks, which has every file that this master has stored.",
+                (true, Some(_)) =>
+                    "That is the end of the journal on these disks. One that is not here may have more of it.",
+                (false, _) => "Every change after that is lost.",
+            }
         )?;
         // For a while after an earlier restore, stamps are ahead of the clocks: then they tell an order, and no time.
         let is_ahead = header.stamp.ms() > header.made_ms + 60_000;
@@ -69,16 +91,13 @@ impl fmt::Display for Plan<'_> {
                 node.name, node.address
             )?;
         }
-        for node in nodes.values().filter(|node| self.volumes.iter().any(|(owner, _)| *owner == node.id)) {
-            let serving = node.volumes.iter().filter(|(_, disk)| disk.may_hold_data());
-            for (_, disk) in serving.filter(|(volume, _)| !self.volumes.contains(&(node.id, **volume))) {
-                writeln!(
-                    f,
-                    "Disk {} of node {} holds chunks of its files, and is not here. If it exists, name it with --disk: it may hold a newer backup.",
-                    printable(&disk.label),
-                    node.name
-                )?;
-            }
+        for (node, disk) in self.missing_disks() {
+            writeln!(
+                f,
+                "Disk {} of node {} holds chunks of its files, and is not here. If it exists, name it with --disk: it may hold a newer backup.",
+                printable(&disk.label),
+                node.name
+            )?;
         }
         for (_, called) in self.searched.iter().filter(|(node, _)| !nodes.contains_key(node)) {
             writeln!(f, "{called} joined after the backup, and is taken in with its chunks when it starts.")?;
@@ -107,7 +126,7 @@ pub(super) fn next_steps(has_others: bool) -> String {
 mod tests {
     use super::*;
     use cairn_common::ids::{BootCount, ClusterId, Generation};
-    use cairn_common::membership::{Roles, Volume, VolumeState};
+    use cairn_common::membership::{Roles, VolumeState};
 
     #[test]
     fn a_single_server_is_not_told_to_start_other_nodes() {
@@ -138,6 +157,7 @@ mod tests {
             header: &BackupHeader::new(cluster, (generation, generation), Stamp(9), made_ms, [0; 32]),
             backup: Stamp(9),
             log_end: Some(Stamp(9)),
+            has_journal: false,
             membership: &membership,
             now_ms: made_ms + 65 * 60_000,
             searched: &[(NodeId(1), "/disk".to_owned()), (NodeId(3), "http://n3".to_owned())],

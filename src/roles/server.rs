@@ -245,6 +245,7 @@ async fn run(
         chunk_routes.set(chunkserver.router());
         node_port.set_chunkserver(RoleHandler { handler: chunkserver.frames(), verifier: chunkserver.verifier() });
         node_port.set_disks(DiskFrames::new(&shared.settings, identity, chunkserver.adder(), &node_port));
+        own.iter().for_each(|own| own.set_journal_disks(added_disks::for_journal(chunkserver.adder())));
     }
     if let (Some(own), Some(pause)) = (&own, shared.settings.backup_pause) {
         let keeper = BackupTask {
@@ -390,14 +391,17 @@ async fn start_master(
         );
     }
     let joined = cluster::joined(data)?;
+    let (disks, cluster_key) = (&shared.settings.disks, cluster::read_key(data)?);
+    let backed_up = BackupMarks::new(disks, identity.cluster, joined.as_ref()).read(&cluster_key);
     let config = MasterConfig {
         folder: data.file("master"),
         node: identity.node,
         cluster: identity.cluster,
         generation: identity.generation,
-        cluster_key: cluster::read_key(data)?,
+        cluster_key,
         address: shared.node_url.clone(),
-        backed_up: BackupMarks::new(&shared.settings.disks, identity.cluster, joined.as_ref()).read(),
+        backed_up,
+        may_journal: shared.settings.roles.chunkserver && shared.settings.backup_pause.is_some(),
         joined,
         dead_after: shared.settings.dead_after,
         believe_clock: shared.settings.believe_clock,

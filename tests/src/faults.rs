@@ -127,6 +127,19 @@ impl LoopDisk {
         Ok(())
     }
 
+    /// Takes it out of its directory at once, whoever has a file open in it.
+    pub fn detach(&mut self) -> Result<()> {
+        run("umount", &["--lazy".as_ref(), self.at.as_os_str()])?;
+        self.mounted = false;
+        Ok(())
+    }
+
+    /// Mounts it in another directory from now on. It must be off.
+    pub fn mount_at(&mut self, at: PathBuf) -> Result<()> {
+        self.at = at;
+        self.mount()
+    }
+
     /// Makes reads of these files fail, and of whatever lies behind them: the image is cut off before the first of them. Writes
     /// succeed, and make it longer again.
     pub fn make_unreadable(&self, files: &[PathBuf]) -> Result<()> {

@@ -32,6 +32,7 @@ mod local_files;
 mod masters;
 mod memory;
 mod mounts;
+mod one_machine;
 mod operation;
 mod placement;
 mod power;

@@ -129,3 +129,13 @@ fn a_form_that_is_released_too_early_is_noticed() {
     let bug = "release-form-early";
     must_be_caught(bug, &["C4"], codes::a_reader_and_a_backup_outlast_a_conversion(Some(bug)));
 }
+
+#[test]
+fn a_journal_that_is_not_written_is_noticed() {
+    let bug = "journal-reports-unwritten";
+    must_be_caught(
+        bug,
+        &["after restore"],
+        cairn_tests::suites::one_machine::the_system_disk_is_lost(Some(bug), seed(), 2, &[None]),
+    );
+}

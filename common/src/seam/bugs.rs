@@ -45,6 +45,7 @@ pub const SEEDED_BUGS: &[&str] = &[
     "rebuild-wrong-number",
     "parity-of-damaged-bytes",
     "release-form-early",
+    "journal-reports-unwritten",
     // Coming back, and health: tests/drill/bugs.py.
     "restore-without-disks",
     "found-beside-old-disks",

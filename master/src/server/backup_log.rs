@@ -40,7 +40,7 @@ pub struct LogRun {
 
 /// Whether a command is worth a backup. The others are those of an idle cluster, and of the backups themselves.
 #[deny(clippy::wildcard_enum_match_arm)]
-fn is_change(command: &Command) -> bool {
+pub(super) fn is_change(command: &Command) -> bool {
     match command {
         Command::OpenSession { .. }
         | Command::RenewSession { .. }
@@ -158,7 +158,7 @@ impl MasterServer {
             }
             Ok(run)
         };
-        self.scans.run(read).await
+        self.log_reads.run(read).await
     }
 
     /// The files of the masters' own bucket by name, as far as this master has applied the log.

@@ -1,6 +1,6 @@
 //! What the leader knows of the automatic backups: when another one is needed, and the alarm if there is none.
 
-use super::MasterServer;
+use super::{LogPosition, MasterServer};
 use crate::query;
 use crate::store::key::LevelKey;
 use cairn_common::membership::{Membership, Node, NodeState};
@@ -23,6 +23,8 @@ pub struct BackupStatus {
     pub layout: Option<String>,
     /// A time, in milliseconds since 1970, up to which a restore would have every change.
     pub complete_ms: Option<u64>,
+    /// Where the stored log ends, if there is a backup that it continues.
+    pub end: Option<LogPosition>,
     /// That on backups of the whole state, and that on the log.
     pub work: [BackupWork; 2],
 }
@@ -100,15 +102,31 @@ impl MasterServer {
     /// Whether a restore would find today's nodes, disks and keys.
     pub(crate) fn backup_state(&self) -> BackupState {
         let Some(status) = self.backups.load_full() else { return BackupState::Off };
-        let is_current =
-            status.basis.is_some() && status.basis == self.backup_basis() && status.layout == self.layout();
+        let is_current = self.is_backup_of_today() && status.layout == self.layout();
         if status.work.iter().any(|work| work.failure.is_some()) {
             BackupState::Failing
+        } else if self.journal_failure() == Some(false) {
+            BackupState::Pending
         } else if is_current || (status.basis.is_none() && !self.has_files()) {
             BackupState::Current
         } else {
             BackupState::Pending
         }
+    }
+
+    /// See [`BackupStatus::end`].
+    pub(crate) fn backup_end(&self) -> Option<LogPosition> {
+        self.backups.load().as_ref()?.end
+    }
+
+    /// Whether the newest backup has today's basis, and was read back.
+    pub(crate) fn is_backup_of_today(&self) -> bool {
+        self.backups.load().as_ref().is_some_and(|status| status.basis.is_some() && status.basis == self.backup_basis())
+    }
+
+    /// Why the last attempt at a backup failed, if it did.
+    pub(crate) fn backup_failure(&self) -> Option<String> {
+        self.backups.load().as_ref()?.work.iter().find_map(|work| work.failure.clone())
     }
 
     pub(crate) fn backup_alarm(&self) -> Option<String> {

@@ -33,6 +33,9 @@ pub struct MasterConfig {
     pub joined: Option<Membership>,
     /// An index that its log is known to have had, as it is in a backup; 0: none. With a shorter log it does not start.
     pub backed_up: u64,
+    /// Whether its process has a chunkserver and makes automatic backups, so that it can keep a journal. If so, it stores nothing new while it
+    /// [has one](super::MasterServer::has_journal) and has not been given [the disks](super::MasterServer::set_journal_disks).
+    pub may_journal: bool,
     /// A chunkserver that is unresponsive for this long leaves the ring.
     pub dead_after: Duration,
     /// Whether a lone master trusts its machine's clock however far that is ahead of the last command.

@@ -187,7 +187,7 @@ impl ReservedDisk {
 
 /// Whether a command adds data to the state. All others free space, or keep the cluster running.
 #[deny(clippy::wildcard_enum_match_arm)]
-fn brings(command: &Command) -> bool {
+pub(super) fn brings(command: &Command) -> bool {
     match command {
         Command::SetBucket { change, .. } => {
             // Ending a bucket's history frees the space of deleted files; its notifications must be removed first.

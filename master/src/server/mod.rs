@@ -12,6 +12,7 @@ mod disk_reserve;
 mod fetches;
 mod group_alarms;
 mod inline_budget;
+mod journal;
 mod levels;
 mod lifecycle;
 mod log_retention;
@@ -63,6 +64,7 @@ use cairn_common::wire::feature_level;
 use cairn_common::wire::master::{Caller, MasterError};
 use disk_reserve::ReservedDisk;
 use inline_budget::InlineBudget;
+use journal::Journal;
 use levels::UpgradeHold;
 use machine::{StoreMachine, VisibleStamp};
 use monitor::{ChunkserverMonitor, Heartbeats};
@@ -83,6 +85,10 @@ pub use api::{MasterFrames, check_key_pair};
 pub use backup_log::{LogPosition, LogRun};
 pub use backup_status::{BackupStatus, BackupWork};
 pub use config::{Bootstrap, MasterConfig, MasterSeams, StartError};
+pub use journal::{
+    JournalDisk, JournalDisks, JournalRecord, has_key_share, journal_end, journal_files, journal_records,
+    keys_from_shares,
+};
 pub use monitor::RoomPolicy;
 pub(crate) use peer_connections::PeerConnections;
 pub use restore::{Replay, RestoreError, Restored, RestoredMaster, rehearse, restore};
@@ -116,6 +122,8 @@ pub struct MasterServer {
     pub(crate) scans: Pool,
     /// For the rounds of chunkservers, which must not keep users' listings waiting.
     pub(crate) upkeep: Pool,
+    /// For reading the log, which answers wait for where there is a journal.
+    log_reads: Pool,
     /// Held by the one audit that recounts the state. That outlasts a caller who gives up, and must not take all of `scans`.
     pub(crate) recounting: Arc<tokio::sync::Mutex<()>>,
     /// The chunkservers' last heartbeats, and their times on the monotonic clock.
@@ -160,6 +168,7 @@ pub struct MasterServer {
     divergence: ArcSwapOption<String>,
     /// How the automatic backups are, while this master makes them.
     pub(crate) backups: ArcSwapOption<BackupStatus>,
+    journal: Arc<Journal>,
     background: BackgroundTasks,
 }
 
@@ -175,6 +184,7 @@ impl MasterServer {
             address,
             joined,
             backed_up,
+            may_journal,
             dead_after,
             believe_clock,
             lifecycle_day,
@@ -183,6 +193,8 @@ impl MasterServer {
             inline_budget,
         } = config;
         let disk = Arc::new(ReservedDisk::open(Arc::clone(&seams.disk), &folder)?);
+        let (revision, device) = (joined.as_ref().map_or(0, |joined| joined.revision), seams.disk.device(&folder));
+        let journal = Journal::new(may_journal, revision, Arc::clone(&seams.disk), device, seams.clock.monotonic());
         let upgrade = UpgradeHold::open(&folder, Arc::clone(&seams.disk), seams.clock.monotonic())?;
         let memory = RocksMemory::new(CACHE_BYTES, BUFFER_BYTES);
         let stores = Arc::new(Stores::open(&folder, Arc::clone(&seams.disk), memory)?);
@@ -240,6 +252,7 @@ impl MasterServer {
             transport: seams.transport,
             scans: Pool::new(SCANS_MAX),
             upkeep: Pool::new(UPKEEP_SCANS_MAX),
+            log_reads: Pool::new(SCANS_MAX),
             recounting: Arc::default(),
             heartbeats: Mutex::default(),
             watch: ChunkserverMonitor::new(dead_after, room),
@@ -269,6 +282,7 @@ impl MasterServer {
             disk,
             divergence: ArcSwapOption::empty(),
             backups: ArcSwapOption::empty(),
+            journal: Arc::new(journal),
             background: BackgroundTasks::default(),
         });
         server.background.spawn(tasks::run(Arc::downgrade(&server)));
@@ -279,6 +293,7 @@ impl MasterServer {
         server.background.spawn(disk_reserve::run(Arc::downgrade(&server)));
         server.background.spawn(disk_reserve::probe(Arc::downgrade(&server)));
         server.background.spawn(log_retention::run(Arc::downgrade(&server), first_entry));
+        server.background.spawn(journal::run(Arc::downgrade(&server)));
         server.background.spawn(reclaim::run(Arc::downgrade(&server)));
         Ok(server)
     }
@@ -461,7 +476,10 @@ impl MasterServer {
     pub(crate) async fn propose(&self, envelope: Envelope) -> Result<CommandOutput, MasterError> {
         self.check_level(&envelope.command)?;
         self.check_room(&envelope.command)?;
-        answer_of(self.group.propose(envelope).await.map_err(|error| self.group_error(&error))?)
+        let need = self.journal_need(&envelope).await?;
+        let outcome = self.group.propose(envelope).await.map_err(|error| self.group_error(&error))?;
+        self.journal_applied(need).await?;
+        answer_of(outcome)
     }
 
     /// What [`MasterServer::propose`] would answer now. Nothing is changed, and nothing goes into the log.

@@ -99,6 +99,10 @@ impl MasterServer {
     /// What the cluster survives, as this leader sees it; `None`: that is not known yet.
     pub(crate) async fn survival(&self) -> Result<Option<Survival>, MasterError> {
         let (members, unconfirmed, down) = (self.members()?, self.unconfirmed_nodes()?, self.orders()?.down);
+        if let Some(has_lasted) = self.journal_failure() {
+            // The disk with the data directory is one that could fail.
+            return Ok(has_lasted.then(Survival::default));
+        }
         let membership = &members.membership;
         let in_ring = membership.ring().map_or(&[][..], |ring| &ring.members);
         let written = members.coding.as_ref().and_then(|coding| coding.code);

@@ -55,6 +55,7 @@ fn config(folder: &Path, node: u32, joined: Option<Membership>) -> MasterConfig 
         address: None,
         joined,
         backed_up: 0,
+        may_journal: false,
         dead_after: Duration::from_secs(600),
         believe_clock: false,
         lifecycle_day: DayLength::default(),

@@ -53,7 +53,7 @@ fn is_due(term: &Term<'_>, progress: &Progress, schedule: &Schedule, now: Durati
     let own = &term.task.own;
     let Some(backup) = &progress.backup else {
         // A cluster that is being set up may have no chunkserver yet, and has little to lose.
-        return own.has_files() || (now >= schedule.old_at && own.has_chunkservers());
+        return own.has_files() || own.has_journal() || (now >= schedule.old_at && own.has_chunkservers());
     };
     let is_old = now >= schedule.old_at && progress.log_bytes > 0;
     let is_outgrown = progress.log_bytes > backup.bytes.max(LOG_BYTES_MIN);

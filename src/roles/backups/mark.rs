@@ -3,9 +3,11 @@
 //! A single server has nobody to ask whether its data directory is a copy from an earlier time. If it went on from one, it would lose the later files
 //! in silence, and its backups would mix two histories. So it leaves the index of its log on the disks, and does not start with a shorter log.
 
+use cairn_common::auth::ClusterKey;
 use cairn_common::ids::ClusterId;
 use cairn_common::membership::Membership;
 use cairn_common::seam::{Disk as _, Pool, RealDisk};
+use cairn_master::journal_end;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 
@@ -35,11 +37,12 @@ impl BackupMarks {
         BackupMarks { disks: disks.to_vec(), cluster, joined, writing: Pool::new(1) }
     }
 
-    /// The highest index that this log is known to have had; 0: none. Blocks on the disks.
-    pub(in crate::roles) fn read(&self) -> u64 {
+    /// The highest index that this log is known to have had, by the marks and the journals; 0: none. Blocks on the disks.
+    pub(in crate::roles) fn read(&self, key: &ClusterKey) -> u64 {
         let read = |disk: &PathBuf| serde_json::from_slice::<Mark>(&RealDisk.read(&disk.join(FILE)).ok()?).ok();
         let is_own = |mark: &Mark| mark.cluster == self.cluster.to_string() && mark.joined == self.joined;
-        self.disks.iter().filter_map(read).filter(is_own).map(|mark| mark.index).max().unwrap_or(0)
+        let marked = self.disks.iter().filter_map(read).filter(is_own).map(|mark| mark.index);
+        marked.chain(self.disks.iter().map(|disk| journal_end(&RealDisk, disk, self.joined, key))).max().unwrap_or(0)
     }
 
     /// Notes an index that the log has durably. A disk that fails is left out: its chunkserver reports it.

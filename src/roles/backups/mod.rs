@@ -174,6 +174,7 @@ impl Term<'_> {
             basis: backup.map(|backup| backup.basis.clone()),
             layout: progress.layout.clone(),
             complete_ms: backup.map(|_| progress.logged_ms),
+            end: progress.logged.filter(|_| progress.backup.is_some()),
             work: [progress.full.clone(), progress.log.clone()],
         });
     }

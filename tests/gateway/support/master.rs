@@ -88,6 +88,7 @@ async fn bootstrap(
         address: None,
         joined: None,
         backed_up: 0,
+        may_journal: false,
         dead_after: Duration::from_millis(DEAD_AFTER_MS),
         believe_clock: false,
         lifecycle_day: DayLength::default(),

@@ -18,6 +18,7 @@ pub mod kills;
 pub mod lost_answers;
 pub mod masters;
 pub mod memory;
+pub mod one_machine;
 pub mod open_files;
 pub mod outages;
 pub mod power;

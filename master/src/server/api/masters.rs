@@ -58,7 +58,7 @@ impl MasterServer {
     /// Alarms for operators, one line each.
     pub(super) async fn alarms(&self) -> Vec<String> {
         let divergence = self.divergence().map(|found| found.as_ref().clone());
-        let own = [divergence, self.backup_alarm()];
+        let own = [divergence, self.backup_alarm(), self.journal_alarm()];
         let others = self.webhook_alarms().into_iter().chain(self.website_alarms().await).chain(self.release_alarms());
         self.watch
             .alarms()

@@ -8,15 +8,19 @@ use crate::server::peers::batch_of_page;
 use crate::state::Machine;
 use crate::store::key::MembershipKey;
 use crate::store::{MetaStore, MetaView, Position};
+use cairn_common::auth::{ClusterKey, Secret};
 use cairn_common::backup::segments::{Segment, Span};
 use cairn_common::backup::{BackupHeader, BackupReader};
 use cairn_common::ids::NodeId;
 use cairn_common::membership::Membership;
+use cairn_common::wire::command::Command;
 
 /// A state that is being restored. All methods block.
 pub struct Replay<'a> {
     store: &'a dyn MetaStore,
     machine: Machine,
+    /// Follows the state, which may pass a change of the cluster key.
+    keyring: Keyring,
     /// That of the backup, with the stamp and the time that the state has reached.
     pub header: BackupHeader,
 }
@@ -26,7 +30,9 @@ impl<'a> Replay<'a> {
     pub(super) fn load(store: &'a dyn MetaStore, backup: &BackupReader) -> Result<Replay<'a>, RestoreError> {
         backup.pages::<RestoreError>(|page| Ok(store.write(&batch_of_page(page)?, &Position::default())?))?;
         super::level_of(store)?;
-        Ok(Replay { store, machine: Machine::new(), header: backup.header.clone() })
+        let keyring = Keyring::new(backup.header.cluster_key(), backup.header.key_generation, NodeId(0));
+        keyring.follow(store)?;
+        Ok(Replay { store, machine: Machine::new(), keyring, header: backup.header.clone() })
     }
 
     /// Applies what the state lacks of a segment. `false`: it does not continue this state, which stays as it is. That is so with a gap,
@@ -38,6 +44,9 @@ impl<'a> Replay<'a> {
             if before == self.header.stamp {
                 let applied = self.machine.apply_entry(self.store, base, &commands)?;
                 self.store.write(&applied.batch, &Position::default())?;
+                if commands.iter().any(|envelope| matches!(envelope.command, Command::ChangeSecret(_))) {
+                    self.keyring.follow(self.store)?;
+                }
                 (self.header.stamp, self.header.made_ms, is_applied) = (applied.stamp, segment.made_ms, true);
             }
             before = base.next(commands.len().saturating_sub(1) as u64);
@@ -48,13 +57,16 @@ impl<'a> Replay<'a> {
     /// Id and secret of the oldest access key that administers the cluster and does not expire; `None`: there is none.
     pub fn admin_key(&self) -> Result<Option<(String, String)>, RestoreError> {
         let view = self.store as &dyn MetaView;
-        let keyring = Keyring::new(self.header.cluster_key(), self.header.key_generation, NodeId(0));
-        keyring.follow(view)?;
         let lasting = query::keys(view)?.into_iter().filter(|key| key.cluster_admin && key.expires.is_none());
         let Some(oldest) = lasting.min_by_key(|key| key.created) else { return Ok(None) };
         let record = query::key(view, &oldest.access)?;
-        let secret = record.and_then(|record| keyring.open_key_secret(&record.access, &record.sealed_secret));
+        let secret = record.and_then(|record| self.keyring.open_key_secret(&record.access, &record.sealed_secret));
         Ok(secret.map(|secret| (oldest.access, secret)))
+    }
+
+    /// The cluster key as the state has it now.
+    pub fn cluster_key(&self) -> ClusterKey {
+        ClusterKey::new(Secret::new(self.keyring.cluster_key()))
     }
 
     /// The members as the state has them now.
