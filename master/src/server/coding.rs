@@ -7,11 +7,12 @@ use crate::query::{self, RecodeCursor, StoredChunks, Unconverted};
 use crate::state::MembershipIndex;
 use cairn_common::coding::{CodeSetting, Coding, FailureDomain};
 use cairn_common::ids::{NodeId, Slot};
-use cairn_common::limits::{CHUNK_MAX_BYTES, FETCH_BYTES_PER_SECOND};
+use cairn_common::limits::{AWAY_AFTER_MS, CHUNK_MAX_BYTES, FETCH_BYTES_PER_SECOND};
 use cairn_common::membership::NodeState;
 use cairn_common::stripe::Code;
 use cairn_common::wire::coding::{CodeStatus, SetCode};
 use cairn_common::wire::master::{MasterError, Survival};
+use std::collections::VecDeque;
 use std::sync::PoisonError;
 use std::time::Duration;
 
@@ -21,9 +22,30 @@ const FREE_PERCENT_MIN: u64 = 7;
 /// Pause between two searches through all slots, in which gateways finish what they were given.
 const SEARCH_PAUSE: Duration = Duration::from_secs(3);
 
-/// Where the search for chunks to convert is, and from when on it may go on, on the monotonic clock.
+/// Where the search for chunks to convert is, from when on it may go on, on the monotonic clock, and what it has handed out.
 #[derive(Debug, Default)]
-pub(crate) struct RecodeSearch(tokio::sync::Mutex<(Option<RecodeCursor>, Duration)>);
+pub(crate) struct RecodeSearch(tokio::sync::Mutex<(Option<RecodeCursor>, Duration, HandedOut)>);
+
+/// When new forms were handed out, on the monotonic clock, and their bytes: heartbeats do not show them yet, and the room must not be given twice.
+#[derive(Debug, Default)]
+struct HandedOut(VecDeque<(Duration, u64)>);
+
+impl HandedOut {
+    /// Notes as many of the first forms as begin within `spare` bytes, and returns their number.
+    fn take(&mut self, now: Duration, spare: u64, forms: impl Iterator<Item = u64>) -> usize {
+        self.0.retain(|(at, _)| now.saturating_sub(*at) < Duration::from_millis(AWAY_AFTER_MS));
+        let left = spare.saturating_sub(self.0.iter().map(|(_, bytes)| bytes).sum());
+        let (mut count, mut taken) = (0, 0);
+        for bytes in forms {
+            if taken >= left {
+                break;
+            }
+            (count, taken) = (count + 1, taken + bytes);
+        }
+        self.0.extend((count > 0).then_some((now, taken)));
+        count
+    }
+}
 
 impl MasterServer {
     /// All chunks, by how they are stored. The first call after a start reads all references, unless a node has compared.
@@ -105,8 +127,22 @@ impl MasterServer {
             return Ok((Vec::new(), false));
         }
         let (store, from) = (self.stores.current(), search.0.unwrap_or((Slot(0), None)));
-        let (chunks, next) = self.scans.run(move || query::unconverted(&*store, &members, from)).await?;
-        *search = (next, self.clock.monotonic() + if next.is_some() { Duration::ZERO } else { SEARCH_PAUSE });
+        let (mut chunks, mut next) = self.scans.run(move || query::unconverted(&*store, &members, from)).await?;
+        let spare =
+            self.disk_room()?.map_or(0, |room| (room.free + 1).saturating_sub(room.capacity / 100 * FREE_PERCENT_MIN));
+        let (data, width) = coding.code.map_or((1, 1), |code| (code.data(), code.width()));
+        let size = |chunk: &Unconverted| match chunk.wanted_replicas {
+            Some(copies) => u64::from(chunk.length) * u64::from(copies),
+            None => u64::from(chunk.length) * u64::from(width) / u64::from(data),
+        };
+        let count = search.2.take(self.clock.monotonic(), spare, chunks.iter().map(size));
+        if count < chunks.len() {
+            chunks.truncate(count);
+            let Some(last) = chunks.last() else { return Ok((chunks, false)) };
+            next = Some((last.address.slot(), Some(last.address)));
+        }
+        (search.0, search.1) =
+            (next, self.clock.monotonic() + if next.is_some() { Duration::ZERO } else { SEARCH_PAUSE });
         Ok((chunks, next.is_some()))
     }
 
@@ -198,4 +234,17 @@ fn survival_in_service(members: &MembershipIndex, coding: &Coding) -> Survival {
     let (nodes, zones) = members.membership.ring().map_or((0, 0), |ring| (ring.members.len(), ring.zone_count()));
     let spare = |places: usize| (usize::from(members.membership.replicas).min(places) as u8).saturating_sub(1);
     Survival { nodes: spare(nodes), disks: spare(nodes), zones: spare(zones) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn room_is_handed_out_once_until_heartbeats_show_its_use() {
+        let mut handed = HandedOut::default();
+        let mut take = |ms, spare| handed.take(Duration::from_millis(ms), spare, [4; 8].into_iter());
+        assert_eq!([take(0, 10), take(1, 10), take(2, 13), take(AWAY_AFTER_MS + 2, 1)], [3, 0, 1, 1]);
+        assert_eq!(take(AWAY_AFTER_MS + 3, 1 << 30), 8);
+    }
 }
