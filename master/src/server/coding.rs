@@ -22,9 +22,15 @@ const FREE_PERCENT_MIN: u64 = 7;
 /// Pause between two searches through all slots, in which gateways finish what they were given.
 const SEARCH_PAUSE: Duration = Duration::from_secs(3);
 
-/// Where the search for chunks to convert is, from when on it may go on, on the monotonic clock, and what it has handed out.
+/// The search for chunks to convert.
 #[derive(Debug, Default)]
-pub(crate) struct RecodeSearch(tokio::sync::Mutex<(Option<RecodeCursor>, Duration, HandedOut)>);
+pub(crate) struct RecodeSearch {
+    /// Where it goes on; `None`: at the first slot.
+    cursor: Option<RecodeCursor>,
+    /// From when on it may, on the monotonic clock.
+    resumes: Duration,
+    handed_out: HandedOut,
+}
 
 /// When new forms were handed out, on the monotonic clock, and their bytes: heartbeats do not show them yet, and the room must not be given twice.
 #[derive(Debug, Default)]
@@ -117,16 +123,16 @@ impl MasterServer {
     /// The next chunks for a gateway to convert, and whether there may be more at once.
     pub(crate) async fn next_to_convert(&self) -> Result<(Vec<Unconverted>, bool), MasterError> {
         self.must_lead()?;
-        let (members, mut search) = (self.members()?, self.recode_search.0.lock().await);
+        let (members, mut search) = (self.members()?, self.recode_search.lock().await);
         let Some(coding) =
-            members.coding.clone().filter(|_| self.clock.monotonic() >= search.1 && self.has_been_compared())
+            members.coding.clone().filter(|_| self.clock.monotonic() >= search.resumes && self.has_been_compared())
         else {
             return Ok((Vec::new(), false));
         };
         if self.conversion_obstacle(&members, &coding)?.is_some() {
             return Ok((Vec::new(), false));
         }
-        let (store, from) = (self.stores.current(), search.0.unwrap_or((Slot(0), None)));
+        let (store, from) = (self.stores.current(), search.cursor.unwrap_or((Slot(0), None)));
         let (mut chunks, mut next) = self.scans.run(move || query::unconverted(&*store, &members, from)).await?;
         let spare =
             self.disk_room()?.map_or(0, |room| (room.free + 1).saturating_sub(room.capacity / 100 * FREE_PERCENT_MIN));
@@ -135,14 +141,14 @@ impl MasterServer {
             Some(copies) => u64::from(chunk.length) * u64::from(copies),
             None => u64::from(chunk.length) * u64::from(width) / u64::from(data),
         };
-        let count = search.2.take(self.clock.monotonic(), spare, chunks.iter().map(size));
+        let count = search.handed_out.take(self.clock.monotonic(), spare, chunks.iter().map(size));
         if count < chunks.len() {
             chunks.truncate(count);
             let Some(last) = chunks.last() else { return Ok((chunks, false)) };
             next = Some((last.address.slot(), Some(last.address)));
         }
-        (search.0, search.1) =
-            (next, self.clock.monotonic() + if next.is_some() { Duration::ZERO } else { SEARCH_PAUSE });
+        search.cursor = next;
+        search.resumes = self.clock.monotonic() + if next.is_some() { Duration::ZERO } else { SEARCH_PAUSE };
         Ok((chunks, next.is_some()))
     }
 

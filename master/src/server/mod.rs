@@ -149,7 +149,7 @@ pub struct MasterServer {
     pub(crate) reports: NodeReports,
     /// Chunks that an owner may have missed, while this master leads.
     unattested: Arc<unattested::Unattested>,
-    recode_search: coding::RecodeSearch,
+    recode_search: tokio::sync::Mutex<coding::RecodeSearch>,
     pub(crate) upgrade: UpgradeHold,
     pub(crate) inline_budget: InlineBudget,
     members: Arc<ArcSwapOption<MembershipIndex>>,
