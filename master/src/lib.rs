@@ -18,8 +18,8 @@ mod server;
 
 #[cfg(feature = "rocks")]
 pub use server::{
-    BackupStatus, BackupWork, Bootstrap, JournalDisk, JournalDisks, JournalRecord, LogPosition, LogRun, MasterConfig,
-    MasterFrames, MasterSeams, MasterServer, Replay, RestoreError, Restored, RestoredMaster, RoomPolicy, StartError,
-    check_key_pair, forget_member, has_key_share, has_state, journal_end, journal_files, journal_records,
-    keys_from_shares, note_member, rehearse, restore, was_member,
+    BackupStatus, BackupWork, Bootstrap, JournalDisk, JournalDisks, JournalFile, JournalRecord, LogPosition, LogRun,
+    MasterConfig, MasterFrames, MasterSeams, MasterServer, Replay, RestoreError, Restored, RestoredMaster, RoomPolicy,
+    StartError, check_key_pair, forget_member, has_key_share, has_state, journal_end, journal_files, keys_from_shares,
+    note_member, rehearse, restore, was_member,
 };

@@ -49,7 +49,7 @@ pub(super) struct RestoreArgs {
     /// Use this automatic backup alone, instead of the newest and the log since
     #[arg(long, conflicts_with = "file")]
     stamp: Option<u64>,
-    /// Go on although no disk that is here has the journal of a single server. Its last writes are then lost for good
+    /// Go on although no disk that is here has a readable journal of a single server. Its last writes are then lost for good
     #[arg(long)]
     without_journal: bool,
     /// Read and check the backup, say what would be restored, and restore nothing
@@ -110,15 +110,15 @@ pub(super) fn run(args: RestoreArgs) -> anyhow::Result<()> {
     let now_ms = SystemClock::new().wall_ms();
     let journals =
         Journals::on(&paths(&disks), finder.as_ref().map_or(&[header.cluster_key()][..], BackupFinder::keys));
-    let journal_end = journals.end();
+    let journal_end = journals.end;
     let decide = |state: &mut Replay<'_>| {
         if let Some(finder) = finder.as_ref().filter(|_| args.stamp.is_none()) {
             runtime.block_on(finder.replay(state))?;
             journals.replay(state)?;
         }
+        let uses_log = finder.is_some() && args.stamp.is_none();
         let log_end = finder.as_ref().and_then(|finder| finder.log_end().max(journal_end));
-        let has_journal =
-            finder.is_some() && args.stamp.is_none() && journals.exist() && log_end <= Some(state.header.stamp);
+        let has_journal = uses_log && journal_end.is_some() && log_end <= Some(state.header.stamp);
         let membership = &state.membership()?;
         let (searched, stamps) = &finder.as_ref().map(|it| (it.searched(), it.stamps())).unwrap_or_default();
         let volumes = &Vec::from_iter(disks.iter().map(|(_, disk)| (disk.node, disk.volume)));
@@ -127,6 +127,7 @@ pub(super) fn run(args: RestoreArgs) -> anyhow::Result<()> {
             backup: header.stamp,
             log_end,
             has_journal,
+            journal_doubts: if uses_log { &journals.doubts } else { &[] },
             membership,
             now_ms,
             searched,
@@ -134,14 +135,20 @@ pub(super) fn run(args: RestoreArgs) -> anyhow::Result<()> {
             stamps,
         };
         eprint!("{plan}");
-        let had_journal =
-            finder.is_some() && args.stamp.is_none() && disks.iter().any(|(disk, _)| has_key_share(&RealDisk, disk));
+        let had_journal = uses_log && disks.iter().any(|(disk, _)| has_key_share(&RealDisk, disk));
         // The next start would remove it.
-        ensure!(
-            args.without_journal || !had_journal || journals.exist() || plan.missing_disks().next().is_none(),
-            "the master's journal, which has its last writes, is on disks that are not here. Mount them, and name each with --disk. If they are \
-             lost, give --without-journal"
-        );
+        if had_journal && journal_end.is_none() && !args.without_journal {
+            ensure!(
+                plan.missing_disks().next().is_none(),
+                "the master's journal, which has its last writes, is on disks that are not here. Mount them, and name each with --disk. If they \
+                 are lost, give --without-journal"
+            );
+            ensure!(
+                journals.doubts.is_empty(),
+                "no copy of the master's journal, which has its last writes, can be read. Mend the disks or their permissions, and repeat this. \
+                 If it is lost, give --without-journal"
+            );
+        }
         choose_master(&args, known.as_ref().map(|known| known.node), &disks, membership)
     };
     if args.dry_run {

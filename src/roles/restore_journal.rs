@@ -3,46 +3,70 @@
 use cairn_common::auth::ClusterKey;
 use cairn_common::ids::Stamp;
 use cairn_common::seam::{Disk as _, RealDisk};
-use cairn_master::{JournalRecord, Replay, journal_files, journal_records};
-use std::path::PathBuf;
+use cairn_master::{JournalFile, Replay, journal_files};
+use std::path::{Path, PathBuf};
 
 /// The files of all copies. One is in memory at a time.
 pub(super) struct Journals {
+    /// Those that have a record.
     files: Vec<PathBuf>,
     keys: Vec<ClusterKey>,
+    /// The newest stamp in any of them; `None`: there is no record.
+    pub(super) end: Option<Stamp>,
+    /// For each copy that may go on after its last record, a sentence that says why.
+    pub(super) doubts: Vec<String>,
 }
 
 impl Journals {
-    /// Those on the disks in these directories.
+    /// Reads those on the disks in these directories.
     pub(super) fn on(disks: &[PathBuf], keys: &[ClusterKey]) -> Journals {
-        let list = |disk: &PathBuf| {
-            let unreadable = |error: &_| eprintln!("cairn: the journal on {} cannot be read: {error}", disk.display());
-            journal_files(&RealDisk, disk).inspect_err(unreadable).unwrap_or_default()
+        let mut journals = Journals { files: Vec::new(), keys: keys.to_vec(), end: None, doubts: Vec::new() };
+        for disk in disks {
+            if let Some(doubt) = journals.add_copy(disk) {
+                journals.doubts.push(format!("The journal on {} {doubt}.", disk.display()));
+            }
+        }
+        journals
+    }
+
+    /// Returns what is wrong with the copy's end. A gap before that needs no word here: another copy fills it, or the plan names a newer log.
+    fn add_copy(&mut self, disk: &Path) -> Option<String> {
+        let unreadable = |error| format!("cannot be read to its end: {error}");
+        let paths = match journal_files(&RealDisk, disk) {
+            Ok(paths) => paths,
+            Err(error) => return Some(unreadable(error)),
         };
-        Journals { files: disks.iter().flat_map(list).collect(), keys: keys.to_vec() }
-    }
-
-    /// Whether any disk has a copy, be it without a record.
-    pub(super) fn exist(&self) -> bool {
-        !self.files.is_empty()
-    }
-
-    fn records(&self) -> impl Iterator<Item = JournalRecord> {
-        // What a file that cannot be read has, another copy has too; if not, the plan says that a newer log is left.
-        let files = self.files.iter().filter_map(|file| RealDisk.read(file).ok());
-        files.flat_map(|file| Vec::from_iter(journal_records(&file, &self.keys)))
-    }
-
-    /// The newest stamp in any of them; `None`: there is no record.
-    pub(super) fn end(&self) -> Option<Stamp> {
-        self.records().map(|record| record.span.until).max()
+        let mut doubt = None;
+        for path in paths {
+            let file = match RealDisk.read(&path) {
+                Ok(bytes) => JournalFile::open(&bytes, &self.keys),
+                Err(error) => {
+                    doubt = Some(unreadable(error));
+                    continue;
+                }
+            };
+            if let Some(last) = file.records.last() {
+                (self.end, doubt) = (self.end.max(Some(last.span.until)), None);
+                self.files.push(path);
+            }
+            if file.unread_bytes > 0 {
+                doubt.get_or_insert(format!(
+                    "ends with {} bytes that are no record. After a crash or a power cut that is a write that was not acknowledged; otherwise it \
+                     is damage",
+                    file.unread_bytes
+                ));
+            }
+        }
+        doubt
     }
 
     /// Applies every record that continues `state`. Where one copy is damaged, another fills the gap.
     pub(super) fn replay(&self, state: &mut Replay<'_>) -> anyhow::Result<()> {
         loop {
             let before = state.header.stamp;
-            for record in self.records() {
+            // If one fails now that was read before, the state ends before `end`, which the plan tells.
+            let files = self.files.iter().filter_map(|file| RealDisk.read(file).ok());
+            for record in files.flat_map(|file| JournalFile::open(&file, &self.keys).records) {
                 if record.span.continues(state.header.stamp) {
                     state.apply(record.span, &record.segment)?;
                 }

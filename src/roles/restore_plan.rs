@@ -16,6 +16,8 @@ pub(super) struct Plan<'a> {
     pub(super) log_end: Option<Stamp>,
     /// Whether a journal was found, and all of it is applied.
     pub(super) has_journal: bool,
+    /// Why copies of it may have had more than was read.
+    pub(super) journal_doubts: &'a [String],
     /// As the state has it.
     pub(super) membership: &'a Membership,
     pub(super) now_ms: u64,
@@ -52,6 +54,8 @@ impl fmt::Display for Plan<'_> {
             minutes / 60,
             minutes % 60,
             match (self.has_journal, self.missing_disks().next()) {
+                (true, _) if !self.journal_doubts.is_empty() =>
+                    "That is the end of what can be read of the journal. Check that nothing was written after that time.",
                 (true, None) =>
                     "That is the end of the journal on its disks, which has every file that this master has stored.",
                 (true, Some(_)) =>
@@ -59,6 +63,7 @@ impl fmt::Display for Plan<'_> {
                 (false, _) => "Every change after that is lost.",
             }
         )?;
+        self.journal_doubts.iter().try_for_each(|doubt| writeln!(f, "{}", printable(doubt)))?;
         // For a while after an earlier restore, stamps are ahead of the clocks: then they tell an order, and no time.
         let is_ahead = header.stamp.ms() > header.made_ms + 60_000;
         let when =
@@ -158,6 +163,7 @@ mod tests {
             backup: Stamp(9),
             log_end: Some(Stamp(9)),
             has_journal: false,
+            journal_doubts: &[],
             membership: &membership,
             now_ms: made_ms + 65 * 60_000,
             searched: &[(NodeId(1), "/disk".to_owned()), (NodeId(3), "http://n3".to_owned())],

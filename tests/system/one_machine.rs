@@ -51,6 +51,11 @@ fn a_restore_does_not_go_on_without_the_journal_unasked() {
 }
 
 #[test]
+fn a_restore_tells_of_a_journal_whose_end_is_damaged() {
+    one_machine::the_end_of_the_journal_is_damaged().unwrap();
+}
+
+#[test]
 fn with_a_disk_that_hangs_the_journal_moves_to_another() {
     one_machine::a_disk_of_the_journal_hangs().unwrap();
 }

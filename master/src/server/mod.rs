@@ -86,8 +86,7 @@ pub use backup_log::{LogPosition, LogRun};
 pub use backup_status::{BackupStatus, BackupWork};
 pub use config::{Bootstrap, MasterConfig, MasterSeams, StartError};
 pub use journal::{
-    JournalDisk, JournalDisks, JournalRecord, has_key_share, journal_end, journal_files, journal_records,
-    keys_from_shares,
+    JournalDisk, JournalDisks, JournalFile, JournalRecord, has_key_share, journal_end, journal_files, keys_from_shares,
 };
 pub use monitor::RoomPolicy;
 pub(crate) use peer_connections::PeerConnections;

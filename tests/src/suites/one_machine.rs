@@ -361,6 +361,9 @@ pub fn a_restore_lacks_the_disks_of_the_journal() -> Result<()> {
         scene.cluster.kill(NODE, "KILL")?;
         remove_all_but_disks(&data)?;
         others.retain(|disk| !disk.join("journal").exists());
+        // As left by a copy whose first write has failed.
+        std::fs::create_dir(others[0].join("journal"))?;
+        std::fs::write(others[0].join("journal/0000000000000000.0000000000000001"), "")?;
         let refused = restore(&scene.cluster, &data, &others)?;
         ensure!(
             !refused.status.success() && String::from_utf8_lossy(&refused.stderr).contains("--without-journal"),
@@ -372,6 +375,38 @@ pub fn a_restore_lacks_the_disks_of_the_journal() -> Result<()> {
         scene.client = scene.cluster.client().await?;
         scene.check("after the restore").await?;
         scene.finish().await
+    })
+}
+
+/// A restore says that it has every file only if it has read the journal to its end, and does not go on unasked if it can read none of it.
+pub fn the_end_of_the_journal_is_damaged() -> Result<()> {
+    block_on(async {
+        let scene = Scene::start(plan(2)).await?;
+        let (data, disks) = (scene.cluster.folder().join(NODE), scene.cluster.disks(NODE));
+        scene.write("files", 1).await?;
+        scene.cluster.kill(NODE, "KILL")?;
+        let mut files = Vec::new();
+        for disk in &disks {
+            for file in std::fs::read_dir(disk.join("journal"))? {
+                files.push(file?.path());
+            }
+        }
+        let told_after = |name: &str, damage: fn(&mut [u8])| {
+            for file in &files {
+                let mut bytes = std::fs::read(file)?;
+                damage(&mut bytes);
+                std::fs::write(file, bytes)?;
+            }
+            let output = restore(&scene.cluster, &data.with_file_name(name), &disks)?;
+            anyhow::Ok((output.status.success(), String::from_utf8(output.stderr)?))
+        };
+        let (is_done, told) = told_after("whole", |_| ())?;
+        ensure!(is_done && told.contains("has every file"), "{told}");
+        let (is_done, told) = told_after("end", |bytes| bytes.last_mut().into_iter().for_each(|last| *last ^= 1))?;
+        ensure!(is_done && !told.contains("has every file") && told.contains("that are no record"), "{told}");
+        let (is_done, told) = told_after("all", |bytes| bytes.fill(0))?;
+        ensure!(!is_done && told.contains("--without-journal"), "{told}");
+        Ok(())
     })
 }
 

@@ -3,6 +3,7 @@
 use super::files::{self, JournalRecord};
 use super::{Journal, JournalDisk};
 use crate::server::{LogPosition, MasterServer};
+use bytes::Bytes;
 use cairn_common::backup::segments::{Segment, Span};
 use cairn_common::seam::{Clock, Disk, DiskFile, OpenMode, Pool, seeded_bug};
 use std::collections::VecDeque;
@@ -110,9 +111,6 @@ pub(super) async fn run(
     let mut copy = CopyFiles { joined: journal.joined, written: VecDeque::new(), open: None };
     let master = || server.upgrade().ok_or("the master has stopped");
     let stored = || master()?.backup_end().ok_or("there is no backup that it could continue");
-    // A file, be it empty, shows a restore that nothing was written after the backup.
-    let begin = move |disk: &dyn Disk, root: &Path| copy.append(disk, root, &[], 0).map(|()| copy);
-    let mut copy = access.run(WRITE_PATIENCE, begin).await?;
     let mut goal = master()?.log_position().map_err(|error| error.to_string())?.index;
     loop {
         let mut position = from.into_iter().fold(stored()?, LogPosition::max);
@@ -124,6 +122,13 @@ pub(super) async fn run(
                 copy = access.run(WRITE_PATIENCE, append).await?;
             }
             position = end;
+        }
+        if copy.written.is_empty() {
+            // A record, be it without entries, shows a restore that nothing was written after the backup.
+            let record = sealed(&*master()?, position, position, Vec::new());
+            let append =
+                move |disk: &dyn Disk, root: &Path| copy.append(disk, root, &record, position.index).map(|()| copy);
+            copy = access.run(WRITE_PATIENCE, append).await?;
         }
         from = Some(position);
         journal.state.send_modify(|state| _ = state.copies.insert(disk.volume, position.index));
@@ -142,9 +147,12 @@ async fn next_record(server: &Arc<MasterServer>, from: LogPosition) -> Result<(O
         // The state is a moment ahead of what Raft knows of it.
         server.clock.sleep(Duration::from_millis(1)).await;
     }
-    let (span, end) = (Span { after: from.stamp, until: run.end.stamp }, run.end);
-    let segment = Segment { made_ms: server.now_ms(), entries: run.entries };
-    let record = Some(JournalRecord { index: end.index, span, segment }).filter(|it| !it.segment.entries.is_empty());
-    // The key is taken after the entries: one that retires a key must not be sealed under it.
-    Ok((record.map(|record| record.seal(&server.cluster_key(), server.random.as_ref())), end))
+    let record = (!run.entries.is_empty()).then(|| sealed(server, from, run.end, run.entries));
+    Ok((record, run.end))
+}
+
+/// The key is taken after the entries: one that retires a key must not be sealed under it.
+fn sealed(server: &MasterServer, from: LogPosition, to: LogPosition, entries: Vec<Bytes>) -> Vec<u8> {
+    let (span, segment) = (Span { after: from.stamp, until: to.stamp }, Segment { made_ms: server.now_ms(), entries });
+    JournalRecord { index: to.index, span, segment }.seal(&server.cluster_key(), server.random.as_ref())
 }

@@ -59,16 +59,31 @@ impl JournalRecord {
     }
 }
 
-/// The records of a file that open with one of `keys`. A torn end is left out, and so is what follows a damaged length.
-pub fn journal_records<'a>(mut file: &'a [u8], keys: &'a [ClusterKey]) -> impl Iterator<Item = JournalRecord> + 'a {
-    let next = move || {
-        let (head, rest) = file.split_first_chunk::<HEAD_BYTES>()?;
-        let length = u32::from_be_bytes(*head.first_chunk()?) as usize;
-        let (sealed, rest) = rest.split_at_checked(length).filter(|_| length >= SEAL_BYTES)?;
-        file = rest;
-        Some(JournalRecord::open(keys, head, sealed))
-    };
-    std::iter::from_fn(next).flatten()
+/// What can be read of a file of the journal.
+#[derive(Debug, Default)]
+pub struct JournalFile {
+    /// Those that open with one of the keys. A damaged length hides all that follow it.
+    pub records: Vec<JournalRecord>,
+    /// Bytes after the last of them: a write that was torn, or records that are lost.
+    pub unread_bytes: usize,
+}
+
+impl JournalFile {
+    /// Opens the records in the bytes of a file.
+    pub fn open(mut bytes: &[u8], keys: &[ClusterKey]) -> JournalFile {
+        let mut file = JournalFile { records: Vec::new(), unread_bytes: bytes.len() };
+        while let Some((head, rest)) = bytes.split_first_chunk::<HEAD_BYTES>()
+            && let length = u32::from_be_bytes([head[0], head[1], head[2], head[3]]) as usize
+            && let Some((sealed, rest)) = rest.split_at_checked(length).filter(|_| length >= SEAL_BYTES)
+        {
+            bytes = rest;
+            if let Some(record) = JournalRecord::open(keys, head, sealed) {
+                file.records.push(record);
+                file.unread_bytes = rest.len();
+            }
+        }
+        file
+    }
 }
 
 pub(super) fn folder(root: &Path) -> PathBuf {
@@ -110,7 +125,9 @@ pub fn journal_files(disk: &dyn Disk, root: &Path) -> io::Result<Vec<PathBuf>> {
 pub fn journal_end(disk: &dyn Disk, root: &Path, joined: u64, key: &ClusterKey) -> u64 {
     let own = list(disk, root).unwrap_or_default().into_iter().rev().filter(|(_, of)| *of == joined);
     let mut files = own.filter_map(|(number, _)| disk.read(&path(root, joined, number)).ok());
-    files.find_map(|file| journal_records(&file, std::slice::from_ref(key)).last()).map_or(0, |record| record.index)
+    files
+        .find_map(|file| JournalFile::open(&file, std::slice::from_ref(key)).records.pop())
+        .map_or(0, |record| record.index)
 }
 
 #[cfg(test)]
@@ -129,7 +146,7 @@ mod tests {
     }
 
     fn indexes(file: &[u8], keys: &[ClusterKey]) -> Vec<u64> {
-        journal_records(file, keys).map(|record| record.index).collect()
+        JournalFile::open(file, keys).records.iter().map(|record| record.index).collect()
     }
 
     #[test]
@@ -137,7 +154,7 @@ mod tests {
         let sealed = record(5).seal(&key(1), &OsRandom);
         assert_eq!(hex::encode(&sealed[..HEAD_BYTES]), "0000002d000000000000000500000000000000050000000000000006");
         assert!(!sealed.windows(6).any(|window| window == b"secret"));
-        assert_eq!(Vec::from_iter(journal_records(&sealed, &[key(2), key(1)])), [record(5)]);
+        assert_eq!(JournalFile::open(&sealed, &[key(2), key(1)]).records, [record(5)]);
         assert!(indexes(&sealed, &[key(2)]).is_empty());
     }
 
@@ -149,7 +166,8 @@ mod tests {
             assert_eq!(indexes(&file[..at], &keys), Vec::from_iter(1..=(at / each) as u64));
             let mut damaged = file.clone();
             damaged[at] ^= 1;
-            let found = Vec::from_iter(journal_records(&damaged, &keys));
+            let JournalFile { records: found, unread_bytes } = JournalFile::open(&damaged, &keys);
+            assert_eq!(unread_bytes == 0, found.last() == Some(&record(3)), "a damaged end is noticed");
             assert!(found.iter().all(|found| *found == record(found.index) && found.index != (at / each) as u64 + 1));
             assert!(at % each < 4 || found.len() == 2, "byte {at}");
         }

@@ -9,7 +9,7 @@ mod files;
 mod keeper;
 mod shares;
 
-pub use files::{JournalRecord, journal_end, journal_files, journal_records};
+pub use files::{JournalFile, JournalRecord, journal_end, journal_files};
 pub(super) use keeper::run;
 pub use shares::{has_key_share, keys_from_shares};
 
