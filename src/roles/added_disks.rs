@@ -95,6 +95,7 @@ pub(super) fn for_journal(adder: &Arc<DiskAdder>) -> JournalDisks {
         let disks = serving.map(|volume| JournalDisk {
             volume: volume.id(),
             path: volume.folder().root().to_owned(),
+            disk: volume.folder().anchored_disk(),
             device: volume.folder().device(),
             is_draining: volume.is_draining(),
         });

@@ -56,6 +56,11 @@ fn a_restore_tells_of_a_journal_whose_end_is_damaged() {
 }
 
 #[test]
+fn the_journal_leaves_a_foreign_disk_alone() {
+    one_machine::a_foreign_disk_takes_the_place_of_the_journals().unwrap();
+}
+
+#[test]
 fn with_a_disk_that_hangs_the_journal_moves_to_another() {
     one_machine::a_disk_of_the_journal_hangs().unwrap();
 }

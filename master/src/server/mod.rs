@@ -193,7 +193,7 @@ impl MasterServer {
         } = config;
         let disk = Arc::new(ReservedDisk::open(Arc::clone(&seams.disk), &folder)?);
         let (revision, device) = (joined.as_ref().map_or(0, |joined| joined.revision), seams.disk.device(&folder));
-        let journal = Journal::new(may_journal, revision, Arc::clone(&seams.disk), device, seams.clock.monotonic());
+        let journal = Journal::new(may_journal, revision, device, seams.clock.monotonic());
         let upgrade = UpgradeHold::open(&folder, Arc::clone(&seams.disk), seams.clock.monotonic())?;
         let memory = RocksMemory::new(CACHE_BYTES, BUFFER_BYTES);
         let stores = Arc::new(Stores::open(&folder, Arc::clone(&seams.disk), memory)?);

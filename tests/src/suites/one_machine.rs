@@ -352,6 +352,32 @@ pub fn disks_change_places_while_it_serves() -> Result<()> {
     })
 }
 
+/// A disk of another node takes the place of one with the journal. Nothing is written to it, and nothing removed.
+pub fn a_foreign_disk_takes_the_place_of_the_journals() -> Result<()> {
+    block_on(async {
+        let scene = Scene::start(plan(2)).await?;
+        let (place, aside) = (scene.cluster.disks(NODE).remove(0), scene.cluster.folder().join("aside"));
+        scene.write("before", 1).await?;
+        let foreign = scene.cluster.folder().join("foreign");
+        std::fs::create_dir(&foreign)?;
+        std::fs::write(foreign.join("volume.identity"), "of another node")?;
+        std::fs::rename(&place, &aside)?;
+        std::fs::rename(&foreign, &place)?;
+        scene.cluster.cli_json(&["mb", "meanwhile"])?;
+        let is_noticed = async || {
+            let log = std::fs::read_to_string(scene.cluster.folder().join(NODE).join("log"))?;
+            Ok(log.lines().any(|line| line.contains("cannot keep the journal") && line.contains("no longer mounted")))
+        };
+        ensure!(eventually(PATIENCE, is_noticed).await?, "the journal goes on by the path");
+        scene.cluster.kill(NODE, "TERM")?;
+        ensure!(!place.join("journal").exists() && !place.join("key.share").exists(), "it was written to");
+        std::fs::remove_dir_all(&place)?;
+        std::fs::rename(&aside, &place)?;
+        scene.cluster.start_process(NODE)?;
+        scene.finish().await
+    })
+}
+
 /// The journal is on two of four disks. A restore from the others would lose the last writes, and is refused.
 pub fn a_restore_lacks_the_disks_of_the_journal() -> Result<()> {
     block_on(async {

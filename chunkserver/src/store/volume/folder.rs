@@ -29,7 +29,7 @@ use std::sync::Arc;
 
 /// A locked directory that is a volume, or may become one.
 pub struct VolumeFolder {
-    disk: AnchoredDisk,
+    disk: Arc<AnchoredDisk>,
     root: PathBuf,
     _lock: Option<Box<dyn DiskFile>>,
 }
@@ -83,9 +83,11 @@ impl VolumeFolder {
         }
         .map_err(failed)?;
         match lock.lock() {
-            Ok(()) => {
-                Ok(VolumeFolder { disk: AnchoredDisk::new(disk, root), root: root.to_owned(), _lock: Some(lock) })
-            }
+            Ok(()) => Ok(VolumeFolder {
+                disk: AnchoredDisk::new(disk, root).into(),
+                root: root.to_owned(),
+                _lock: Some(lock),
+            }),
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => Err(FolderError::Locked(root.to_owned())),
             Err(error) => Err(failed(error)),
         }
@@ -93,7 +95,7 @@ impl VolumeFolder {
 
     /// The same directory for reading only, whoever serves it.
     pub(crate) fn unlocked(disk: Arc<dyn Disk>, root: &Path) -> VolumeFolder {
-        VolumeFolder { disk: AnchoredDisk::new(disk, root), root: root.to_owned(), _lock: None }
+        VolumeFolder { disk: AnchoredDisk::new(disk, root).into(), root: root.to_owned(), _lock: None }
     }
 
     /// What the directory is now.
@@ -158,7 +160,12 @@ impl VolumeFolder {
     }
 
     pub(super) fn disk(&self) -> &dyn Disk {
-        &self.disk
+        &*self.disk
+    }
+
+    /// The file system for others that keep files in the directory. Its calls fail once the path leads to another directory.
+    pub fn anchored_disk(&self) -> Arc<dyn Disk> {
+        Arc::clone(&self.disk) as Arc<dyn Disk>
     }
 
     /// Reads the identity's file from the device, past all caches.

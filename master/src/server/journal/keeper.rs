@@ -121,12 +121,7 @@ impl Keeper {
 
     fn access(&mut self, server: &MasterServer, disk: &JournalDisk) -> DiskAccess {
         let pool = self.pools.entry(disk.volume).or_insert_with(|| Pool::new(1)).clone();
-        DiskAccess {
-            disk: Arc::clone(&server.journal.disk),
-            root: disk.path.clone(),
-            pool,
-            clock: Arc::clone(&server.clock),
-        }
+        DiskAccess { disk: Arc::clone(&disk.disk), root: disk.path.clone(), pool, clock: Arc::clone(&server.clock) }
     }
 
     fn fail(&mut self, server: &MasterServer, volume: VolumeId, reason: String) {

@@ -30,12 +30,14 @@ use tokio::sync::watch;
 const PATIENCE: Duration = Duration::from_secs(10);
 
 /// A data disk of the master's node that is in service.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone)]
 pub struct JournalDisk {
     /// Its identity.
     pub volume: VolumeId,
     /// Its directory.
     pub path: PathBuf,
+    /// Reaches that directory, and fails when another disk is in its place.
+    pub disk: Arc<dyn Disk>,
     /// The number of its file system, if that is known.
     pub device: Option<u64>,
     /// It is about to leave, and is to have nothing of the master's.
@@ -53,7 +55,6 @@ pub(crate) struct Journal {
     joined: u64,
     /// The number of the file system that has the master's own log.
     device: Option<u64>,
-    disk: Arc<dyn Disk>,
     /// Set when the chunkserver has started.
     disks: OnceLock<JournalDisks>,
     state: watch::Sender<JournalState>,
@@ -104,16 +105,10 @@ impl JournalNeed {
 }
 
 impl Journal {
-    pub(super) fn new(
-        is_possible: bool,
-        joined: u64,
-        disk: Arc<dyn Disk>,
-        device: Option<u64>,
-        now: Duration,
-    ) -> Journal {
+    pub(super) fn new(is_possible: bool, joined: u64, device: Option<u64>, now: Duration) -> Journal {
         let obstacle = Some(("its disks are being started".to_owned(), now));
         let state = watch::Sender::new(JournalState { copies: BTreeMap::new(), obstacle, flaw: None, is_off: false });
-        Journal { is_possible, joined, device, disk, disks: OnceLock::new(), state, wanted: watch::Sender::new(0) }
+        Journal { is_possible, joined, device, disks: OnceLock::new(), state, wanted: watch::Sender::new(0) }
     }
 }
 
