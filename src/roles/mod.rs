@@ -15,6 +15,7 @@ mod backups;
 mod bring_up;
 mod cluster;
 mod first;
+mod hanging_disks;
 mod identity;
 mod join;
 mod late_routes;

@@ -4,6 +4,7 @@ use super::added_disks;
 use super::backup_finder::BackupFinder;
 use super::backup_sources::Source;
 use super::cluster::{self, parse_key, write_key};
+use super::hanging_disks;
 use super::identity::{DataFolder, Identity};
 use super::modes;
 use super::restore_journal::Journals;
@@ -71,6 +72,7 @@ pub(super) struct RestoreArgs {
 
 /// Says what it is about to do, restores the state, then gives the directory its identity: without one it is not started as this cluster's.
 pub(super) fn run(args: RestoreArgs) -> anyhow::Result<()> {
+    hanging_disks::watch(args.disk.clone(), |warning| eprintln!("cairn: {warning}"));
     let data = DataFolder::open(&RealDisk, &args.data)?;
     let folder = data.file("master");
     let (disks, known) = (disks(&args)?, data.identity(&RealDisk)?);

@@ -10,6 +10,7 @@ use super::backup_sources;
 use super::backups::{BackupMarks, BackupTask};
 use super::bring_up::{Started, start_with_masters};
 use super::cluster;
+use super::hanging_disks;
 use super::identity::{DataFolder, Identity};
 use super::join;
 use super::late_routes::LateRoutes;
@@ -84,6 +85,7 @@ pub(super) async fn serve(mut settings: RoleSettings, shutdown: Shutdown, health
     cluster::check_required(&settings)?;
     let data = DataFolder::wait_for(&RealDisk, &settings.data, &*clock).await?;
     added_disks::include(&mut settings)?;
+    hanging_disks::watch(settings.disks.clone(), |warning| tracing::warn!("{warning}"));
     cluster::check_first_start(&settings, &data)?;
     modes::narrow(&settings.data);
     ready::remove(&data)?;

@@ -61,6 +61,11 @@ fn the_journal_leaves_a_foreign_disk_alone() {
 }
 
 #[test]
+fn with_a_frozen_disk_a_start_says_what_it_waits_for() {
+    one_machine::a_disk_hangs_at_the_start().unwrap();
+}
+
+#[test]
 fn with_a_disk_that_hangs_the_journal_moves_to_another() {
     one_machine::a_disk_of_the_journal_hangs().unwrap();
 }

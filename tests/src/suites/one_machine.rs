@@ -465,6 +465,24 @@ pub fn a_disk_of_the_journal_hangs() -> Result<()> {
     })
 }
 
+/// A start that waits for a frozen disk names it, and goes on when it is thawed.
+pub fn a_disk_hangs_at_the_start() -> Result<()> {
+    block_on(async {
+        let machine = Machine::start(plan(2)).await?;
+        let cluster = &machine.scene.cluster;
+        cluster.kill(NODE, "TERM")?;
+        let frozen = machine.disks[2].freeze()?;
+        ensure!(!cluster.comes_up_within(NODE, 1)?, "it has started without waiting");
+        let warning = format!("{} does not answer", cluster.disks(NODE)[1].display());
+        let log = || std::fs::read_to_string(cluster.folder().join(NODE).join("log"));
+        let is_named = eventually(PATIENCE, async || Ok(log()?.contains(&warning))).await;
+        frozen.thaw()?;
+        ensure!(is_named? && log()?.matches("does not answer: see").count() == 1, "{}", log()?);
+        machine.scene.health_becomes("good").await?;
+        machine.finish().await
+    })
+}
+
 /// A copy of the master's state from a few seconds ago does not start, though no backup is newer.
 pub fn the_state_is_rolled_back_by_seconds() -> Result<()> {
     block_on(async {
