@@ -77,8 +77,8 @@ pub(super) fn warn_of_shared(disks: &[PathBuf]) {
         }
         if let Some(first) = devices[..at].iter().position(|device| device.is_some() && *device == devices[at]) {
             tracing::warn!(
-                "the disks {} and {} are on one file system and fail together, which what this cluster is said to survive does not count. If one \
-                 is not mounted, stop this node and mount it",
+                "the disks {} and {} are on one file system and would fail together. If one is \
+                 not mounted, stop this node and mount it",
                 disks[first].display(),
                 disk.display()
             );

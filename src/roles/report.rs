@@ -1,12 +1,13 @@
 //! What every node tells the leading master about itself, whatever its roles. An upgrade waits until all have reported the new feature level.
 
-use cairn_chunkserver::FailedDisk;
+use cairn_chunkserver::{Chunkserver, FailedDisk};
 use cairn_common::ids::NodeId;
 use cairn_common::limits::REPORT_MS;
 use cairn_common::seam::Clock;
 use cairn_common::wire::master::{Caller, Master, MasterCall, MasterRequest, NodeReport, UnidentifiedDisk};
 use cairn_common::wire::{Extensible, feature_level};
 use cairn_master::MasterServer;
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::time::Duration;
 
@@ -18,6 +19,7 @@ pub(super) async fn run(
     master: &dyn Master,
     node: NodeId,
     own: Option<&MasterServer>,
+    chunkserver: Option<&Chunkserver>,
     faults: impl Fn() -> Vec<FailedDisk>,
 ) -> Infallible {
     let unidentified =
@@ -30,9 +32,16 @@ pub(super) async fn run(
         report.clock_ms = Some(clock.wall_ms());
         report.master_disk = own.map(MasterServer::disk_report);
         report.unidentified_disks = faults().into_iter().map(unidentified).collect();
+        report.shares_file_system = chunkserver.is_some_and(shares_file_system);
         if send(MasterRequest::Report(Extensible(report))).await.is_err_and(|error| error.is_unknown_request()) {
             let _ = send(MasterRequest::Running { version: VERSION.to_owned() }).await;
         }
         clock.sleep(Duration::from_millis(REPORT_MS)).await;
     }
+}
+
+fn shares_file_system(chunkserver: &Chunkserver) -> bool {
+    let (volumes, mut seen) = (chunkserver.adder().volumes(), BTreeSet::new());
+    let serving = volumes.iter().filter(|volume| volume.is_serving());
+    serving.filter_map(|volume| volume.folder().device()).any(|device| !seen.insert(device))
 }

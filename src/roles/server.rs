@@ -230,7 +230,7 @@ async fn run(
     // A start may wait for the end of an upgrade, which waits for this node's report.
     let late_reports = async {
         shared.clock.sleep(START_PATIENCE).await;
-        report::run(shared.clock.as_ref(), &*master, identity.node, own.as_deref(), Vec::new).await
+        report::run(shared.clock.as_ref(), &*master, identity.node, own.as_deref(), None, Vec::new).await
     };
     let Started { chunkserver, boot, unfit } = tokio::select! {
         biased;
@@ -332,7 +332,7 @@ async fn run(
         is_replaced = until_the_end(shared, chunkserver.as_ref()) => is_replaced,
         never = keys.run() => match never {},
         never = readiness.run() => match never {},
-        never = report::run(clock, &*master, node, own_master, unreported) => match never {},
+        never = report::run(clock, &*master, node, own_master, chunks, unreported) => match never {},
     };
 
     while serving.join_next().await.is_some() {}

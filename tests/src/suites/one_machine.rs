@@ -150,7 +150,7 @@ pub fn pairs_of_disks_die_and_are_replaced(pairs: &[[usize; 2]]) -> Result<()> {
             }
             machine.scene.converted("4+2").await?;
             let status = machine.scene.health_becomes("good").await?;
-            ensure!(status["survives_disks"] == 2, "{status}");
+            ensure!(status["survives_disks"] == 2 && !status["survives"].to_string().contains("share"), "{status}");
         }
         ensure!(machine.pid()? == pid, "the node was restarted");
         audited(&machine.scene.cluster).await?;
@@ -277,6 +277,7 @@ pub fn a_machine_grows_disk_by_disk() -> Result<()> {
         scene.converted("1+2").await.context("the disk that was replaced still counts")?;
         let status = scene.health_becomes("good").await?;
         ensure!(status["survives_disks"] == 2, "{status}");
+        ensure!(status["survives"].to_string().contains("disks of node-1 share a file system"), "{status}");
 
         scene.cluster.kill(NODE, "KILL")?;
         remove_all_but_disks(&data)?;

@@ -1,7 +1,8 @@
 //! What the cluster survives, in words and in numbers.
 
 use crate::nodes::silent_nodes;
-use cairn_common::wire::master::{ClusterStatus, Survival};
+use cairn_common::membership::NodeState;
+use cairn_common::wire::master::{BackupState, ClusterStatus, Status, StatusDetails, Survival};
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -21,7 +22,7 @@ pub struct SurvivalRecord {
 impl From<&ClusterStatus> for SurvivalRecord {
     fn from(ClusterStatus { status, details }: &ClusterStatus) -> SurvivalRecord {
         let (survival, is_coded) = (details.survival, details.code.as_ref().is_some_and(|code| code.code.is_some()));
-        let survives = match survival {
+        let mut survives = match survival {
             None if details.lacks_disks => {
                 "less than its code should, and perhaps nothing, until it has enough disks".to_owned()
             }
@@ -32,6 +33,12 @@ impl From<&ClusterStatus> for SurvivalRecord {
             }
             Some(Survival { disks: 0, .. }) if is_coded && silent_nodes(status).next().is_some() => {
                 "nothing, and files may be unreadable until the silent nodes are back".to_owned()
+            }
+            Some(Survival { disks: disks @ 1.., .. }) if is_coded && has_journal(status, details) => {
+                format!(
+                    "{}, but not the loss of the machine. The disk of the data directory takes a restore",
+                    any(disks, "disk")
+                )
             }
             Some(Survival { nodes: 0, disks: disks @ 1.., .. }) if is_coded => {
                 format!("{} without a master's state, but not the loss of a node", any(disks, "disk"))
@@ -44,6 +51,9 @@ impl From<&ClusterStatus> for SurvivalRecord {
                 sentence(survival, shares_zones)
             }
         };
+        if survival.is_some_and(|survival| is_coded && survival.disks > survival.nodes) {
+            survives.extend(shared_disks(status, details));
+        }
         SurvivalRecord {
             survives,
             survives_nodes: survival.map(|survival| survival.nodes),
@@ -51,6 +61,21 @@ impl From<&ClusterStatus> for SurvivalRecord {
             survives_zones: survival.map(|survival| survival.zones),
         }
     }
+}
+
+/// Whether the cluster is one machine that keeps a journal, given that it has a code with parity.
+fn has_journal(status: &Status, details: &StatusDetails) -> bool {
+    let nodes = status.membership.nodes.values().filter(|node| node.state != NodeState::Removed);
+    details.backup != BackupState::Off && nodes.filter(|node| node.roles.master || node.roles.chunkserver).count() == 1
+}
+
+/// The numbers count directories. This says where those are no disks of their own.
+fn shared_disks(status: &Status, details: &StatusDetails) -> Option<String> {
+    let sharing = details.reports.iter().filter(|(_, report)| report.shares_file_system);
+    let mut names = sharing.filter_map(|(node, _)| status.membership.nodes.get(node)).map(|node| &node.name);
+    let first = names.next()?;
+    let others = if names.next().is_some() { " and of other nodes" } else { "" };
+    Some(format!(". But disks of {first}{others} share a file system, and would fail together"))
 }
 
 /// Names nothing that follows from something else in it. Where each node is its own zone, zones go without saying.

@@ -24,6 +24,9 @@ pub struct NodeReport {
     /// Disks of its list that it started without, and that its heartbeats cannot name.
     #[serde(default)]
     pub unidentified_disks: Vec<UnidentifiedDisk>,
+    /// Whether two of its disks in service are on one file system.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub shares_file_system: bool,
 }
 
 /// The file system that has a master's log and state.
@@ -53,7 +56,15 @@ impl NodeReport {
     /// That of a program of this version and feature level, which has run for `up_ms`.
     pub fn new(version: &str, level: u16, up_ms: u64) -> NodeReport {
         let version = version.to_owned();
-        NodeReport { version, level, up_ms, clock_ms: None, master_disk: None, unidentified_disks: Vec::new() }
+        NodeReport {
+            version,
+            level,
+            up_ms,
+            clock_ms: None,
+            master_disk: None,
+            unidentified_disks: Vec::new(),
+            shares_file_system: false,
+        }
     }
 }
 
