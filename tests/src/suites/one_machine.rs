@@ -433,7 +433,7 @@ pub fn the_end_of_the_journal_is_damaged() -> Result<()> {
         ensure!(is_done && !told.contains("has every file") && told.contains("that are no record"), "{told}");
         let (is_done, told) = told_after("all", |bytes| bytes.fill(0))?;
         ensure!(!is_done && told.contains("--without-journal"), "{told}");
-        Ok(())
+        scene.cluster.wipe()
     })
 }
 
