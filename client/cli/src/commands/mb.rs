@@ -32,12 +32,24 @@ pub(crate) async fn run(session: &CommandContext, args: MbArgs) -> Result<Tally,
     let (replicas, exist_ok) = (args.replicas, args.exist_ok);
     let buckets = stream::iter(args.buckets.into_iter().map(|text| Remote::parse_bucket(&text)));
     each(session, buckets, |remote| async move {
-        let made = session.clients.of(&remote).await?.create_bucket(&remote.bucket, replicas).await;
+        let client = session.clients.of(&remote).await?;
+        let made = client.create_bucket(&remote.bucket, replicas).await;
         match made.map_err(|error| (matches_existing(&error), Failure::from(error))) {
             Err((true, _)) if exist_ok => return Ok(ItemOutcome::Skipped),
             made => made.map_err(|(_, failure)| failure.at(&remote))?,
         };
         ActionRecord::of("mb", &remote).print(session)?;
+        let view = client.view();
+        let nodes = view.membership().ring().map_or(0, |ring| ring.members.len());
+        if replicas.is_some_and(|replicas| usize::from(replicas) > nodes) {
+            let has_code = view.coding().is_some_and(|coding| coding.code.is_some_and(|code| code.parity() > 0));
+            let instead =
+                if has_code { ". A bucket without --replicas has the erasure code, which uses each disk" } else { "" };
+            session.out.note(&format!(
+                "each replica needs a node of its own, so files in {} have only {nodes} until more nodes join{instead}",
+                remote.bucket
+            ));
+        }
         Ok(ItemOutcome::Done(0))
     })
     .await
