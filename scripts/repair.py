@@ -86,7 +86,7 @@ def hard_disk(image: Path, at: Path, mib: int, is_slow: Any) -> Iterator[None]:
     server.start()
     try:
         until(device.is_mount, "FUSE")
-        run("mount", "-o", "loop", device / "disk", at)
+        run("mount", "-o", "loop,noatime", device / "disk", at)
         yield
     finally:
         is_slow.clear()

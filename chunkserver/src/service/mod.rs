@@ -90,7 +90,11 @@ impl Service {
     /// A chunk that may be read, and the groups that cover the range asked for.
     pub(crate) async fn open(&self, request: &GetChunk) -> Result<(ChunkReader, GroupRange), ChunkError> {
         self.keys.check_read(&request.token, &request.address, self.clock.wall_ms())?;
-        let reader = self.store.open(request.address).await.map_err(|error| self.failed(request.address, error))?;
+        let reader = self
+            .store
+            .open(request.address, request.start..request.end)
+            .await
+            .map_err(|error| self.failed(request.address, error))?;
         let groups = match request.address.is_fragment() {
             // Only the whole of a fragment, or the chunk's groups in it, can be verified: its reader knows where those are.
             true => Some(GroupRange { start: request.start, end: request.end.min(reader.length()) })

@@ -16,6 +16,7 @@ use cairn_common::wire::chunk::{ChunkError, GetChunk, StatChunk};
 use cairn_common::wire::coding::PlacedStripe;
 use cairn_common::wire::repair::ReferencedChunk;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -116,7 +117,7 @@ impl Context {
                     peer.get(GetChunk { address, token: token.clone(), start: 0, end: stripe.fragment_length }).await?;
                 (slice.outboard, slice.data)
             }
-            None if node == self.view.node() => self.own_fragment(address).await.map_err(own_error)?,
+            None if node == self.view.node() => self.own_fragment(address).await?,
             None => return Err(ChunkError::Unavailable("the node is not known".to_owned())),
         };
         let checked = self.computing.run(move || VerifiedChunk::check_with(address, head, body)).await;
@@ -128,14 +129,21 @@ impl Context {
         checked.map_err(|_| ChunkError::Damaged)
     }
 
-    async fn own_fragment(&self, address: ChunkAddress) -> Result<(Bytes, Bytes), ReadError> {
-        let (on, volumes) = (self.store.stat(address).await?.map(|stat| stat.volume), self.store.volumes());
-        let _turn = match volumes.iter().find(|volume| Some(volume.id()) == on) {
-            Some(volume) => Some(volume.upkeep_turn().await),
-            None => None,
+    async fn own_fragment(&self, address: ChunkAddress) -> Result<(Bytes, Bytes), ChunkError> {
+        let on = self.store.stat(address).await.map_err(|error| own_error(error.into()))?.map(|stat| stat.volume);
+        let Some(volume) = self.store.volumes().iter().find(|volume| Some(volume.id()) == on).cloned() else {
+            // A volume that has failed, or its quarantine, may still give it.
+            let reader = self.store.open(address, 0..0).await.map_err(own_error)?;
+            let body = self.store.read(&reader, 0, reader.length()).await.map_err(|error| own_error(error.into()))?;
+            return Ok((reader.outboard().clone(), body));
         };
-        let reader = self.store.open(address).await?;
-        Ok((reader.outboard().clone(), self.store.read(&reader, 0, reader.length()).await?))
+        let (turn, read) = (volume.upkeep_turn().await, Arc::clone(&volume));
+        let whole = self.store.run(move || read.read_whole(&address)).await.map_err(own_error)?;
+        drop(turn);
+        if whole.is_none() {
+            self.store.verify_reported(address).await;
+        }
+        whole.ok_or(ChunkError::Damaged)
     }
 }
 

@@ -24,8 +24,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::PoisonError;
 use std::time::Duration;
 
-/// Fetches at a time, however many disks the node has: each holds a chunk in memory.
-const FETCHES_OF_MANY_DISKS_MAX: usize = 16;
+/// Fetches at a time, however many disks the node has: each holds a chunk in memory, and about half of them wait for a sync.
+const FETCHES_OF_MANY_DISKS_MAX: usize = 24;
 
 /// A round that did not come to its end.
 #[derive(Debug, thiserror::Error)]
@@ -230,7 +230,7 @@ impl Context {
             let place = place.filter(|place| place.owner)?;
             Some(async { (*chunk, self.fetch(*chunk, place.nodes).await) })
         });
-        let at_once = (2 * self.store.disks()).clamp(FETCHES_MAX, FETCHES_OF_MANY_DISKS_MAX);
+        let at_once = (4 * self.store.disks()).clamp(FETCHES_MAX, FETCHES_OF_MANY_DISKS_MAX);
         let fetched: Vec<(ReferencedChunk, FetchOutcome)> =
             futures::stream::iter(fetching.collect::<Vec<_>>()).buffer_unordered(at_once).collect().await;
         let mut lost = Vec::new();

@@ -93,7 +93,7 @@ fn read(volume: &Volume, address: ChunkAddress, horizon: Stamp) -> Result<Option
     if touched >= horizon || volume.verify(&address)?.is_none() {
         return Ok(None);
     }
-    let reader = volume.open(&address)?;
+    let reader = volume.open(&address, 0..0)?;
     let bytes = reader.read(0, reader.length())?;
     Ok(VerifiedChunk::check_with(address, reader.outboard().clone(), bytes).ok().map(|chunk| (chunk, touched)))
 }

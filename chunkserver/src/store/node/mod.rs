@@ -24,6 +24,7 @@ use cairn_common::wire::chunk::{ChunkStat, HeldChunk, SlotDigest};
 use cairn_common::wire::master::VolumeReport;
 use std::collections::BTreeMap;
 use std::io;
+use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 use tokio::sync::Semaphore;
@@ -223,8 +224,8 @@ impl Store {
         Ok(None)
     }
 
-    /// A chunk for reading, on whichever volume has it; volumes that no longer take changes are asked last.
-    pub(crate) async fn open(&self, address: ChunkAddress) -> Result<ChunkReader, ReadError> {
+    /// A chunk for reading, on whichever volume has it; volumes that no longer take changes are asked last. Its bytes `first` are read next.
+    pub(crate) async fn open(&self, address: ChunkAddress, first: Range<u32>) -> Result<ChunkReader, ReadError> {
         let volumes = self.volumes();
         let mut serving = volumes.iter().filter(|volume| volume.is_serving());
         if let Some(reader) = serving.find_map(|volume| volume.open_known(&address)) {
@@ -234,7 +235,7 @@ impl Store {
             let (serving, others): (Vec<_>, Vec<_>) = volumes.iter().partition(|volume| volume.is_serving());
             let mut error = ReadError::Absent;
             for volume in serving.into_iter().chain(others) {
-                match volume.open(&address) {
+                match volume.open(&address, first.clone()) {
                     Err(ReadError::Absent) => {}
                     Err(failed) => error = failed,
                     opened => return opened,

@@ -63,7 +63,7 @@ async fn when_a_volume_fails_in_the_middle_of_a_write_another_takes_the_chunk() 
     assert!(matches!(error, PutError::Failed { .. }), "{error}");
     assert_eq!(store.put(chunk(100, 1_000), Stamp(1)).await, Err(PutError::NoVolume));
     assert_eq!(store.inventory(chunk(1, 1_000).address().slot(), None).await, Ok(Vec::new()), "nothing is attested");
-    store.open(chunk(1, 1_000).address()).await.unwrap();
+    store.open(chunk(1, 1_000).address(), 0..0).await.unwrap();
 }
 
 #[tokio::test]
@@ -103,7 +103,7 @@ async fn every_copy_is_removed() {
     assert_eq!(store.remove(one.address(), || Box::new(|_| false)).await.unwrap(), RemoveOutcome::Kept);
     assert_eq!(store.remove(one.address(), || Box::new(|_| true)).await.unwrap(), RemoveOutcome::Removed);
     assert_eq!(store.remove(one.address(), || Box::new(|_| true)).await.unwrap(), RemoveOutcome::Absent);
-    assert!(matches!(store.open(one.address()).await, Err(ReadError::Absent)));
+    assert!(matches!(store.open(one.address(), 0..0).await, Err(ReadError::Absent)));
 }
 
 /// Puts a chunk on every volume, as it is after one was out for some runs: touched on the first, then on the second.
@@ -144,7 +144,7 @@ async fn of_a_chunk_that_lies_on_two_volumes_one_good_copy_is_left() {
     for (one, alone, held) in expected {
         assert_eq!(store.remove_duplicates(one.address(), Stamp(7)).await.unwrap(), alone);
         assert_eq!(holding(one), held);
-        assert!(store.open(one.address()).await.is_ok());
+        assert!(store.open(one.address(), 0..0).await.is_ok());
     }
     assert_eq!(store.doubles(ScanStart::SlotStart(Slot(0))).await.unwrap().chunks, [in_use.address()]);
 }

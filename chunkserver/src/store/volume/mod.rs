@@ -31,6 +31,7 @@ mod space;
 mod stage;
 mod stall;
 mod start;
+mod turns;
 mod worker;
 
 pub use backups::{StoredBackups, identity_of};
@@ -50,6 +51,7 @@ pub use start::{Admission, VolumeError, VolumeSeams};
 
 use super::index::{ChunkRow, IndexError, ScanStart};
 use super::pack::{PackNumber, Position};
+use bytes::Bytes;
 use cairn_common::chunk::{ChunkAddress, VerifiedChunk};
 use cairn_common::ids::{Slot, Stamp, VolumeId};
 use cairn_common::seam::seeded_bug;
@@ -60,6 +62,7 @@ use job::{Answer, VolumeOp};
 use read::Checked;
 use shared::Shared;
 use std::io;
+use std::ops::Range;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 use tokio::sync::{mpsc, oneshot};
@@ -261,9 +264,9 @@ impl Volume {
         self.shared.ask_index(|index| self.shared.digests.get(index, slot))
     }
 
-    /// To be held while upkeep reads from the disk: it reads one chunk at a time. Cancel-safe.
-    pub(crate) async fn upkeep_turn(&self) -> tokio::sync::MutexGuard<'_, ()> {
-        self.shared.upkeep_turn.lock().await
+    /// To be held while upkeep reads a chunk from the disk. Waits for its other reads, and for a time for those of clients. Cancel-safe.
+    pub(crate) async fn upkeep_turn(&self) -> turns::UpkeepTurn<'_> {
+        self.shared.turns.for_upkeep(&*self.shared.clock).await
     }
 
     /// Rows in the order of (slot, address). Blocks on the index.
@@ -281,11 +284,20 @@ impl Volume {
         read::open_known(&self.shared, address)
     }
 
-    /// A chunk for reading. Blocks on the disk.
-    pub(crate) fn open(&self, address: &ChunkAddress) -> Result<ChunkReader, ReadError> {
-        match read::open(&self.shared, address) {
-            Err(ReadError::Absent) if self.take_back(address)? => read::open(&self.shared, address),
+    /// A chunk for reading, of which the bytes `first` are read next. Blocks on the disk.
+    pub(crate) fn open(&self, address: &ChunkAddress, first: Range<u32>) -> Result<ChunkReader, ReadError> {
+        match read::open(&self.shared, address, &first) {
+            Err(ReadError::Absent) if self.take_back(address)? => read::open(&self.shared, address, &first),
             opened => opened,
+        }
+    }
+
+    /// The outboard or head of a chunk and all its bytes, in one read past the page cache. `None`: they do not verify. Blocks on the disk.
+    pub(crate) fn read_whole(&self, address: &ChunkAddress) -> Result<Option<(Bytes, Bytes)>, ReadError> {
+        match read::check(&self.shared, address)? {
+            Checked::Absent => Err(ReadError::Absent),
+            Checked::Good(_, record) => Ok(Some((record.proof, record.body))),
+            Checked::Bad(..) => Ok(None),
         }
     }
 

@@ -8,12 +8,14 @@ use super::super::index::{ChunkRow, IndexError, QuarantineReason, QuarantinedRow
 use super::super::lru::Lru;
 use super::super::pack::{HEADER_BYTES, PackNumber, RecordError, WholeRecord, read_record};
 use super::shared::Shared;
+use super::turns::{ClientTurn, DiskTurns};
 use bytes::Bytes;
 use cairn_common::chunk::{ChunkAddress, Outboard};
 use cairn_common::limits::LOCATIONS_CACHED_MAX;
 use cairn_common::seam::{DiskErrorKind, DiskFile, Shortage};
 use cairn_common::stripe::{HEAD_MAX_BYTES, StripeHead};
 use std::io;
+use std::ops::Range;
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// A chunk that cannot be read here.
@@ -46,6 +48,9 @@ impl ReadError {
 pub(crate) struct ChunkReader {
     location: Arc<Location>,
     file: Arc<dyn DiskFile>,
+    turns: Arc<DiskTurns>,
+    /// If its outboard came from the disk: its bytes follow, and upkeep is not to come between.
+    _turn: Option<Arc<ClientTurn>>,
 }
 
 impl ChunkReader {
@@ -61,7 +66,7 @@ impl ChunkReader {
 
     /// Bytes of the chunk, as they are on disk or in its cache. The range must be within the chunk. Blocks on the disk.
     pub(crate) fn read(&self, start: u32, end: u32) -> io::Result<Bytes> {
-        let mut bytes = vec![0; (end - start) as usize];
+        let (_turn, mut bytes) = (self.turns.for_client(), vec![0; (end - start) as usize]);
         self.file.read_exact_at(&mut bytes, self.offset(start, end))?;
         Ok(bytes.into())
     }
@@ -124,6 +129,9 @@ impl Locations {
     }
 }
 
+/// Most bytes of a chunk that are asked for before its outboard is read.
+const PREFETCH_MAX_BYTES: usize = 256 << 10;
+
 /// How often a look-up is repeated when the pack it named is gone: compaction moved the chunk meanwhile.
 const LOOKUPS_MAX: u32 = 3;
 
@@ -131,15 +139,15 @@ const LOOKUPS_MAX: u32 = 3;
 pub(super) fn open_known(shared: &Shared, address: &ChunkAddress) -> Option<ChunkReader> {
     let location = shared.locations.get(address).0?;
     let file = shared.known_file(location.row.position.pack)?;
-    Some(ChunkReader { location, file })
+    Some(ChunkReader { location, file, turns: Arc::clone(&shared.turns), _turn: None })
 }
 
-/// Finds a chunk for reading. Blocks on the disk.
-pub(super) fn open(shared: &Shared, address: &ChunkAddress) -> Result<ChunkReader, ReadError> {
+/// Finds a chunk for reading, of which the bytes `first` are read next. Blocks on the disk.
+pub(super) fn open(shared: &Shared, address: &ChunkAddress, first: &Range<u32>) -> Result<ChunkReader, ReadError> {
     let mut tries = 0;
     loop {
         tries += 1;
-        match open_once(shared, address) {
+        match open_once(shared, address, first) {
             Err(ReadError::Disk(error)) if error.kind() == io::ErrorKind::NotFound && tries < LOOKUPS_MAX => {
                 shared.locations.forget(&[*address]);
             }
@@ -148,19 +156,24 @@ pub(super) fn open(shared: &Shared, address: &ChunkAddress) -> Result<ChunkReade
     }
 }
 
-fn open_once(shared: &Shared, address: &ChunkAddress) -> Result<ChunkReader, ReadError> {
+fn open_once(shared: &Shared, address: &ChunkAddress, first: &Range<u32>) -> Result<ChunkReader, ReadError> {
     let (known, forgettings) = shared.locations.get(address);
     if let Some(location) = known {
         let file = shared.file(location.row.position.pack)?;
-        return Ok(ChunkReader { location, file });
+        return Ok(ChunkReader { location, file, turns: Arc::clone(&shared.turns), _turn: None });
     }
     let row = shared.ask_index(|index| index.get(address))?.ok_or(ReadError::Absent)?;
-    let file = shared.file(row.position.pack)?;
+    let (turn, file) = (shared.turns.for_client(), shared.file(row.position.pack)?);
+    if (1..row.length).contains(&first.start) {
+        // They are a seek away from the outboard. Asked for together, the two wait only once for what else the disk does.
+        let from = u64::from(row.position.offset) + HEADER_BYTES as u64 + u64::from(first.start);
+        file.prefetch(from, first.len().min(PREFETCH_MAX_BYTES) as u64 + u64::from(HEAD_MAX_BYTES));
+    }
     let outboard = read_proof(&*file, address, row.position.offset, row.length)?;
     let body_length = row.length - if address.is_fragment() { outboard.len() as u32 } else { 0 };
     let location = Arc::new(Location { row, outboard, body_length });
     shared.locations.remember(*address, Arc::clone(&location), forgettings);
-    Ok(ChunkReader { location, file })
+    Ok(ChunkReader { location, file, turns: Arc::clone(&shared.turns), _turn: Some(Arc::new(turn)) })
 }
 
 /// The outboard or the head of the record at `offset`, not checked. A head that is too damaged to have a length is empty, which readers notice.

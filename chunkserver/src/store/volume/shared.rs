@@ -13,6 +13,7 @@ use super::read::Locations;
 use super::scrub_state::SlotScrubTimes;
 use super::space::{Space, SpaceFacts};
 use super::stall::StallDetector;
+use super::turns::DiskTurns;
 use cairn_common::limits::PACK_FILES_OPEN_MAX;
 use cairn_common::seam::{Clock, DiskFile, OpenMode, Shortage, share_of_open_files};
 use std::collections::BTreeMap;
@@ -50,8 +51,7 @@ pub(super) struct Shared {
     pub(super) pack_bytes: u32,
     pub(super) index: Arc<dyn ChunkIndex>,
     pub(super) digests: KeptDigests,
-    /// Held for each read of upkeep, so that a client's read waits behind one at most.
-    pub(super) upkeep_turn: tokio::sync::Mutex<()>,
+    pub(super) turns: Arc<DiskTurns>,
     pub(super) clock: Arc<dyn Clock>,
     failed: Arc<Notify>,
     pub(super) locations: Locations,
@@ -121,7 +121,7 @@ impl Shared {
             clock,
             failed,
             digests: KeptDigests::default(),
-            upkeep_turn: tokio::sync::Mutex::default(),
+            turns: Arc::default(),
             locations: Locations::default(),
             quarantine,
             arrivals: InflightWrites::default(),

@@ -120,6 +120,8 @@ pub trait DiskFile: Send + Sync {
     fn read_cached(&self, _length: usize, _offset: u64) -> Option<Bytes> {
         None
     }
+    /// Begins to read `bytes` bytes from `offset` on into the page cache, without waiting for them. A hint: it may do nothing.
+    fn prefetch(&self, _offset: u64, _bytes: u64) {}
     /// Reads `length` bytes from `offset` on as they are on the disk, whatever its cache says; an error if the file ends before.
     fn read_from_disk(&self, length: usize, offset: u64) -> io::Result<Bytes> {
         read_after_dropping(self, length, offset)
@@ -347,6 +349,12 @@ impl DiskFile for RealFile {
         // SAFETY: the kernel has written all of them.
         unsafe { bytes.set_len(length) };
         Some(bytes.into())
+    }
+
+    fn prefetch(&self, offset: u64, bytes: u64) {
+        if let Some(bytes) = NonZeroU64::new(bytes) {
+            let _only_a_hint = rustix::fs::fadvise(&self.file, offset, Some(bytes), rustix::fs::Advice::WillNeed);
+        }
     }
 
     fn read_from_disk(&self, length: usize, offset: u64) -> io::Result<Bytes> {

@@ -138,7 +138,7 @@ fn a_chunk_that_was_written_again_does_not_lose_to_its_old_tombstone() {
 fn readers_finish_what_they_began_while_the_pack_goes() {
     on_both(|rig| {
         let volume = two_packs(rig);
-        let reader = volume.open(&chunk(1, MIB).address()).unwrap();
+        let reader = volume.open(&chunk(1, MIB).address(), 0..0).unwrap();
         volume.compact(FIRST).unwrap();
         assert_eq!(reader.read(0, MIB as u32).unwrap(), chunk(1, MIB).data());
         assert_eq!(reads(&volume, [1]), [Read::Right], "and new ones find the copy");

@@ -236,7 +236,7 @@ fn read_whole(volume: &Volume, chunk: &VerifiedChunk) -> Read {
 }
 
 fn read_range(volume: &Volume, chunk: &VerifiedChunk, start: u32, end: u32) -> Read {
-    let reader = match volume.open(&chunk.address()) {
+    let reader = match volume.open(&chunk.address(), 0..0) {
         Ok(reader) => reader,
         Err(ReadError::Absent) => return Read::Absent,
         Err(_) => return Read::Error,

@@ -150,7 +150,7 @@ fn is_good(machine: &Machine, volume: &Volume, address: ChunkAddress, position: 
     let read = || {
         let file = machine.disk.open(&pack_path(volume, position), OpenMode::Read).ok()?;
         file.drop_cache(0, 0).ok()?;
-        let reader = volume.open(&address).ok()?;
+        let reader = volume.open(&address, 0..0).ok()?;
         // A volume remembers the heads that it has read, whatever becomes of them on the disk.
         let mut head = vec![0; reader.outboard().len()];
         if address.is_fragment() {

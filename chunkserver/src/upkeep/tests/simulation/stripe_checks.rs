@@ -110,7 +110,7 @@ impl Plane {
         let Some((stripe, number)) = StripeId::split(&address) else { return false };
         let has_rotted = self.rotten.lock().unwrap().contains_key(&(machine.id, address));
         let volume = machine.serving().into_iter().find(|it| it.id() == volume && !has_rotted);
-        let Some(reader) = volume.and_then(|volume| volume.open(&address).ok()) else { return false };
+        let Some(reader) = volume.and_then(|volume| volume.open(&address, 0..0).ok()) else { return false };
         let written = self.stripes.lock().unwrap()[&stripe].fragment(number);
         reader
             .read(0, reader.length())
