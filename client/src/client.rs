@@ -228,7 +228,7 @@ impl Client {
             remote,
             caller,
             clock,
-            md5: Md5Engine::new(pool.clone()),
+            md5: Md5Engine::new(pool.clone(), config.buffer_bytes),
             pool,
             cores: std::thread::available_parallelism().map_or(1, usize::from),
             budget: MemoryBudget::new(config.buffer_bytes),

@@ -19,13 +19,16 @@ use tokio::sync::oneshot;
 const COMPANY_MIN: usize = 3;
 /// Most memory of a body that waits for a batch. Fewer than [`LANES`] bodies wait, so they leave more than half of the smallest budget to others.
 const WAITING_MAX_BYTES: usize = 2 << 20;
-/// With more memory than this in its backlog, an upload waits before it hands over the next bytes.
+/// One larger chunk may wait too, if the budget holds so many of it.
+const CHUNKS_IN_BUDGET_MIN: usize = 8;
+/// With more memory than this in its backlog, an upload waits before it hands over the next bytes, unless that is one such chunk.
 const BACKLOG_MAX_BYTES: usize = 3 << 20;
 
 /// Computes the MD5 of all uploads of a client. Cheap to clone.
 #[derive(Clone, Debug)]
 pub(crate) struct Md5Engine {
     pool: Pool,
+    budget_bytes: usize,
     bodies: Arc<Mutex<Bodies>>,
 }
 
@@ -56,12 +59,18 @@ struct Batch {
     pieces: Vec<Bytes>,
     /// Their length, or the memory that is held for them if that is more.
     bytes: usize,
+    /// Whether the budget can spare it, however long it is.
+    may_wait_alone: bool,
     _held: Option<Arc<MemoryPermit>>,
 }
 
 impl Body {
     fn is_urgent(&self) -> bool {
-        self.waiter.is_some() || self.backlog_bytes > WAITING_MAX_BYTES
+        self.waiter.is_some() || self.holds_more_than(WAITING_MAX_BYTES)
+    }
+
+    fn holds_more_than(&self, bytes: usize) -> bool {
+        self.backlog_bytes > bytes && !(self.backlog.len() == 1 && self.backlog[0].may_wait_alone)
     }
 }
 
@@ -104,9 +113,9 @@ impl Bodies {
 }
 
 impl Md5Engine {
-    /// One that computes on the threads of `pool`.
-    pub(crate) fn new(pool: Pool) -> Md5Engine {
-        Md5Engine { pool, bodies: Arc::default() }
+    /// One that computes on the threads of `pool`, for uploads that share a memory budget of `budget_bytes`.
+    pub(crate) fn new(pool: Pool, budget_bytes: usize) -> Md5Engine {
+        Md5Engine { pool, budget_bytes, bodies: Arc::default() }
     }
 
     /// The digest of a body, before its first byte.
@@ -169,11 +178,12 @@ impl Drop for BodyMd5 {
 impl BodyMd5 {
     /// Hands over the next bytes, and `held` until they are hashed. Waits only while too much of the body is not. Cancel-safe.
     pub(crate) async fn add(&mut self, pieces: Vec<Bytes>, held: Option<Arc<MemoryPermit>>) {
-        self.until(|body| body.backlog_bytes <= BACKLOG_MAX_BYTES).await;
+        self.until(|body| !body.holds_more_than(BACKLOG_MAX_BYTES)).await;
         let bytes = pieces.iter().map(Bytes::len).sum::<usize>().max(held.as_ref().map_or(0, |held| held.bytes()));
         let mut bodies = self.engine.lock();
         let body = self.body(&mut bodies);
-        body.backlog.push_back(Batch { pieces, bytes, _held: held });
+        let may_wait_alone = bytes <= self.engine.budget_bytes / CHUNKS_IN_BUDGET_MIN;
+        body.backlog.push_back(Batch { pieces, bytes, may_wait_alone, _held: held });
         body.backlog_bytes += bytes;
         self.engine.start(bodies);
     }
@@ -227,7 +237,7 @@ mod tests {
 
     #[tokio::test]
     async fn the_digests_of_rfc_1321_come_out() {
-        let engine = Md5Engine::new(Pool::new(1));
+        let engine = Md5Engine::new(Pool::new(1), 0);
         for (text, wanted) in [
             ("", "d41d8cd98f00b204e9800998ecf8427e"),
             ("abc", "900150983cd24fb0d6963f7d28e17f72"),
@@ -242,7 +252,7 @@ mod tests {
 
     #[tokio::test]
     async fn chunks_wait_for_company_but_hold_up_no_upload() {
-        let engine = Md5Engine::new(Pool::new(1));
+        let engine = Md5Engine::new(Pool::new(1), 0);
         let [mut fast, mut dropped, _idle, _idle_too] = [(); 4].map(|()| engine.begin());
         let chunk = || vec![Bytes::from(vec![7; 1 << 20])];
         dropped.add(chunk(), None).await;
@@ -258,8 +268,19 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn one_large_chunk_waits_for_company_if_the_budget_can_spare_it() {
+        for (budget_bytes, waits) in [(96 << 20, true), (16 << 20, false)] {
+            let engine = Md5Engine::new(Pool::new(1), budget_bytes);
+            let mut bodies: Vec<BodyMd5> = (0..LANES).map(|_| engine.begin()).collect();
+            bodies[0].add(vec![vec![7; 4 << 20].into()], None).await;
+            assert_eq!(engine.lock().workers == 0, waits);
+            assert_eq!(bodies.remove(0).finish().await, known(&[vec![vec![7; 4 << 20]]]));
+        }
+    }
+
+    #[tokio::test]
     async fn chunks_of_stalled_uploads_do_not_keep_the_budget() {
-        let (engine, budget) = (Md5Engine::new(Pool::new(1)), crate::budget::MemoryBudget::new(0));
+        let (engine, budget) = (Md5Engine::new(Pool::new(1), 0), crate::budget::MemoryBudget::new(0));
         let mut bodies: Vec<BodyMd5> = (0..40).map(|_| engine.begin()).collect();
         for body in &mut bodies {
             for _ in 0..2 {
@@ -284,7 +305,7 @@ mod tests {
         #[test]
         fn bodies_side_by_side_have_the_digests_they_have_alone(bodies in bodies()) {
             let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
-            let engine = Md5Engine::new(Pool::new(2));
+            let engine = Md5Engine::new(Pool::new(2), 0);
             let found = runtime.block_on(futures::future::join_all(bodies.iter().map(|body| digest(&engine, body))));
             let wanted: Vec<_> = bodies.iter().map(|body| known(body)).collect();
             prop_assert_eq!(found, wanted);
