@@ -29,6 +29,8 @@ const LOCAL_PIECE_BYTES: u32 = 256 << 10;
 const AHEAD: usize = 4;
 /// The same for one that is alone and reads from other processes: so many that every node always has something to send.
 const AHEAD_ALONE: usize = 16;
+/// The same for one of several in a node of a cluster with a code: a piece is a whole stripe there, from several disks at once.
+const AHEAD_OF_STRIPES: usize = 2;
 /// Zeros of a hole, per piece.
 const HOLE_PIECE_BYTES: u64 = 64 << 10;
 
@@ -270,8 +272,10 @@ impl ManifestReader {
 
     fn stream(self) -> BoxStream<'static, Result<Bytes, GetError>> {
         let inner = Arc::clone(&self.inner);
+        let has_stripes = || inner.view().coding().and_then(|coding| coding.code).is_some_and(|code| !code.is_mirror());
         let ahead = match READERS.load(Ordering::Relaxed) {
             65.. => 1,
+            3.. if inner.directory.has_local() && has_stripes() => AHEAD_OF_STRIPES,
             _ if inner.directory.has_local() => AHEAD,
             readers => (2 * AHEAD_ALONE / readers.max(1)).clamp(AHEAD, AHEAD_ALONE),
         };
