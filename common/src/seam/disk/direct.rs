@@ -13,8 +13,8 @@ use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 /// No block of a disk in use is larger.
 const BLOCK_BYTES: usize = 4096;
 
-/// Longest direct write: a read waits behind one.
-const WRITE_BYTES: usize = 1 << 20;
+/// Longest direct write: a read waits behind one. A chunk of 1 MiB with its head takes one.
+const WRITE_BYTES: usize = (1 << 20) + (16 << 10);
 
 /// The same file once more with the same rights, for direct access; an error where the file system has none.
 pub(super) fn open_again(file: &File) -> io::Result<File> {
