@@ -280,7 +280,7 @@ pub fn a_machine_grows_disk_by_disk() -> Result<()> {
         ensure!(status["survives"].to_string().contains("disks of node-1 share a file system"), "{status}");
 
         let told = String::from_utf8(scene.cluster.cli(&["mb", "three", "--replicas", "3"])?.stderr)?;
-        ensure!(told.contains("have only 1 until") && told.contains("erasure code"), "{told}");
+        ensure!(told.contains("refused until 2 nodes") && told.contains("erasure code"), "{told}");
 
         scene.cluster.kill(NODE, "KILL")?;
         remove_all_but_disks(&data)?;
