@@ -1,7 +1,7 @@
 //! Writing a chunk as a stripe.
 //!
 //! All fragments go to their owners at once. The stripe is durable when those with receipts would outlast one more failure (P1); the others
-//! go on in the background. Where nodes or disks that are absent prevent that, even after hand-offs, the chunk is written as copies (1+m), and
+//! get as long again to answer, and then go on in the background. Where nodes or disks that are absent prevent that, even after hand-offs, the chunk is written as copies (1+m), and
 //! converted later. Where full disks do, the write fails: copies would fill the others faster.
 
 use super::hand_off::hand_offs;
@@ -213,6 +213,8 @@ impl<'a> StripeWrite<'a> {
         let (written, doubtful) = (Arc::new(Mutex::new(written)), self.suspects(code));
         let mut progress =
             Progress { written, running: Vec::new(), doubtful, failures: Vec::new(), refused: Vec::new() };
+        let (clock, mut grace_end) = (&self.attempt.inner.clock, None);
+        let begun = clock.monotonic();
         loop {
             for place in places.drain(..) {
                 self.start(place, (job_of(place.0), held.cloned()), &progress.written, sender.clone());
@@ -222,6 +224,19 @@ impl<'a> StripeWrite<'a> {
             let failed: BTreeSet<NodeId> =
                 progress.failures.iter().map(|(node, _)| *node).chain(progress.doubtful.clone()).collect();
             if self.hand_offs(code, expected.clone(), &progress.refused, &failed).is_some_and(|more| more.is_empty()) {
+                if held.is_some() && progress.running.iter().any(|(_, node)| !progress.doubtful.contains(node)) {
+                    // A node gives its last fragment to its fullest disk, so a refusal often comes just after the quorum.
+                    let now = clock.monotonic();
+                    let end = *grace_end.get_or_insert(now + now.saturating_sub(begun).min(SLOW_AFTER));
+                    tokio::select! {
+                        biased;
+                        Some((place, answer)) = answers.recv() => {
+                            progress.note(place, answer);
+                            continue;
+                        }
+                        () = clock.sleep(end.saturating_sub(now)) => {}
+                    }
+                }
                 return Ok(Receipts::Stripe(progress.written));
             }
             for (number, node) in progress.running.iter().filter(|(_, node)| !progress.doubtful.contains(node)) {
@@ -235,7 +250,7 @@ impl<'a> StripeWrite<'a> {
                 _ => tokio::select! {
                     biased;
                     Some((place, answer)) = answers.recv() => progress.note(place, answer),
-                    () = self.attempt.inner.clock.sleep(SLOW_AFTER) => progress.doubtful.extend(progress.running.iter().map(|(_, node)| *node)),
+                    () = clock.sleep(SLOW_AFTER) => progress.doubtful.extend(progress.running.iter().map(|(_, node)| *node)),
                 },
             }
         }

@@ -180,6 +180,14 @@ pub fn a_disk_is_added_to_full_ones() -> Result<()> {
         };
         let refusal = refusal.await?;
         ensure!(refusal.kind() == ErrorKind::NoSpace, "{refusal}");
+        // A program that has just started sends its fragments one after the other, as it connects.
+        let file = machine.scene.cluster.folder().join("file");
+        for _ in 0..10 {
+            let bytes = Command::new("head").args(["-c", "4M", "/dev/urandom"]).output()?.stdout;
+            std::fs::write(&file, bytes)?;
+            let put = machine.scene.cluster.cli(&["put", &file.to_string_lossy(), "cairn://load/refused"])?;
+            ensure!(!put.status.success(), "a write was acknowledged without the fragment of the full disk");
+        }
         let status = machine.scene.client.code_status(None).await?;
         ensure!(status.to_convert.chunks == 0, "full disks have made writes weaker: {status:?}");
 
