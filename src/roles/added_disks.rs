@@ -206,7 +206,7 @@ fn check_new(path: &Path, data: &Path, disks: &[(PathBuf, Option<u64>)], force: 
     let system = [data, Path::new("/")].map(|folder| (folder.to_owned(), RealDisk.device(folder)));
     match disks.iter().chain(&system).find(|(_, other)| *other == device).filter(|_| !force) {
         Some((other, _)) => bail!(
-            "{shown} is on one file system with {}, and would fail with it. If the disk is not mounted, mount it. If that is meant, force it",
+            "{shown} is on one file system with {}, and would fail with it. If the disk is not mounted, mount it. If that is meant, force it (--force)",
             other.display()
         ),
         None => Ok(()),

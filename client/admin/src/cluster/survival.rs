@@ -36,7 +36,7 @@ impl From<&ClusterStatus> for SurvivalRecord {
             }
             Some(Survival { disks: disks @ 1.., .. }) if is_coded && has_journal(status, details) => {
                 format!(
-                    "{}, but not the loss of the machine. The disk of the data directory takes a restore",
+                    "{}, but not the loss of the machine. If that of the data directory fails, cairn master restore brings all back",
                     any(disks, "disk")
                 )
             }

@@ -96,7 +96,8 @@ fn disk(node: &Node, report: &VolumeReport) -> Option<String> {
             shell_word(label)
         )),
         None if report.free_bytes < report.capacity_bytes / 100 * NEARLY_FULL_PERCENT => Some(format!(
-            "disk {label} of {name} is nearly full: it can take {} MiB more. What does not fit there is written to other disks and nodes",
+            "disk {label} of {name} is nearly full: it can take {} MiB more. What does not fit there is written to other disks and nodes, \
+             or refused if too few have space. Add a disk, or remove files",
             report.free_bytes >> 20
         )),
         None => None,
