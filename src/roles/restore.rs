@@ -50,7 +50,7 @@ pub(super) struct RestoreArgs {
     /// Use this automatic backup alone, instead of the newest and the log since
     #[arg(long, conflicts_with = "file")]
     stamp: Option<u64>,
-    /// Go on although no disk that is here has a readable journal of a single server. Its last writes are then lost for good
+    /// Go on although the journal of a single server is missing, or cannot be applied to its end. Its last writes are then lost for good
     #[arg(long)]
     without_journal: bool,
     /// Read and check the backup, say what would be restored, and restore nothing
@@ -104,7 +104,7 @@ pub(super) fn run(args: RestoreArgs) -> anyhow::Result<()> {
         ensure!(
             cluster == header.cluster,
             "{} is of cluster {cluster}, the backup of {}. If this node has begun a new cluster while its data directory and its disks \
-             were not mounted, mount them and repeat this",
+             were not mounted, mount them and repeat this. A disk of another cluster is to be left out",
             path.display(),
             header.cluster
         );
@@ -139,16 +139,19 @@ pub(super) fn run(args: RestoreArgs) -> anyhow::Result<()> {
         eprint!("{plan}");
         let had_journal = uses_log && disks.iter().any(|(disk, _)| has_key_share(&RealDisk, disk));
         // The next start would remove it.
-        if had_journal && journal_end.is_none() && !args.without_journal {
-            ensure!(
-                plan.missing_disks().next().is_none(),
-                "the master's journal, which has its last writes, is on disks that are not here. Mount them, and name each with --disk. If they \
-                 are lost, give --without-journal"
-            );
-            ensure!(
-                journals.doubts.is_empty(),
-                "no copy of the master's journal, which has its last writes, can be read. Mend the disks or their permissions, and repeat this. \
-                 If it is lost, give --without-journal"
+        if had_journal && !args.without_journal && journal_end.is_none_or(|end| end > state.header.stamp) {
+            let (problem, remedy) = match (plan.missing_disks().next(), journal_end) {
+                (Some(_), _) => {
+                    ("is not whole on the disks that are here", "Mount the others, and name each with --disk")
+                }
+                (None, None) => ("is empty or unreadable on all disks", "If that can be mended, do so and repeat this"),
+                (None, Some(_)) => (
+                    "has a gap in every copy",
+                    "Starting the node removes it: copy each disk's directory `journal` if you want to keep it",
+                ),
+            };
+            bail!(
+                "the master's journal, which has its last writes, {problem}. {remedy}. To go on and lose those writes, give --without-journal"
             );
         }
         choose_master(&args, known.as_ref().map(|known| known.node), &disks, membership)

@@ -13,7 +13,7 @@ pub(super) struct Journals {
     keys: Vec<ClusterKey>,
     /// The newest stamp in any of them; `None`: there is no record.
     pub(super) end: Option<Stamp>,
-    /// For each copy that may go on after its last record, a sentence that says why.
+    /// Sentences that say why the journal may have gone on after that.
     pub(super) doubts: Vec<String>,
 }
 
@@ -21,10 +21,19 @@ impl Journals {
     /// Reads those on the disks in these directories.
     pub(super) fn on(disks: &[PathBuf], keys: &[ClusterKey]) -> Journals {
         let mut journals = Journals { files: Vec::new(), keys: keys.to_vec(), end: None, doubts: Vec::new() };
+        let mut copies = Vec::new();
         for disk in disks {
+            let before = journals.files.len();
             if let Some(doubt) = journals.add_copy(disk) {
                 journals.doubts.push(format!("The journal on {} {doubt}.", disk.display()));
             }
+            copies.extend((journals.files.len() > before).then_some(disk));
+        }
+        if let [only] = copies[..] {
+            // It may be that of a disk that dropped out earlier.
+            journals
+                .doubts
+                .push(format!("Only {} has records of the journal: another copy may have had more.", only.display()));
         }
         journals
     }

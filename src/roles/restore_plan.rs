@@ -76,7 +76,7 @@ impl fmt::Display for Plan<'_> {
             writeln!(
                 f,
                 "There is a newer log{}, which is not applied. For that, name all disks and nodes and the newest cluster.key, \
-                 and no --stamp.",
+                 and no --stamp. If you have, a part before it is damaged or lost.",
                 when("up to", end)
             )?;
         }
@@ -97,6 +97,12 @@ impl fmt::Display for Plan<'_> {
             )?;
         }
         for (node, disk) in self.missing_disks() {
+            let has_successor =
+                node.volumes.iter().any(|(id, it)| it.label == disk.label && self.volumes.contains(&(node.id, *id)));
+            if has_successor {
+                writeln!(f, "Node {} had another disk {} too, which is not here.", node.name, printable(&disk.label))?;
+                continue;
+            }
             writeln!(
                 f,
                 "Disk {} of node {} holds chunks of its files, and is not here. If it exists, name it with --disk: it may hold a newer backup.",

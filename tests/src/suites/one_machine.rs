@@ -416,7 +416,7 @@ pub fn a_restore_lacks_the_disks_of_the_journal() -> Result<()> {
     })
 }
 
-/// A restore says that it has every file only if it has read the journal to its end, and does not go on unasked if it can read none of it.
+/// A restore says that it has every file only if it has read the journal to its end, and does not go on unasked if it cannot get there.
 pub fn the_end_of_the_journal_is_damaged() -> Result<()> {
     block_on(async {
         let scene = Scene::start(plan(2)).await?;
@@ -429,21 +429,33 @@ pub fn the_end_of_the_journal_is_damaged() -> Result<()> {
                 files.push(file?.path());
             }
         }
-        let told_after = |name: &str, damage: fn(&mut [u8])| {
-            for file in &files {
-                let mut bytes = std::fs::read(file)?;
-                damage(&mut bytes);
+        let whole = files.iter().map(std::fs::read).collect::<Result<Vec<_>, _>>()?;
+        let told_after = |name: &str, damaged: &[PathBuf], damage: fn(&mut Vec<u8>)| {
+            for (file, mut bytes) in files.iter().zip(whole.clone()) {
+                if damaged.iter().any(|disk| file.starts_with(disk)) {
+                    damage(&mut bytes);
+                }
                 std::fs::write(file, bytes)?;
             }
             let output = restore(&scene.cluster, &data.with_file_name(name), &disks)?;
             anyhow::Ok((output.status.success(), String::from_utf8(output.stderr)?))
         };
-        let (is_done, told) = told_after("whole", |_| ())?;
+        let (is_done, told) = told_after("whole", &[], |_| ())?;
         ensure!(is_done && told.contains("has every file"), "{told}");
-        let (is_done, told) = told_after("end", |bytes| bytes.last_mut().into_iter().for_each(|last| *last ^= 1))?;
+        let (is_done, told) = told_after("end", &disks, |bytes| bytes.truncate(bytes.len() - 1))?;
         ensure!(is_done && !told.contains("has every file") && told.contains("that are no record"), "{told}");
-        let (is_done, told) = told_after("all", |bytes| bytes.fill(0))?;
-        ensure!(!is_done && told.contains("--without-journal"), "{told}");
+        let (is_done, told) = told_after("one", &disks[..1], Vec::clear)?;
+        ensure!(is_done && !told.contains("has every file") && told.contains("another copy"), "{told}");
+        let last_but_one: fn(&mut Vec<u8>) = |bytes| {
+            // Each record begins with the length of what follows its 28 bytes of head.
+            let next = |at: &usize| Some(at + 28 + u32::from_be_bytes(*bytes.get(*at..)?.first_chunk()?) as usize);
+            let ends = Vec::from_iter(std::iter::successors(Some(0), next));
+            bytes[ends[ends.len() - 2] - 1] ^= 1;
+        };
+        for (name, damage) in [("gap", last_but_one), ("empty", Vec::clear), ("zeros", |bytes| bytes.fill(0))] {
+            let (is_done, told) = told_after(name, &disks, damage)?;
+            ensure!(!is_done && told.contains("--without-journal"), "{name}: {told}");
+        }
         scene.cluster.wipe()
     })
 }
