@@ -19,8 +19,8 @@ pub(super) fn watch(folders: Vec<PathBuf>, say: fn(String)) {
         std::thread::sleep(PATIENCE);
         for (folder, _) in probes.iter().filter(|(_, probe)| !probe.is_finished()) {
             say(format!(
-                "{} does not answer: see the kernel's log (`dmesg`), and whether its file system is frozen. To go on without it, end \
-                 this process, take the disk away with `umount --lazy`, and begin again",
+                "{} does not answer: see the kernel's log (`dmesg`). If its file system is frozen, thaw it with `fsfreeze --unfreeze`. Otherwise \
+                 restart the machine without that disk: a process that waits for it cannot be ended",
                 folder.display()
             ));
         }
