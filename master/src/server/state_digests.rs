@@ -27,7 +27,8 @@ const EVERY: u64 = 64;
 const KEPT: usize = 64;
 /// Pause between two comparisons.
 const PAUSE: Duration = Duration::from_secs(5);
-/// The same until the masters agree what time it is, and while this member is outvoted.
+/// The same until the masters agree what time it is, while this member is outvoted, and while a voter runs release 0.2.0: once that is
+/// replaced, it applies the deletion of a bucket as the others do only when they know.
 const PAUSE_FIRST: Duration = Duration::from_millis(100);
 /// A member that is outvoted again within this time ends.
 const PROBATION: Duration = Duration::from_secs(3600);
@@ -160,7 +161,8 @@ pub(crate) async fn run(server: Weak<MasterServer>) {
             None => act_on(&server, judge(&server.checkpoints(), &checkpoints, quorum), &mut defeat),
         }
         metrics::counter!("cairn_master_state_comparisons_total").increment(u64::from(!checkpoints.is_empty()));
-        pause = if server.time.is_agreed() && !server.checkpoints.is_outvoted() { PAUSE } else { PAUSE_FIRST };
+        let is_urgent = server.checkpoints.is_outvoted() || server.checkpoints.has_voter_of_0_2_0();
+        pause = if server.time.is_agreed() && !is_urgent { PAUSE } else { PAUSE_FIRST };
     }
 }
 
