@@ -225,7 +225,7 @@ impl<'a> StripeWrite<'a> {
                 progress.failures.iter().map(|(node, _)| *node).chain(progress.doubtful.clone()).collect();
             if self.hand_offs(code, expected.clone(), &progress.refused, &failed).is_some_and(|more| more.is_empty()) {
                 if held.is_some() && progress.running.iter().any(|(_, node)| !progress.doubtful.contains(node)) {
-                    // A node gives its last fragment to its fullest disk, so a refusal often comes just after the quorum.
+                    // A node gives its last fragment to its fullest disk, so a refusal can come just after the quorum.
                     let now = clock.monotonic();
                     let end = *grace_end.get_or_insert(now + now.saturating_sub(begun).min(SLOW_AFTER));
                     tokio::select! {
