@@ -1,4 +1,4 @@
-//! Reclaiming space: packs with little live data are compacted.
+//! Reclaiming space: packs with little live data are compacted, and a disk that others had filled takes chunks again.
 
 use super::Context;
 use crate::store::volume::{Compaction, Volume};
@@ -44,6 +44,9 @@ impl Context {
     /// Compacts what is worth it, one pack after the other: first those that free most for what they cost.
     pub(super) async fn reclaim(&self) {
         for volume in self.store.each_volume() {
+            if let Err(error) = volume.restore_reserve().await {
+                tracing::debug!(volume = %volume.id(), %error, "the reserve was not made again");
+            }
             let free = free_percent(&volume);
             let mut sparse = volume.packs();
             sparse.retain(|(_, written, live)| is_sparse(*written, *live, free));

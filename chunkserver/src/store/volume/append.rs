@@ -97,6 +97,9 @@ impl Appender {
             };
             match job {
                 VolumeOp::Stop { answer } => stop = Some(answer),
+                VolumeOp::RestoreReserve { answer } => {
+                    let _ = answer.send(reserve::ensure(&self.shared).map(drop).map_err(AppendError::Short));
+                }
                 VolumeOp::DropPack { pack, answer } => {
                     self.commit(group);
                     let _ = answer.send(self.drop_pack(pack));

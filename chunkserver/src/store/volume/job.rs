@@ -100,6 +100,8 @@ pub(super) enum VolumeOp {
     TakeBack { address: ChunkAddress, row: ChunkRow, answer: Answer<bool> },
     /// Compaction: delete a pack without live records. `false`: it has some.
     DropPack { pack: PackNumber, answer: Answer<bool> },
+    /// Bring the reserve to its full size, if there is space.
+    RestoreReserve { answer: Answer<()> },
     /// Make the index durable, write the clean-stop marker, and end.
     Stop { answer: Answer<()> },
 }
@@ -115,7 +117,7 @@ impl VolumeOp {
             | VolumeOp::Verified { address, .. }
             | VolumeOp::Quarantine { address, .. }
             | VolumeOp::TakeBack { address, .. } => Some(*address),
-            VolumeOp::DropPack { .. } | VolumeOp::Stop { .. } => None,
+            VolumeOp::DropPack { .. } | VolumeOp::RestoreReserve { .. } | VolumeOp::Stop { .. } => None,
         }
     }
 
@@ -137,6 +139,7 @@ impl VolumeOp {
             VolumeOp::Move { answer, .. }
             | VolumeOp::KeepTombstone { answer, .. }
             | VolumeOp::Quarantine { answer, .. }
+            | VolumeOp::RestoreReserve { answer }
             | VolumeOp::Stop { answer } => answer.send(Err(error)).is_ok(),
             VolumeOp::DropPack { answer, .. } | VolumeOp::TakeBack { answer, .. } => answer.send(Err(error)).is_ok(),
             VolumeOp::Verified { .. } => true,

@@ -372,6 +372,15 @@ impl Volume {
         self.ask(|answer| VolumeOp::Remove { address, remove_if, answer }).await
     }
 
+    /// Makes the reserve again if it was used up and there is space. Without it the volume reports no free space, so nobody would write to it.
+    /// Cancel-safe.
+    pub(crate) async fn restore_reserve(&self) -> Result<(), AppendError> {
+        if self.shared.reserve_bytes() >= u64::from(self.shared.pack_bytes) {
+            return Ok(());
+        }
+        self.ask(|answer| VolumeOp::RestoreReserve { answer }).await
+    }
+
     /// Moves the live records of a sealed pack elsewhere and deletes it. Blocks on the disk.
     pub fn compact(&self, pack: PackNumber) -> Result<Compaction, CompactError> {
         compact::compact(self, pack)

@@ -116,7 +116,9 @@ pub(super) fn stage(shared: &Shared, group: &mut CommitGroup, job: VolumeOp) -> 
             let is_back = group.changes.take_back(address, row)?;
             group.tell(answer, is_back);
         }
-        VolumeOp::DropPack { .. } | VolumeOp::Stop { .. } => unreachable!("the appender does these itself"),
+        VolumeOp::DropPack { .. } | VolumeOp::RestoreReserve { .. } | VolumeOp::Stop { .. } => {
+            unreachable!("the appender does these itself")
+        }
     }
     Ok(Staged::Done)
 }

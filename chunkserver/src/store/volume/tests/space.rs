@@ -144,6 +144,21 @@ fn removal_goes_on_when_space_comes_back_after_the_reserve_was_used_up() {
 }
 
 #[test]
+fn space_that_comes_back_is_reported_without_a_write() {
+    let mut sim = Sim::with_capacity(24 << 20);
+    let volume = sim.start();
+    fill(&volume);
+    (10_000..).find(|number| put(&volume, &chunk(*number, 3_000)).is_err());
+    let free = sim.rig.disk.space(Path::new("/")).unwrap().free_bytes;
+    sim.rig.disk.open(Path::new("/other"), OpenMode::CreateNew).unwrap().allocate(free).unwrap();
+    remove(&volume, chunk(0, MIB).address()).unwrap();
+    sim.disk.set_capacity(64 << 20);
+    assert_eq!(volume.space().unwrap().free_bytes, 0, "the removal has used up the reserve");
+    block_on(volume.restore_reserve()).unwrap();
+    assert!(volume.space().unwrap().free_bytes > 16 << 20);
+}
+
+#[test]
 fn space_that_comes_back_is_used_at_once() {
     let mut sim = Sim::with_capacity(24 << 20);
     let volume = sim.start();
