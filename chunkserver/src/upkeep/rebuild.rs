@@ -36,7 +36,8 @@ impl Context {
             return FetchOutcome::Deferred;
         };
         let (owners, earlier) = (table.owners(id.slot()), table.earlier_owners(id.slot()));
-        let beside = owners.iter().filter(|(_, owner)| *owner != own).map(|(number, _)| *number).collect();
+        // Also those without an owner: they stay until there are disks for all.
+        let beside = id.code().numbers().filter(|other| !owners.contains(&(*other, own))).collect();
         let (stripe, choice) = (
             PlacedStripe { id, fragment_length: length, owners, earlier, tokens },
             DiskChoice { beside, excluded: Vec::new() },

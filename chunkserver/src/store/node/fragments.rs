@@ -19,7 +19,7 @@ pub(super) struct StripeLocks([Mutex<()>; 32]);
 pub(crate) struct DiskChoice {
     /// None of these.
     pub(crate) excluded: Vec<VolumeId>,
-    /// Where there is no other, one that has these fragments: they belong to other nodes, and leave. Two nodes that are to swap fragments
+    /// Where there is no other, one that has these fragments: they are not this node's own. Two nodes that are to swap fragments
     /// would otherwise wait for each other.
     pub(crate) beside: Vec<u8>,
 }

@@ -4,7 +4,9 @@ use super::client::Client;
 use super::layout::Layout;
 use super::masters::FORM_GRACE_MS;
 use super::{HEAL_MS, Plane, STEP_MS, simulate};
+use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::NodeId;
+use cairn_common::membership::VolumeState;
 use cairn_common::seam::{Random as _, must_fail_without};
 use cairn_common::sim::SeededRandom;
 use cairn_common::stripe::StripeId;
@@ -62,6 +64,26 @@ fn fragments_that_came_to_share_a_disk_are_moved_apart() {
         plane.come_to_rest().await
     };
     assert_eq!(simulate(0, without_spare_disks, story), Ok(()));
+}
+
+/// Where disks are too few, a fragment of each stripe has no owner. It stays where it is, and must not keep its node from taking its own.
+#[test]
+fn a_fragment_without_an_owner_does_not_block_its_disk() {
+    let story = async |plane: Arc<Plane>| {
+        plane.store_all().await?;
+        let (volume, _) = plane.live_disks(NodeId(4))[0];
+        plane.masters.lock().set_volumes(NodeId(4), &[volume], VolumeState::Draining);
+        for ring in [&[1, 2, 4][..], &[1, 2, 3, 4], &[1, 3, 4], &[1, 2, 4]] {
+            assert!(plane.masters.change_ring(ring));
+            plane.wait(8_000).await?;
+        }
+        plane.wait(30_000).await?;
+        let (masters, machines) = (plane.masters.lock(), plane.machines.lock().unwrap());
+        assert!(masters.pieces().any(|piece| masters.owners(&piece).is_empty()), "all fragments have an owner");
+        let is_away = |piece: &ChunkAddress| masters.owners(piece).iter().any(|node| !machines[node].holds(piece));
+        Ok(masters.pieces().filter(is_away).count())
+    };
+    assert_eq!(simulate(0, without_spare_disks, story), Ok(0));
 }
 
 /// C6: node 1 is to give its fragments to node 4, which is down, and to take those of node 2. Node 2 must keep them so long.
