@@ -273,7 +273,7 @@ impl Plane {
         let end_ms = self.timeline.now_ms() + HEAL_MS;
         while let Some(unrest) = self.unrest().or_else(|| self.layout.has_code().then(|| self.unrest_of_stripes())?) {
             if self.timeline.now_ms() > end_ms {
-                return Err(format!("it does not come to rest: {unrest}"));
+                return Err(format!("it does not come to rest: {unrest}{}", self.describe_disks()));
             }
             self.repair_machines();
             self.step().await?;

@@ -128,6 +128,24 @@ impl Plane {
         Some(format!("fragments of {stripe:?} share a disk: {places:?}"))
     }
 
+    /// A line for each disk with its space, and one for each stripe with its owners and where its fragments are.
+    pub(super) fn describe_disks(&self) -> String {
+        let (masters, machines) = (self.masters.lock(), self.machines.lock().unwrap());
+        let mut lines = vec![String::new()];
+        for machine in machines.values() {
+            for volume in machine.serving() {
+                let (id, free, draining) = (volume.id(), volume.report().free_bytes, volume.is_draining());
+                lines.push(format!("{} {id}: {free} free, draining: {draining}, {:?}", machine.id, volume.packs()));
+            }
+        }
+        for (stripe, places) in places(&masters, &machines) {
+            let owners = Vec::from_iter(stripe.fragments().flat_map(|it| masters.owners(&it)).map(|node| node.0));
+            let places = Vec::from_iter(places.iter().map(|it| format!("{} on {} {}", it.number, it.node, it.volume)));
+            lines.push(format!("{} of {owners:?}: {}", stripe.address(), places.join(", ")));
+        }
+        lines.join("\n")
+    }
+
     /// What keeps a cluster with a code from being at rest, beside what [`Plane::unrest`] looks for.
     pub(super) fn unrest_of_stripes(&self) -> Option<String> {
         if let Some(node) = self.nodes().into_iter().find(|node| self.lacks_disks(*node)) {

@@ -176,7 +176,9 @@ impl Masters {
         let mut inner = self.lock();
         let windows = inner.windows.len();
         inner.windows.retain(|_, until| *until > now_ms);
-        if inner.windows.len() < windows {
+        let mut volumes = inner.state.membership.nodes.values().flat_map(|node| node.volumes.values());
+        // As the leading master does it: a replica that was confirmed at the newest stamp leaves its disk only after a newer one.
+        if volumes.any(|volume| volume.state == VolumeState::Draining) || inner.windows.len() < windows {
             inner.command();
         }
         while inner.releases.front().is_some_and(|(due, _)| *due <= now_ms) {
