@@ -41,8 +41,7 @@ impl Store {
         address: ChunkAddress,
         horizon: Stamp,
     ) -> Result<(), MoveError> {
-        let volume = Arc::clone(from);
-        let Some((chunk, touched)) = self.run(move || read(&volume, address, horizon)).await? else { return Ok(()) };
+        let Some((chunk, touched)) = self.read_to_move(from, address, horizon).await? else { return Ok(()) };
         let stored = self.put(chunk, touched).await?;
         self.remove_moved(from, address, touched, stored).await
     }
@@ -55,15 +54,26 @@ impl Store {
         horizon: Stamp,
     ) -> Result<bool, MoveError> {
         let excluded = self.volumes().iter().map(|volume| volume.id()).filter(|other| *other != to).collect();
-        let (volume, choice) = (Arc::clone(from), DiskChoice { excluded, ..DiskChoice::default() });
+        let choice = DiskChoice { excluded, ..DiskChoice::default() };
         if !self.has_disk_for(address, 1, choice.clone()).await {
             return Ok(false);
         }
-        let Some((fragment, touched)) = self.run(move || read(&volume, address, horizon)).await? else {
+        let Some((fragment, touched)) = self.read_to_move(from, address, horizon).await? else {
             return Ok(false);
         };
         let stored = self.put_fragment(fragment.cold(), touched, choice).await?;
         self.remove_moved(from, address, touched, stored).await.map(|()| true)
+    }
+
+    /// As [`read`], after the reads of clients.
+    async fn read_to_move(
+        &self,
+        from: &Arc<Volume>,
+        address: ChunkAddress,
+        horizon: Stamp,
+    ) -> Result<Option<(VerifiedChunk, Stamp)>, ReadError> {
+        let (_turn, volume) = (from.upkeep_turn().await, Arc::clone(from));
+        self.run(move || read(&volume, address, horizon)).await
     }
 
     async fn remove_moved(
