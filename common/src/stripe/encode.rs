@@ -1,5 +1,6 @@
 //! From a chunk to its fragments. Equal bytes and settings give equal stripes, so stripes are deduplicated as chunks are.
 
+use super::head::has_plain_runs;
 use super::{Bodies, Code, StripeHead, compress, parity};
 use crate::chunk::VerifiedChunk;
 use crate::limits::GROUP_BYTES;
@@ -57,10 +58,12 @@ impl PackedChunk {
             bodies.insert(0, run(0));
         }
         let hash = |body: &Bytes| *blake3::hash(body).as_bytes();
+        let chunk_id = self.chunk.address().id.0;
+        let runs = if has_plain_runs(code, self.chunk.length(), length as u32) { code.data() } else { 0 };
         let hashes = match code.is_mirror() {
-            true if self.stored_length() == self.chunk.length() => vec![self.chunk.address().id.0; bodies.len()],
+            true if self.stored_length() == self.chunk.length() => vec![chunk_id; bodies.len()],
             true => vec![hash(&self.stored); bodies.len()],
-            false => bodies.values().map(hash).collect(),
+            false => bodies.iter().map(|(number, body)| if *number < runs { chunk_id } else { hash(body) }).collect(),
         };
         let head = StripeHead::new(self.chunk.address(), self.chunk.outboard(), code, &self.frames, &hashes);
         Stripe { head, bodies }

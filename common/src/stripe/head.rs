@@ -41,6 +41,11 @@ pub(super) fn digest(frame_lengths: &[u8], hashes: &[u8]) -> [u8; 32] {
         .as_bytes()
 }
 
+/// Whether the data fragments are whole groups of the plain chunk. The outboard verifies those, so they need no hash of their own.
+pub(super) fn has_plain_runs(code: Code, chunk_length: u32, body_length: u32) -> bool {
+    body_length.is_multiple_of(GROUP_BYTES) && body_length * u32::from(code.data()) == chunk_length
+}
+
 /// Code, chunk and its length.
 fn fixed_part(bytes: &[u8]) -> Option<(Code, ChunkAddress, u32)> {
     let ([FORMAT, code], rest) = bytes.split_first_chunk()? else { return None };
@@ -132,8 +137,14 @@ impl StripeHead {
         let Some(behind) = self.name.code.width().checked_sub(number).filter(|behind| *behind > 0) else {
             return false;
         };
-        let hash = &self.bytes[self.bytes.len() - 32 * usize::from(behind)..][..32];
-        body.len() == self.body_length() as usize && blake3::hash(body).as_bytes() == hash
+        let (StripeName { code, chunk_length, .. }, length) = (self.name, self.body_length());
+        if body.len() != length as usize {
+            return false;
+        }
+        if number < code.data() && has_plain_runs(code, chunk_length, length) {
+            return self.outboard.check(u32::from(number) * length, body).is_ok();
+        }
+        blake3::hash(body).as_bytes() == &self.bytes[self.bytes.len() - 32 * usize::from(behind)..][..32]
     }
 
     /// For each group: where it is in the chunk, and where in the bodies of the data fragments, taken as one. Equal lengths mean that it is plain.

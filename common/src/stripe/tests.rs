@@ -133,6 +133,25 @@ fn a_fragment_with_any_other_bit_or_number_is_refused() {
 }
 
 #[test]
+fn data_fragments_of_whole_groups_are_verified_by_the_outboard() {
+    let plain = chunk(noise(512 << 10));
+    let stripe = PackedChunk::new(plain.clone(), true).stripe(code(4, 2));
+    let (head, all) = (stripe.head(), bodies(&stripe, 0));
+    let hashes = [[plain.address().id.0; 4].concat(), [4, 5].map(|it| *blake3::hash(&all[&it]).as_bytes()).concat()];
+    assert!(head.bytes().ends_with(&hashes.concat()) && stripe.is_its_chunk());
+    for (number, body) in &all {
+        assert!((0..6).all(|other| head.matches(other, body) == (other == *number)));
+        assert!(!head.matches(*number, &body[..64 << 10]));
+        for at in [0, 64 << 10, body.len() - 1] {
+            let mut damaged = body.to_vec();
+            damaged[at] ^= 1;
+            assert!(!head.matches(*number, &damaged), "byte {at} of fragment {number}");
+        }
+        assert_eq!(head.rebuild(*number, bodies(&stripe, 1 << number)).unwrap().data(), body);
+    }
+}
+
+#[test]
 fn a_rebuild_from_damaged_or_misnumbered_fragments_gives_nothing() {
     let stripe = PackedChunk::new(chunk(noise(9_000)), false).stripe(code(4, 2));
     let (mut zeros, mut swapped) = (bodies(&stripe, 0b11), bodies(&stripe, 0b11));
