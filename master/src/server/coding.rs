@@ -11,7 +11,7 @@ use cairn_common::limits::{AWAY_AFTER_MS, CHUNK_MAX_BYTES, FETCH_BYTES_PER_SECON
 use cairn_common::membership::NodeState;
 use cairn_common::stripe::Code;
 use cairn_common::wire::coding::{CodeStatus, SetCode};
-use cairn_common::wire::master::{MasterError, Survival};
+use cairn_common::wire::master::{MasterError, Survival, VolumeReport};
 use std::collections::VecDeque;
 use std::sync::PoisonError;
 use std::time::Duration;
@@ -85,7 +85,7 @@ impl MasterServer {
         status.waits_for = match status.to_convert.chunks {
             0 => None,
             _ if gateways == 0 => Some("gateways convert chunks, and the cluster has none: start one".to_owned()),
-            _ => self.conversion_obstacle(&members, &coding)?,
+            _ => self.conversion_obstacle(&members, &coding)?.or_else(|| self.lack_of_room(&coding)),
         };
         Ok(status)
     }
@@ -158,22 +158,48 @@ impl MasterServer {
         if disks < usize::from(needed) {
             return Some(format!("stripes of {code} need {needed} disks, and the cluster has {disks} in service"));
         }
-        // A disk that has failed, and may come back, still counts in the tables.
-        let heartbeats = self.heartbeats.lock().unwrap_or_else(PoisonError::into_inner);
-        let serving =
-            |node| Some(heartbeats.get(node)?.1.volumes.iter().filter(|volume| volume.fault.is_none()).count());
-        let fewer = coding
-            .members
-            .iter()
-            .filter_map(|it| Some((it.node, serving(&it.node).filter(|disks| *disks < it.disks.into())?)));
-        let (node, disks, needed) = fewer
-            .filter_map(|(node, disks)| Some((node, disks, coding.table(code)?.most_on(node))))
-            .find(|(_, disks, needed)| *disks < usize::from(*needed))?;
-        drop(heartbeats);
+        let (node, disks, needed) = self.node_short_of_disks(coding, code, |_| true)?;
         Some(format!(
             "stripes of {code} need {needed} disks on node {}, which has {disks} in service",
             self.called(node)
         ))
+    }
+
+    /// The node that lacks most disks in service that are `usable`, with how many it has and how many its fragments need. A disk that has failed,
+    /// and may come back, still counts in the tables.
+    fn node_short_of_disks(
+        &self,
+        coding: &Coding,
+        code: Code,
+        usable: fn(&VolumeReport) -> bool,
+    ) -> Option<(NodeId, usize, u8)> {
+        let heartbeats = self.heartbeats.lock().unwrap_or_else(PoisonError::into_inner);
+        let short = coding.members.iter().filter_map(|member| {
+            let volumes = heartbeats.get(&member.node)?.1.volumes.iter();
+            let disks = volumes.filter(|volume| volume.fault.is_none() && usable(volume)).count();
+            let needed = (disks < member.disks.into()).then(|| coding.table(code))??.most_on(member.node);
+            (disks < needed.into()).then_some((member.node, disks, needed))
+        });
+        short.max_by_key(|(_, disks, needed)| usize::from(*needed) - disks)
+    }
+
+    /// Why no stripe that is written finds space, though the cluster has some.
+    fn lack_of_room(&self, coding: &Coding) -> Option<String> {
+        let (code, has_room) = (coding.code?, |volume: &VolumeReport| volume.free_bytes >= CHUNK_MAX_BYTES.into());
+        let (node, disks, needed) = self.node_short_of_disks(coding, code, has_room)?;
+        Some(format!(
+            "stripes of {code} need {needed} disks on node {}, which has {disks} with free space: add a disk to it",
+            self.called(node)
+        ))
+    }
+
+    /// If disks are lacking: how many more may fail at best. Each that lacks has taken a fragment of some stripe.
+    pub(crate) fn disks_to_spare(&self) -> Option<u8> {
+        let (coding, code) = (self.members().ok()?.coding.clone()?, self.widest_code()?);
+        let failed = self.node_short_of_disks(&coding, code, |_| true);
+        let lacking = usize::from(code.width()).saturating_sub(coding.disks())
+            + failed.map_or(0, |(_, disks, needed)| usize::from(needed) - disks);
+        (lacking > 0).then(|| code.parity().saturating_sub(u8::try_from(lacking).unwrap_or(u8::MAX)))
     }
 
     /// The widest code that has stripes or is written.

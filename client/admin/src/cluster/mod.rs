@@ -182,7 +182,7 @@ fn health(ClusterStatus { status, details }: &ClusterStatus) -> String {
     let eta = eta_seconds(status).map_or_else(String::new, |seconds| format!(", at least {seconds} s to go"));
     if has_lost_chunks(status) {
         "damaged: some chunks are good on no node".to_owned()
-    } else if details.lacks_disks {
+    } else if details.disks_to_spare.is_some() {
         "needs attention: there are too few disks for the erasure code".to_owned()
     } else if missing > 0 && status.membership.rings.len() > 1 && status.rebalance.paused {
         format!("moving: {missing} chunks have new owners, and moves are paused: cairn admin rebalance resume")

@@ -23,8 +23,11 @@ impl From<&ClusterStatus> for SurvivalRecord {
     fn from(ClusterStatus { status, details }: &ClusterStatus) -> SurvivalRecord {
         let (survival, is_coded) = (details.survival, details.code.as_ref().is_some_and(|code| code.code.is_some()));
         let mut survives = match survival {
-            None if details.lacks_disks => {
-                "less than its code should, and perhaps nothing, until it has enough disks".to_owned()
+            None if details.disks_to_spare == Some(0) => {
+                "nothing until it has enough disks: one more that fails can make files unreadable".to_owned()
+            }
+            None if let Some(disks) = details.disks_to_spare => {
+                format!("{} at best, until it has enough disks", any(disks, "more disk"))
             }
             None if details.unconfirmed.is_empty() => "not known: the leading master does not say".to_owned(),
             None => "not known until more nodes have confirmed their replicas".to_owned(),
@@ -45,6 +48,13 @@ impl From<&ClusterStatus> for SurvivalRecord {
             }
             Some(Survival { disks: 0, .. }) if silent_nodes(status).next().is_some() => {
                 "nothing: one more failed disk makes files unreadable".to_owned()
+            }
+            Some(Survival { disks: 0, .. })
+                if is_coded && details.code.as_ref().is_some_and(|code| code.survival.disks > 0) =>
+            {
+                "nothing: one failed disk loses files. Unless an alarm says why, some are not converted yet, or are in a bucket with its own \
+                 --replicas"
+                    .to_owned()
             }
             Some(survival) => {
                 let shares_zones = status.membership.ring().is_some_and(|ring| ring.zone_count() < ring.members.len());

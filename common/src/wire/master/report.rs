@@ -89,8 +89,8 @@ pub struct StatusDetails {
     pub more_heartbeats: NodeCursor,
     /// How chunks are stored; `None`: the cluster never had a code.
     pub code: Option<crate::wire::coding::CodeStatus>,
-    /// Whether the cluster has too few disks for its code, so that fragments cannot be restored.
-    pub lacks_disks: bool,
+    /// Where the cluster has too few disks for its code, so that fragments cannot be restored: how many more may fail at best.
+    pub disks_to_spare: Option<u8>,
 }
 
 /// A place in a list with a row for each node, which is ordered by id.

@@ -85,7 +85,7 @@ impl MasterServer {
         if self.members()?.coding.is_some() && self.has_been_compared() {
             details.code = Some(self.code_status(None).await?);
         }
-        details.lacks_disks = self.disks_alarm().is_some();
+        details.disks_to_spare = self.disks_to_spare();
         Ok(details)
     }
 

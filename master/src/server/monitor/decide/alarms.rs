@@ -75,7 +75,8 @@ fn disk(node: &Node, report: &VolumeReport) -> Option<String> {
         Some(fault) if state.is_in_service() => Some(format!("disk {label} of {name} is out of service: {fault}")),
         Some(fault) => Some(format!(
             "disk {label} of {name} is out of service for good: {fault}. Replace it, or take it off the node's list of disks. Once \
-             another is mounted in its directory, `cairn admin disk add` puts that into service"
+             another is mounted in its directory, `cairn admin disk add {} DIRECTORY` puts that into service",
+            shell_word(name)
         )),
         None if !state.is_in_service() => None,
         // Until its node knows, it may get more.
