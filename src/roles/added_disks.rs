@@ -1,6 +1,7 @@
 //! Disks that an administrator adds to a node that runs, and the list by which it finds them at its next start.
 
 use super::backup_sources;
+use super::hanging_disks;
 use super::identity::Identity;
 use super::ports::NodePort;
 use super::settings::RoleSettings;
@@ -46,6 +47,8 @@ pub(super) fn is_same_folder(one: &Path, other: &Path) -> bool {
 /// Blocks on the disks.
 pub(super) fn include(settings: &mut RoleSettings) -> anyhow::Result<()> {
     let all = if settings.roles.chunkserver { listed(&settings.data)? } else { Vec::new() };
+    let unwatched = all.iter().filter(|disk| !settings.disks.contains(disk));
+    hanging_disks::watch(unwatched.cloned().collect(), hanging_disks::log);
     for disk in &all {
         if !settings.disks.iter().any(|known| is_same_folder(known, disk)) {
             settings.added_disks.push(disk.clone());

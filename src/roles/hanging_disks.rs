@@ -27,6 +27,11 @@ pub(super) fn watch(folders: Vec<PathBuf>, say: fn(String)) {
     });
 }
 
+/// For [`watch`] in a server.
+pub(super) fn log(warning: String) {
+    tracing::warn!("{warning}");
+}
+
 /// Waits like any write, and like any read from the device, and changes nothing. A disk that fails has answered.
 fn probe(folder: &Path) -> io::Result<()> {
     let directory = File::open(folder)?;

@@ -72,7 +72,12 @@ pub(super) struct RestoreArgs {
 
 /// Says what it is about to do, restores the state, then gives the directory its identity: without one it is not started as this cluster's.
 pub(super) fn run(args: RestoreArgs) -> anyhow::Result<()> {
-    hanging_disks::watch(args.disk.clone(), |warning| eprintln!("cairn: {warning}"));
+    let say = |warning| eprintln!("cairn: {warning}");
+    hanging_disks::watch([&args.data].into_iter().chain(&args.disk).cloned().collect(), say);
+    if args.disk.is_empty() {
+        let inside = RealDisk.list(&args.data).unwrap_or_default().into_iter().filter(|name| name.starts_with("disk-"));
+        hanging_disks::watch(inside.map(|name| args.data.join(name)).collect(), say);
+    }
     let data = DataFolder::open(&RealDisk, &args.data)?;
     let folder = data.file("master");
     let (disks, known) = (disks(&args)?, data.identity(&RealDisk)?);
@@ -110,8 +115,7 @@ pub(super) fn run(args: RestoreArgs) -> anyhow::Result<()> {
         );
     }
     let now_ms = SystemClock::new().wall_ms();
-    let journals =
-        Journals::on(&paths(&disks), finder.as_ref().map_or(&[header.cluster_key()][..], BackupFinder::keys));
+    let journals = Journals::on(&disks, finder.as_ref().map_or(&[header.cluster_key()][..], BackupFinder::keys));
     let journal_end = journals.end;
     let decide = |state: &mut Replay<'_>| {
         if let Some(finder) = finder.as_ref().filter(|_| args.stamp.is_none()) {

@@ -1,10 +1,14 @@
 //! The journals on the disks of a machine, as a restore applies them after the automatic backup and its log.
 
+use cairn_chunkserver::store::volume::VolumeIdentity;
 use cairn_common::auth::ClusterKey;
 use cairn_common::ids::Stamp;
 use cairn_common::seam::{Disk as _, RealDisk};
 use cairn_master::{JournalFile, Replay, journal_files};
 use std::path::{Path, PathBuf};
+
+/// A copy that ends earlier than another by more had dropped out. By less, it only lacks what was not acknowledged yet.
+const LAG_MAX_MS: u64 = 3_000;
 
 /// The files of all copies. One is in memory at a time.
 pub(super) struct Journals {
@@ -19,33 +23,35 @@ pub(super) struct Journals {
 
 impl Journals {
     /// Reads those on the disks in these directories.
-    pub(super) fn on(disks: &[PathBuf], keys: &[ClusterKey]) -> Journals {
+    pub(super) fn on(disks: &[(PathBuf, VolumeIdentity)], keys: &[ClusterKey]) -> Journals {
         let mut journals = Journals { files: Vec::new(), keys: keys.to_vec(), end: None, doubts: Vec::new() };
         let mut copies = Vec::new();
-        for disk in disks {
-            let before = journals.files.len();
-            if let Some(doubt) = journals.add_copy(disk) {
-                journals.doubts.push(format!("The journal on {} {doubt}.", disk.display()));
-            }
-            copies.extend((journals.files.len() > before).then_some(disk));
+        for (disk, identity) in disks {
+            let (end, doubt) = journals.add_copy(disk);
+            journals.doubts.extend(doubt.map(|doubt| format!("The journal on {} {doubt}.", disk.display())));
+            copies.extend(end.map(|end| (disk, identity.volume, end)));
         }
-        if let [only] = copies[..] {
+        journals.end = copies.iter().map(|(.., end)| *end).max();
+        copies.retain(|(.., end)| journals.end.is_some_and(|last| last.ms() <= end.ms() + LAG_MAX_MS));
+        // One disk can be named twice, or be there beside its image.
+        copies.dedup_by_key(|(_, volume, _)| *volume);
+        if let [(only, ..)] = copies[..] {
             // It may be that of a disk that dropped out earlier.
             journals
                 .doubts
-                .push(format!("Only {} has records of the journal: another copy may have had more.", only.display()));
+                .push(format!("Only {} has the end of the journal: another copy may have had more.", only.display()));
         }
         journals
     }
 
-    /// Returns what is wrong with the copy's end. A gap before that needs no word here: another copy fills it, or the plan names a newer log.
-    fn add_copy(&mut self, disk: &Path) -> Option<String> {
+    /// Returns the copy's last stamp, and what is wrong with its end. A gap before that needs no word here: another copy fills it, or the plan names a newer log.
+    fn add_copy(&mut self, disk: &Path) -> (Option<Stamp>, Option<String>) {
         let unreadable = |error| format!("cannot be read to its end: {error}");
         let paths = match journal_files(&RealDisk, disk) {
             Ok(paths) => paths,
-            Err(error) => return Some(unreadable(error)),
+            Err(error) => return (None, Some(unreadable(error))),
         };
-        let mut doubt = None;
+        let (mut end, mut doubt) = (None, None);
         for path in paths {
             let file = match RealDisk.read(&path) {
                 Ok(bytes) => JournalFile::open(&bytes, &self.keys),
@@ -55,7 +61,7 @@ impl Journals {
                 }
             };
             if let Some(last) = file.records.last() {
-                (self.end, doubt) = (self.end.max(Some(last.span.until)), None);
+                (end, doubt) = (end.max(Some(last.span.until)), None);
                 self.files.push(path);
             }
             if file.unread_bytes > 0 {
@@ -66,7 +72,7 @@ impl Journals {
                 ));
             }
         }
-        doubt
+        (end, doubt)
     }
 
     /// Applies every record that continues `state`. Where one copy is damaged, another fills the gap.

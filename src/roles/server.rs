@@ -83,9 +83,9 @@ pub(super) async fn serve(mut settings: RoleSettings, shutdown: Shutdown, health
         "this machine computes wrong parity, so nothing is stored with it: check its processor and memory, and report this with their names"
     );
     cluster::check_required(&settings)?;
+    hanging_disks::watch([&settings.data].into_iter().chain(&settings.disks).cloned().collect(), hanging_disks::log);
     let data = DataFolder::wait_for(&RealDisk, &settings.data, &*clock).await?;
     added_disks::include(&mut settings)?;
-    hanging_disks::watch(settings.disks.clone(), |warning| tracing::warn!("{warning}"));
     cluster::check_first_start(&settings, &data)?;
     modes::narrow(&settings.data);
     ready::remove(&data)?;

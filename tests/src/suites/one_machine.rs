@@ -142,6 +142,9 @@ pub fn pairs_of_disks_die_and_are_replaced(pairs: &[[usize; 2]]) -> Result<()> {
             }
             machine.scene.write(&format!("without-{}{}", pair[0], pair[1]), 1).await?;
             machine.scene.check(&format!("reading without the disks {pair:?}")).await?;
+            let status = || anyhow::Ok(String::from_utf8(machine.scene.cluster.cli(&["admin", "status"])?.stdout)?);
+            let is_told = eventually(PATIENCE, async || Ok(status()?.contains("nothing until it has enough disks")));
+            ensure!(is_told.await?, "{}", status()?);
             let refusal = machine.add(&places[pair[0]]).err().context("a mount point without its disk was taken")?;
             ensure!(format!("{refusal:#}").contains("not mounted"), "{refusal:#}");
             for place in pair {
@@ -421,6 +424,9 @@ pub fn the_end_of_the_journal_is_damaged() -> Result<()> {
     block_on(async {
         let scene = Scene::start(plan(2)).await?;
         let (data, disks) = (scene.cluster.folder().join(NODE), scene.cluster.disks(NODE));
+        scene.write("early", 1).await?;
+        // A copy that ends here has dropped out, and is not only a write behind.
+        wait(&mut TestRng::new(0, "pause"), 4_000, 4_001).await;
         scene.write("files", 1).await?;
         scene.cluster.kill(NODE, "KILL")?;
         let mut files = Vec::new();
@@ -445,6 +451,12 @@ pub fn the_end_of_the_journal_is_damaged() -> Result<()> {
         let (is_done, told) = told_after("end", &disks, |bytes| bytes.truncate(bytes.len() - 1))?;
         ensure!(is_done && !told.contains("has every file") && told.contains("that are no record"), "{told}");
         let (is_done, told) = told_after("one", &disks[..1], Vec::clear)?;
+        ensure!(is_done && !told.contains("has every file") && told.contains("another copy"), "{told}");
+        let twice = restore(&scene.cluster, &data.with_file_name("twice"), &[&disks[..], &disks[1..]].concat())?;
+        ensure!(twice.status.success() && String::from_utf8(twice.stderr)?.contains("another copy"));
+        let (is_done, told) = told_after("stale", &disks[..1], |bytes| {
+            bytes.truncate(28 + u32::from_be_bytes(*bytes.first_chunk().unwrap_or(&[0; 4])) as usize)
+        })?;
         ensure!(is_done && !told.contains("has every file") && told.contains("another copy"), "{told}");
         let last_but_one: fn(&mut Vec<u8>) = |bytes| {
             // Each record begins with the length of what follows its 28 bytes of head.
