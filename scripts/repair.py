@@ -130,9 +130,12 @@ class Cluster:
 
     def fetched(self, node: str) -> float:
         """Bytes that a node has stored by repair and moves."""
+        return self.metric(node, "cairn_upkeep_fetched_bytes_total")
+
+    def metric(self, node: str, name: str) -> float:
         address = json.loads((self.folder / node / "ready").read_text())["api"]
         lines = self.get(address, "/metrics", {}).decode().splitlines()
-        return sum(float(line.split()[1]) for line in lines if line.startswith("cairn_upkeep_fetched_bytes_total "))
+        return sum(float(line.split()[1]) for line in lines if line.startswith(f"{name} "))
 
     def forget_packs(self) -> None:
         """Drops the chunks from the page cache."""
@@ -208,8 +211,23 @@ def add_a_node(folder: Path, mib: int, cleanup: contextlib.ExitStack) -> None:
     print(f"moved: {moved / MIB:.0f} MiB, {moved / least:.2f} times the quarter of all fragments that the new node is to hold")
 
 
+def add_a_disk(folder: Path, mib: int, cleanup: contextlib.ExitStack) -> None:
+    cleanup.callback(run, CLUSTER, "down", folder / "cluster")
+    os.environ["CAIRN_DISK_CAPACITY"] = f"{mib // 2}M"
+    cluster = Cluster(folder / "cluster", 1, 6, mib)
+    written = [cluster.metric("node-1", "cairn_pack_bytes_total")]
+    (folder / "new").mkdir()
+    cluster.cli("admin", "disk", "add", "node-1", folder / "new", "--force")
+    until(lambda: cluster.metric("node-1", "cairn_pack_bytes_total") > written[0] + 8 * MIB, "the moves begin")
+    while len(written) < 3 or written[-1] > written[-2] + MIB:
+        time.sleep(10)
+        written.append(cluster.metric("node-1", "cairn_pack_bytes_total"))
+    moved, least = written[-1] - written[0], len(cluster.keys) * OBJECT_MIB * MIB * 1.5 / 7
+    print(f"written: {moved / MIB:.0f} MiB, {moved / least:.2f} times the seventh of all fragments that the new disk is to hold")
+
+
 def main() -> None:
-    measure, mib = {"disk": (replace_a_disk, 2048), "growth": (add_a_node, 512)}[sys.argv[1]]
+    measure, mib = {"disk": (replace_a_disk, 2048), "growth": (add_a_node, 512), "new-disk": (add_a_disk, 512)}[sys.argv[1]]
     with tempfile.TemporaryDirectory(prefix="cairn-repair-") as folder, contextlib.ExitStack() as cleanup:
         measure(Path(folder), int(sys.argv[2]) if sys.argv[2:] else mib, cleanup)
 
