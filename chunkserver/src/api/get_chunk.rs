@@ -12,7 +12,7 @@ use axum::body::{Body, Bytes};
 use axum::extract::{Path, Query, State};
 use axum::response::{IntoResponse as _, Response};
 use cairn_common::chunk::{ChunkAddress, GroupRange};
-use cairn_common::limits::{CHUNK_STALL_MS, OUTGOING_PIECE_BYTES};
+use cairn_common::limits::{CHUNK_STALL_MS, GROUP_BYTES, OUTGOING_PIECE_BYTES};
 use cairn_common::net::token_from_header;
 use cairn_common::seam::Clock;
 use cairn_common::wire::chunk::{ChunkError, GetChunk, header};
@@ -22,7 +22,14 @@ use serde::Deserialize;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{OwnedSemaphorePermit, mpsc};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+
+/// A piece that takes most bodies whole: every piece costs system calls, and wakes a thread on both sides.
+const LARGE_PIECE_BYTES: u32 = 1 << 20;
+/// How many of those may be in memory. While stalled readers hold them all, others get small ones.
+pub(super) const LARGE_PIECES_MAX: usize = 16;
+
+const _: () = assert!(LARGE_PIECE_BYTES.is_multiple_of(GROUP_BYTES));
 
 /// The range that is asked for.
 #[derive(Debug, Deserialize)]
@@ -46,7 +53,8 @@ pub(super) async fn get_chunk(
     let (reader, groups) = api.service.open(&request).await?;
     let (chunk_length, outboard) = (reader.length(), reader.outboard().clone());
     let body_length = outboard.len() as u64 + u64::from(groups.bytes());
-    let mut outgoing = Outgoing { service: Arc::clone(&api.service), address, reader, left: groups };
+    let (service, large_pieces) = (Arc::clone(&api.service), Arc::clone(&api.large_pieces));
+    let mut outgoing = Outgoing { service, large_pieces, address, reader, left: groups };
     // The first piece is read before the response begins, so that a disk that fails immediately gives a specific error.
     let first = outgoing.next().await.map_err(|error| api.service.failed(address, error.into()))?;
     let (sender, pieces) = mpsc::channel(1);
@@ -71,19 +79,37 @@ fn bad_request(reason: &str) -> ChunkError {
 /// A body that is on its way out.
 struct Outgoing {
     service: Arc<Service>,
+    large_pieces: Arc<Semaphore>,
     address: ChunkAddress,
     reader: ChunkReader,
     left: GroupRange,
 }
 
+/// Counts among the large pieces until the connection has sent it, or is closed.
+struct LargePiece {
+    bytes: Bytes,
+    _permit: OwnedSemaphorePermit,
+}
+
+impl AsRef<[u8]> for LargePiece {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
 impl Outgoing {
     /// Reads the next piece. At the end it is empty.
     async fn next(&mut self) -> io::Result<Bytes> {
-        let start = self.left.start;
-        let end = self.left.end.min(start.saturating_add(OUTGOING_PIECE_BYTES));
-        let piece = self.service.store().read(&self.reader, start, end).await?;
+        let (start, is_long) = (self.left.start, self.left.bytes() > OUTGOING_PIECE_BYTES);
+        let permit = is_long.then(|| Arc::clone(&self.large_pieces).try_acquire_owned().ok()).flatten();
+        let length = if permit.is_some() { LARGE_PIECE_BYTES } else { OUTGOING_PIECE_BYTES };
+        let end = self.left.end.min(start.saturating_add(length));
+        let bytes = self.service.store().read(&self.reader, start, end).await?;
         self.left.start = end;
-        Ok(piece)
+        Ok(match permit {
+            Some(permit) => Bytes::from_owner(LargePiece { bytes, _permit: permit }),
+            None => bytes,
+        })
     }
 
     /// Reads on as pieces are taken. Ends when all is sent, the reader is gone, the reader takes nothing for too long, or the disk
@@ -119,7 +145,6 @@ mod tests {
     use super::*;
     use crate::testing::{TestMaster, TestNode, chunk, get_request, put_request};
     use cairn_common::wire::chunk::ChunkService as _;
-    use tokio::sync::Semaphore;
 
     #[tokio::test]
     async fn a_reader_that_takes_nothing_is_given_up_and_its_place_is_free() {
@@ -128,7 +153,8 @@ mod tests {
         let chunk = chunk(1, 1 << 20);
         server.service().put(put_request(&chunk, 7), chunk.clone()).await.unwrap();
         let (reader, left) = server.service().open(&get_request(&chunk)).await.unwrap();
-        let outgoing = Outgoing { service: Arc::clone(server.service()), address: chunk.address(), reader, left };
+        let (service, large_pieces) = (Arc::clone(server.service()), Arc::new(Semaphore::new(0)));
+        let outgoing = Outgoing { service, large_pieces, address: chunk.address(), reader, left };
         let places = Arc::new(Semaphore::new(1));
         let permit = Arc::clone(&places).try_acquire_owned().unwrap();
         let (sender, mut pieces) = mpsc::channel(1);
@@ -140,5 +166,20 @@ mod tests {
         assert_eq!(places.available_permits(), 1);
         let taken = std::iter::from_fn(|| pieces.try_recv().ok()).count();
         assert!(taken <= 1, "one piece waits, the others were never read");
+    }
+
+    #[tokio::test]
+    async fn pieces_are_small_while_the_large_ones_are_not_sent() {
+        let node = TestNode::new(&["/disk-1"]);
+        let server = node.start(&TestMaster::new()).await.unwrap();
+        let chunk = chunk(1, 3 << 20);
+        server.service().put(put_request(&chunk, 7), chunk.clone()).await.unwrap();
+        let (reader, left) = server.service().open(&get_request(&chunk)).await.unwrap();
+        let (service, large_pieces) = (Arc::clone(server.service()), Arc::new(Semaphore::new(1)));
+        let mut outgoing = Outgoing { service, large_pieces, address: chunk.address(), reader, left };
+        let (first, second) = (outgoing.next().await.unwrap(), outgoing.next().await.unwrap());
+        assert_eq!([first.len(), second.len()], [1 << 20, 128 << 10]);
+        drop(first);
+        assert!(outgoing.next().await.unwrap() == chunk.data()[(1 << 20) + (128 << 10)..][..1 << 20]);
     }
 }

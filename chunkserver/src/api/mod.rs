@@ -29,14 +29,24 @@ struct Api {
     incoming: Arc<Semaphore>,
     /// Bodies that are going out.
     outgoing: Arc<Semaphore>,
+    /// Their large pieces.
+    large_pieces: Arc<Semaphore>,
 }
 
 /// `PUT` and `GET /v1/chunks/ADDRESS`. Bodies are hashed on `computing`; memory for them is bounded.
 pub fn chunk_routes(service: Arc<Service>, clock: Arc<dyn Clock>, computing: Pool) -> Router {
     let incoming = Arc::new(Semaphore::new(INCOMING_BYTES_MAX >> 10));
     let outgoing = Arc::new(Semaphore::new(OUTGOING_MAX));
+    let large_pieces = Arc::new(Semaphore::new(get_chunk::LARGE_PIECES_MAX));
     let chunk = get(get_chunk::get_chunk).put(put_chunk::put_chunk);
-    Router::new().route("/v1/chunks/{address}", chunk).with_state(Api { service, clock, computing, incoming, outgoing })
+    Router::new().route("/v1/chunks/{address}", chunk).with_state(Api {
+        service,
+        clock,
+        computing,
+        incoming,
+        outgoing,
+        large_pieces,
+    })
 }
 
 #[cfg(test)]

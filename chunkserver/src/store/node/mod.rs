@@ -31,8 +31,8 @@ use tokio::sync::Semaphore;
 
 /// Rows of one volume that a digest looks at together.
 const DIGEST_ROWS: usize = 4096;
-/// Most bytes that are copied out of the page cache on a thread that others wait for: some 30 µs.
-const READ_HERE_BYTES: u32 = 256 << 10;
+/// Most bytes that are copied out of the page cache on a thread that others wait for: a fragment of 4+2, in some 120 µs.
+const READ_HERE_BYTES: u32 = 1 << 20;
 
 /// The volumes of a node.
 pub struct Store {
