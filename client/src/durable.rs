@@ -338,7 +338,7 @@ impl Attempt<'_> {
         Ok(receipts.into())
     }
 
-    /// The receipts of a quorum that has the chunk already. A stripe is made here for that, to learn its name.
+    /// The receipts of a quorum that has the chunk already, or of a whole stripe. That is made here, to learn its name.
     async fn ask_relay(
         &self,
         relay: &Relay,
@@ -351,6 +351,10 @@ impl Attempt<'_> {
                 Box::pin(StripeWrite::new(self).ok()?.name(chunk, is_encrypted)).await?.into(),
             );
         }
-        relay.write(&write, None).await.ok()
+        match relay.write(&write, None).await.ok()? {
+            // A write that a full disk has refused leaves a quorum behind.
+            QuorumReceipts::Stripe(found) if !StripeWrite::new(self).ok()?.is_whole(&found) => None,
+            found => Some(found),
+        }
     }
 }

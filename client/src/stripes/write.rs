@@ -103,6 +103,11 @@ impl<'a> StripeWrite<'a> {
         self.run(written, self.known_places(stripe), |_| ReplicaOp::Touch, None).await
     }
 
+    /// Whether there is a receipt for every fragment that has a disk to go to.
+    pub(crate) fn is_whole(self, stripe: &StripeReceipts) -> bool {
+        self.places(stripe.stripe.code).iter().all(|(number, _)| stripe.receipts.contains_key(number))
+    }
+
     /// Whether the masters take any stripe from this writer, and not only plain copies. Backups are plain copies, so that a restore finds them
     /// on any one disk.
     fn may_code(self) -> bool {
@@ -224,10 +229,12 @@ impl<'a> StripeWrite<'a> {
             let failed: BTreeSet<NodeId> =
                 progress.failures.iter().map(|(node, _)| *node).chain(progress.doubtful.clone()).collect();
             if self.hand_offs(code, expected.clone(), &progress.refused, &failed).is_some_and(|more| more.is_empty()) {
-                if held.is_some() && progress.running.iter().any(|(_, node)| !progress.doubtful.contains(node)) {
-                    // A node gives its last fragment to its fullest disk, so a refusal can come just after the quorum.
+                if progress.running.iter().any(|(_, node)| !progress.doubtful.contains(node)) {
+                    // A node gives its last fragment to its fullest disk, so a refusal can come just after the quorum. The receipts of a touch
+                    // tell a relay's client whether the stripe is whole.
                     let now = clock.monotonic();
-                    let end = *grace_end.get_or_insert(now + now.saturating_sub(begun).min(SLOW_AFTER));
+                    let grace = if held.is_some() { now.saturating_sub(begun).min(SLOW_AFTER) } else { SLOW_AFTER };
+                    let end = *grace_end.get_or_insert(now + grace);
                     tokio::select! {
                         biased;
                         Some((place, answer)) = answers.recv() => {

@@ -185,11 +185,15 @@ pub fn a_disk_is_added_to_full_ones() -> Result<()> {
         ensure!(refusal.kind() == ErrorKind::NoSpace, "{refusal}");
         // A program that has just started sends its fragments one after the other, as it connects.
         let file = machine.scene.cluster.folder().join("file");
-        for _ in 0..10 {
+        for _ in 0..5 {
             let bytes = Command::new("head").args(["-c", "4M", "/dev/urandom"]).output()?.stdout;
             std::fs::write(&file, bytes)?;
-            let put = machine.scene.cluster.cli(&["put", &file.to_string_lossy(), "cairn://load/refused"])?;
-            ensure!(!put.status.success(), "a write was acknowledged without the fragment of the full disk");
+            // Each finds the fragments that the ones before have left.
+            for way in ["--direct=auto", "--direct=never", "--direct=always"] {
+                let (cluster, file) = (&machine.scene.cluster, file.to_string_lossy());
+                let put = cluster.cli(&["put", "--endpoint", &cluster.api, way, &file, "cairn://load/refused"])?;
+                ensure!(put.status.code() == Some(10), "{way}, with a full disk: {put:?}");
+            }
         }
         let status = machine.scene.client.code_status(None).await?;
         ensure!(status.to_convert.chunks == 0, "full disks have made writes weaker: {status:?}");
