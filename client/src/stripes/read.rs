@@ -102,9 +102,14 @@ impl StripeRead<'_> {
         if self.inner.directory.relay().is_some() {
             std::future::pending::<()>().await;
         }
-        self.inner.clock.sleep(self.inner.health.hedge_after(node)).await;
-        if !self.code.is_mirror() && !self.inner.health.may_hedge_stripe() {
-            self.inner.clock.sleep(HEDGE_MAX).await;
+        let ClientInner { clock, health, directory, .. } = &**self.inner;
+        clock.sleep(health.hedge_after(node)).await;
+        if !self.code.is_mirror() && !health.is_suspect(node, clock.monotonic()) && !health.may_hedge_stripe() {
+            clock.sleep(HEDGE_MAX).await;
+            // The question is dropped when others have answered, so a node that hangs would never fail one, and every read would wait.
+            if !directory.is_local(node) {
+                health.failed(node, clock.monotonic());
+            }
         }
         metrics::counter!("cairn_client_hedged_reads_total").increment(1);
     }
