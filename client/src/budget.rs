@@ -1,5 +1,6 @@
 //! One bound on the memory of all chunk buffers of a client.
 
+use bytes::Bytes;
 use cairn_common::limits::CHUNK_MAX_BYTES;
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -31,6 +32,23 @@ impl MemoryPermit {
     }
 }
 
+/// Bytes that count against a budget for as long as anyone has them.
+struct Counted {
+    bytes: Bytes,
+    _held: Arc<MemoryPermit>,
+}
+
+impl AsRef<[u8]> for Counted {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
+/// The same bytes, which keep `held` until the last of them is dropped.
+pub(crate) fn counted(bytes: Bytes, held: &Arc<MemoryPermit>) -> Bytes {
+    Bytes::from_owner(Counted { bytes, _held: Arc::clone(held) })
+}
+
 /// Memory for bytes of a body that are read next.
 #[derive(Clone, Debug)]
 pub(crate) struct ReadPermit {
@@ -59,7 +77,7 @@ impl MemoryBudget {
     }
 
     /// The same if it needs no waiting.
-    fn try_hold(&self, bytes: usize) -> Option<MemoryPermit> {
+    pub(crate) fn try_hold(&self, bytes: usize) -> Option<MemoryPermit> {
         let permit = Arc::clone(&self.units).try_acquire_many_owned(u32::try_from(bytes.div_ceil(UNIT)).ok()?).ok()?;
         Some(MemoryPermit { permit })
     }

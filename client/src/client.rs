@@ -122,6 +122,8 @@ pub(crate) struct ClientInner {
     pub(crate) budget: MemoryBudget,
     /// For parity and compressed bytes. Apart, because it is taken by those who hold some of the other, and never while a body is awaited.
     pub(crate) stripe_budget: MemoryBudget,
+    /// For the stripes that a node has read whole and not sent yet. Nobody waits for it: without it, a reader takes small pieces.
+    pub(crate) read_budget: MemoryBudget,
     pub(crate) slow_budget: SlowBudget,
     pub(crate) health: NodeHealth,
     pub(crate) directory: ChunkserverConnections,
@@ -234,6 +236,7 @@ impl Client {
             budget: MemoryBudget::new(config.buffer_bytes),
             slow_budget: SlowBudget::new(config.buffer_bytes),
             stripe_budget: MemoryBudget::new(config.buffer_bytes / 3),
+            read_budget: MemoryBudget::new(config.buffer_bytes),
             health: NodeHealth::default(),
             directory,
             sessions: Sessions::default(),

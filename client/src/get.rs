@@ -1,5 +1,6 @@
 //! Reading a file: open a version once, then stream its chunks, some ahead, each byte verified.
 
+use crate::budget::{MemoryPermit, counted};
 use crate::client::{Asker, Client, ClientInner};
 use crate::error::GetError;
 use crate::fetch::{self, ChunkRange, ChunkRead, ChunkSources, Pieces};
@@ -209,7 +210,8 @@ async fn fetch_apart(inner: Arc<ClientInner>, wanted: ChunkRead, is_short: bool)
 
 /// A piece of the file that is to be yielded next.
 enum Piece {
-    Chunk(ChunkRead),
+    /// With the memory that it counts against until it is consumed, if it is large.
+    Chunk(ChunkRead, Option<Arc<MemoryPermit>>),
     Hole(u64),
 }
 
@@ -290,7 +292,11 @@ impl ManifestReader {
             async move {
                 match piece? {
                     Piece::Hole(length) => Ok(Pieces::from([Bytes::from(vec![0; length as usize])])),
-                    Piece::Chunk(wanted) => fetch_apart(inner, wanted, is_short).await,
+                    Piece::Chunk(wanted, None) => fetch_apart(inner, wanted, is_short).await,
+                    Piece::Chunk(wanted, Some(held)) => {
+                        let pieces = fetch_apart(inner, wanted, is_short).await?;
+                        Ok(pieces.into_iter().map(|piece| counted(piece, &held)).collect())
+                    }
                 }
             }
         };
@@ -323,14 +329,18 @@ impl ManifestReader {
                 let start = u64::from(*offset) + (self.at - placed.offset);
                 let local = sources.replicas.iter().any(|(node, _)| self.inner.directory.is_local(*node));
                 let mut end = start + left;
-                if local {
+                // A node has too many readers to hold a whole stripe for each.
+                let is_large =
+                    self.inner.is_node() && !sources.stripes.is_empty() && left > u64::from(LOCAL_PIECE_BYTES);
+                let held = (is_large && !local).then(|| self.inner.read_budget.try_hold(left as usize)).flatten();
+                if local || (is_large && held.is_none()) {
                     // Pieces end at multiples of their size, so that no group is read twice.
                     end = end.min((start / u64::from(LOCAL_PIECE_BYTES) + 1) * u64::from(LOCAL_PIECE_BYTES));
                 }
                 if end > u64::from(*chunk_length) {
                     return Err(self.damaged());
                 }
-                Piece::Chunk(ChunkRead {
+                let wanted = ChunkRead {
                     path: Arc::clone(&self.path),
                     file_offset: self.at,
                     ticket: Arc::clone(&self.ticket),
@@ -341,12 +351,13 @@ impl ManifestReader {
                         end: end as u32,
                     },
                     sources: Arc::clone(sources),
-                })
+                };
+                Piece::Chunk(wanted, held.map(Arc::new))
             }
         };
         self.at += match &piece {
             Piece::Hole(length) => *length,
-            Piece::Chunk(wanted) => u64::from(wanted.range.end - wanted.range.start),
+            Piece::Chunk(wanted, _) => u64::from(wanted.range.end - wanted.range.start),
         };
         Ok(Some(piece))
     }

@@ -70,6 +70,7 @@ class Cluster:
         fields = dict(field.split("=", 1) for field in last.split())
         self.s3, self.api, self.region = fields["endpoint"], fields["api"], fields["region"]
         self.access, self.secret = fields["access"], fields["secret"]
+        self.pids = fields["pids"].split(",")
         # Certificates to trust, of a cluster with TLS.
         self.ca = fields.get("ca")
 

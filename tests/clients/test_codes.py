@@ -1,8 +1,12 @@
 """Coded files are files like any other, by every way in, also while fragments are missing."""
 
+import contextlib
 import hashlib
 import json
 import random
+import socket
+import urllib.parse
+from pathlib import Path
 
 import pytest
 from conftest import SEED, Cluster, eventually
@@ -96,6 +100,48 @@ def test_a_key_that_is_limited_to_a_bucket_writes_copies_that_servers_can_check(
     assert record(coded, "code", "admin", "code", "status")["stored_bytes"] - before >= 3 * len(body)
     coded.cli("admin", "rebalance", "resume")
     assert coded.cli("cat", "--key-file", key, f"cairn://{BUCKET}/limited").stdout == body
+
+
+def test_readers_that_stall_do_not_hold_a_stripe_each(coded):
+    def memory_mib():
+        status = Path(f"/proc/{coded.pids[0]}/status").read_text()
+        return int(status.partition("VmRSS:")[2].split()[0]) >> 10
+
+    s3, body = coded.boto3(), random.Random(SEED).randbytes(24 * MIB)
+    s3.put_object(Bucket=BUCKET, Key="stalled", Body=body)
+    converted(coded)
+    url = urllib.parse.urlparse(s3.generate_presigned_url("get_object", Params={"Bucket": BUCKET, "Key": "stalled"}))
+    before = memory_mib()
+    with contextlib.ExitStack() as readers:
+        for _ in range(200):
+            reader = readers.enter_context(socket.create_connection((url.hostname, url.port), 60))
+            reader.sendall(f"GET {url.path}?{url.query} HTTP/1.1\r\nHost: {url.netloc}\r\n\r\n".encode())
+            assert reader.recv(12) == b"HTTP/1.1 200"
+        assert s3.get_object(Bucket=BUCKET, Key="stalled")["Body"].read() == body
+        assert memory_mib() - before < 2.5 * 200
+
+
+def test_reads_stop_asking_a_node_that_hangs(base):
+    cluster = Cluster(base / "hanging", "--nodes", "3", "--disks", "2", settings='code = "auto"\nbackup-pause = 0')
+
+    def hedges():
+        lines = cluster.curl("-f", f"{cluster.api}/metrics").stdout.decode().splitlines()
+        return sum(float(line.split()[1]) for line in lines if line.startswith("cairn_client_hedged_reads_total "))
+
+    try:
+        cluster.cli("mb", BUCKET)
+        s3, body = cluster.boto3(), random.Random(SEED).randbytes(64 * MIB)
+        s3.put_object(Bucket=BUCKET, Key="file", Body=body)
+        converted(cluster)
+        cluster._script("kill", "node-3", "STOP")
+        for start in range(0, len(body), MIB // 4):
+            found = s3.get_object(Bucket=BUCKET, Key="file", Range=f"bytes={start}-{start + 99}")["Body"].read()
+            assert found == body[start : start + 100]
+        # A third of the 256 reads is of its fragments.
+        assert hedges() < 55
+    finally:
+        cluster._script("kill", "node-3", "CONT")
+        cluster.close()
 
 
 def test_ranges_copies_and_forks_are_right_with_and_without_a_machine(coded):
