@@ -83,7 +83,9 @@ impl RoomKeeper {
         let floor = server.stamp_now().minus_ms(floor_ms);
         let next = self.next(&held, floor).filter(|_| missing > 0);
         let gives_way = missing == 0 || next.is_some() || !self.coming.is_empty();
-        server.watch.note_room(Some(alarm(100 - room.free_percent(), policy, gives_way, &held)));
+        let ahead_ms = server.status().stamp.ms().saturating_sub(server.now_ms());
+        let alarm = alarm(100 - room.free_percent(), policy, gives_way, &held);
+        server.watch.note_room(Some(alarm + &delay(ahead_ms)));
         let Some(HeldByBucket { bucket, .. }) = next else { return Ok(()) };
         let members = server.members()?;
         let code = members.coding.as_ref().and_then(|coding| coding.code);
@@ -157,6 +159,17 @@ fn alarm(full: u64, policy: RoomPolicy, gives_way: bool, held: &[HeldByBucket]) 
     }
 }
 
+/// What follows that alarm while the cluster's time is ahead of the clock: whoever sees no space come back would remove more and more.
+fn delay(ahead_ms: u64) -> String {
+    match ahead_ms / 60_000 {
+        0 => String::new(),
+        minutes => format!(
+            ". The cluster's time is ahead of the clock, as after a restore: what is removed now keeps its space for {} min more",
+            minutes + 1
+        ),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -164,6 +177,11 @@ mod tests {
 
     fn held(bucket: u64, tenant: u32, bytes: u64, oldest: Option<u64>) -> HeldByBucket {
         HeldByBucket { bucket: BucketId(bucket), tenant: TenantId(tenant), bytes, oldest: oldest.map(Stamp) }
+    }
+
+    #[test]
+    fn the_alarm_says_how_long_a_time_that_is_ahead_keeps_space() {
+        assert!(delay(59_000).is_empty() && delay(16 * 60_000 + 1).ends_with("for 17 min more"));
     }
 
     #[test]
