@@ -24,10 +24,10 @@ impl From<&ClusterStatus> for SurvivalRecord {
         let (survival, is_coded) = (details.survival, details.code.as_ref().is_some_and(|code| code.code.is_some()));
         let mut survives = match survival {
             None if details.disks_to_spare == Some(0) => {
-                "nothing until it has enough disks: one more that fails can make files unreadable".to_owned()
+                "nothing until it has enough disks: files are unreadable when one more fails, if none are yet".to_owned()
             }
             None if let Some(disks) = details.disks_to_spare => {
-                format!("{} at best, until it has enough disks", any(disks, "more disk"))
+                format!("perhaps nothing, and {} at best, until it has enough disks", any(disks, "more disk"))
             }
             None if details.unconfirmed.is_empty() => "not known: the leading master does not say".to_owned(),
             None => "not known until more nodes have confirmed their replicas".to_owned(),

@@ -31,6 +31,9 @@ pub(super) struct NewKey {
     pub(super) expires_ms: Option<u64>,
 }
 
+/// Up to so many bytes of files, a status may read all references to say how they are stored. Else it waits until a node has compared them.
+const SMALL_STORE_BYTES: u64 = 64 << 30;
+
 impl MasterServer {
     pub(super) fn membership(&self, request: &Request<'_>, revision: u64) -> Result<MasterReply, MasterError> {
         let members = self.members()?;
@@ -82,7 +85,10 @@ impl MasterServer {
         details.survival = self.survival().await?;
         (details.unconfirmed, details.voters_behind) = (self.unconfirmed_nodes()?, self.voters_behind());
         details.backup = self.backup_state();
-        if self.members()?.coding.is_some() && self.has_been_compared() {
+        let is_quick = || {
+            Ok::<_, MasterError>(self.has_been_compared() || self.read(query::counts)?.usage.bytes < SMALL_STORE_BYTES)
+        };
+        if self.members()?.coding.is_some() && is_quick()? {
             details.code = Some(self.code_status(None).await?);
         }
         details.disks_to_spare = self.disks_to_spare();
