@@ -200,7 +200,7 @@ pub enum ChunkError {
     #[error("the range is not within the chunk")]
     BadRange,
     /// No volume has free space.
-    #[error("no volume of this node has free space")]
+    #[error("every disk of this node that could take it is full")]
     Full,
     /// The byte limit of the window is used up on this node.
     #[error("the write limit of the window is used up")]

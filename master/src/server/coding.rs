@@ -188,7 +188,8 @@ impl MasterServer {
         let (code, has_room) = (coding.code?, |volume: &VolumeReport| volume.free_bytes >= CHUNK_MAX_BYTES.into());
         let (node, disks, needed) = self.node_short_of_disks(coding, code, has_room)?;
         Some(format!(
-            "stripes of {code} need {needed} disks on node {}, which has {disks} with free space: add a disk to it",
+            "stripes of {code} need {needed} disks on node {}, which has {disks} with free space: add a disk to it, or free one. Files of other \
+             programs take space too",
             self.called(node)
         ))
     }
@@ -243,6 +244,11 @@ impl MasterServer {
             )
         };
         let mut alarms: Vec<String> = full.into_iter().map(of_full).collect();
+        if alarms.is_empty() && self.lack_of_disks(&coding, table.code).is_none() {
+            let refused =
+                |lack| format!("large files are refused unless other nodes have a disk to spare, since {lack}");
+            alarms.extend(self.lack_of_room(&coding).map(refused));
+        }
         if coding.setting == CodeSetting::Auto && coding.members.len() >= 3 && coding.quorum < FailureDomain::Node {
             alarms.push(format!(
                 "stripes of {} do not survive the loss of a node: add disks to the nodes with the fewest, or convert to a narrower code with \
