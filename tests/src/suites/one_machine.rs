@@ -142,7 +142,8 @@ pub fn pairs_of_disks_die_and_are_replaced(pairs: &[[usize; 2]]) -> Result<()> {
             }
             machine.scene.write(&format!("without-{}{}", pair[0], pair[1]), 1).await?;
             machine.scene.check(&format!("reading without the disks {pair:?}")).await?;
-            let status = || anyhow::Ok(String::from_utf8(machine.scene.cluster.cli(&["admin", "status"])?.stdout)?);
+            let status =
+                || anyhow::Ok(String::from_utf8(machine.scene.cluster.cli(&["--json", "admin", "status"])?.stdout)?);
             let is_told = eventually(PATIENCE, async || Ok(status()?.contains("nothing until it has enough disks")));
             ensure!(is_told.await?, "{}", status()?);
             let refusal = machine.add(&places[pair[0]]).err().context("a mount point without its disk was taken")?;
