@@ -213,7 +213,8 @@ def add_a_node(folder: Path, mib: int, cleanup: contextlib.ExitStack) -> None:
 
 def add_a_disk(folder: Path, mib: int, cleanup: contextlib.ExitStack) -> None:
     cleanup.callback(run, CLUSTER, "down", folder / "cluster")
-    os.environ["CAIRN_DISK_CAPACITY"] = f"{mib // 2}M"
+    (folder / "cluster").mkdir()
+    (folder / "cluster" / "config.toml").write_text(f'disk-capacity = "{mib // 2}M"\n')
     cluster = Cluster(folder / "cluster", 1, 6, mib)
     written = [cluster.metric("node-1", "cairn_pack_bytes_total")]
     (folder / "new").mkdir()
