@@ -143,13 +143,14 @@ async fn every_error_of_the_disk_is_an_error_of_the_answer() {
 #[tokio::test]
 async fn a_disk_that_fails_in_the_middle_of_a_body_never_gives_a_short_one_that_looks_complete() {
     let served = Served::start().await;
-    let chunk = chunk(1, 2 << 20);
+    let chunk = chunk(1, 4 << 20);
     let client = served.stranger();
     client.put(put_request(&chunk, 7), chunk.clone()).await.unwrap();
     client.get(get_request(&chunk)).await.unwrap();
     // A check of the copy behind an answer would read as well, and could meet the error in the place of the next answer.
     let _unchecked = served.server.service().store().without_checks();
-    for passing in 0..8 {
+    // One read for each piece.
+    for passing in 0..4 {
         served.node.disk.inject(DiskFault::once(DiskOp::Read, "packs", DiskErrno::Io).after(passing));
         let answer = client.get(get_request(&chunk)).await;
         served.node.disk.heal();
