@@ -26,7 +26,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 /// Largest piece read from a chunkserver in this process: stays in the processor's cache between reading, hashing, sending.
 const LOCAL_PIECE_BYTES: u32 = 256 << 10;
-/// Pieces that a reader reads ahead. Unconsumed ones count against no budget, so it is not [`crate::ClientConfig::parallel`].
+/// Pieces that a reader reads ahead. Most unconsumed ones count against no budget, so it is not [`crate::ClientConfig::parallel`].
 const AHEAD: usize = 4;
 /// The same for one that is alone and reads from other processes: so many that every node always has something to send.
 const AHEAD_ALONE: usize = 16;
