@@ -31,7 +31,7 @@ use tokio::sync::Semaphore;
 
 /// Rows of one volume that a digest looks at together.
 const DIGEST_ROWS: usize = 4096;
-/// Most bytes that are copied out of the page cache on a thread that others wait for: a fragment of 4+2, in some 120 µs.
+/// Most bytes that are copied out of the page cache on a thread that others wait for: a whole fragment of 4+2.
 const READ_HERE_BYTES: u32 = 1 << 20;
 
 /// The volumes of a node.
