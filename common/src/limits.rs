@@ -385,6 +385,8 @@ pub const DEAD_AFTER_MS: u64 = 10 * 60_000;
 pub const HEARTBEAT_MS: u64 = 2_000;
 /// A node that no master has heard for so long may have missed writes.
 pub const AWAY_AFTER_MS: u64 = 3 * HEARTBEAT_MS;
+/// A cluster with an erasure code gets a newer stamp at least this often, also while nobody uses it.
+pub const STAMP_AGE_MAX_MS: u64 = 60_000;
 /// Names in one certificate of a node.
 pub const CERTIFICATE_NAMES_MAX: usize = 32;
 /// How long a certificate of the cluster's own authority is valid; a node gets a new one when a third of that is left.

@@ -6,6 +6,8 @@ use crate::query;
 use crate::server::lifecycle::LifecycleWalk;
 use crate::server::master_metrics;
 use crate::server::{MasterServer, periodic};
+use cairn_common::ids::Stamp;
+use cairn_common::limits::STAMP_AGE_MAX_MS;
 use cairn_common::membership::{Membership, NodeState, VolumeState};
 use cairn_common::wire::command::{Command, CommandOutput};
 use cairn_common::wire::master::MasterError;
@@ -59,7 +61,7 @@ async fn look(server: &MasterServer) -> Result<(), MasterError> {
     let now = server.stamp_now();
     let sessions = server.read_on_pool(move |view| query::sessions_due(view, now, SESSIONS_AT_ONCE)).await?;
     // With no session to end, the command only gives the state a newer stamp.
-    if !sessions.is_empty() || is_any_disk_draining(&server.members()?.membership) {
+    if !sessions.is_empty() || needs_newer_stamp(server, now)? {
         server.execute(Command::ExpireSessions { sessions }).await?;
     }
     while server.read(|view| query::release_due(view, now))? {
@@ -68,7 +70,14 @@ async fn look(server: &MasterServer) -> Result<(), MasterError> {
     Ok(())
 }
 
-/// A replica that was confirmed at the newest stamp leaves its disk only after a newer one, which an idle cluster would never have.
+/// What was confirmed at the newest stamp leaves its disk only after a newer one, which an idle cluster would never have. An operator waits for a
+/// drain. Fragments that share a disk are moved apart as well, and the leader does not know of them.
+fn needs_newer_stamp(server: &MasterServer, now: Stamp) -> Result<bool, MasterError> {
+    let members = server.members()?;
+    let is_old = now.ms().saturating_sub(server.seen.stamp().ms()) >= STAMP_AGE_MAX_MS;
+    Ok((is_old && members.coding.is_some()) || is_any_disk_draining(&members.membership))
+}
+
 fn is_any_disk_draining(membership: &Membership) -> bool {
     let in_service = membership.nodes.values().filter(|node| node.state != NodeState::Removed);
     in_service.flat_map(|node| node.volumes.values()).any(|volume| volume.state == VolumeState::Draining)

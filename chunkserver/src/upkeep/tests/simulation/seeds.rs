@@ -110,3 +110,12 @@ fn a_fragment_that_is_not_synced_is_found() {
 fn a_fragment_that_is_dropped_without_asking_its_owner_is_found() {
     must_be_found_with_a_code("drop-without-confirmation");
 }
+
+/// Rare courses that the first 200 seeds lack. 924: other programs fill a disk, and free it again. 8834 and 9119: a fragment that shares its disk is
+/// confirmed at the newest stamp.
+#[test]
+fn chunks_come_to_rest_after_rare_courses() {
+    for seed in [924, 8834, 9119] {
+        assert_eq!(run(seed).err(), None, "seed {seed}");
+    }
+}

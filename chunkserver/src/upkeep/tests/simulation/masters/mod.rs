@@ -17,7 +17,7 @@ use async_trait::async_trait;
 use cairn_common::chunk::{ChunkAddress, VerifiedChunk};
 use cairn_common::coding::{Coding, FailureDomain};
 use cairn_common::ids::{BootCount, Epoch, NodeId, Stamp, VolumeId};
-use cairn_common::limits::EPOCHS_KEPT_MAX;
+use cairn_common::limits::{EPOCHS_KEPT_MAX, STAMP_AGE_MAX_MS};
 use cairn_common::membership::{Membership, VolumeState};
 use cairn_common::ring::{Ring, RingSpec};
 use cairn_common::stripe::Code;
@@ -68,6 +68,8 @@ pub(super) struct MastersInner {
     fresh: BTreeMap<NodeId, Vec<VolumeId>>,
     heard: BTreeMap<NodeId, (u64, Heartbeat)>,
     approved: Stamp,
+    /// The newest stamp, and when it was first seen.
+    newest: (Stamp, u64),
 }
 
 /// A chunk of a file that is to be committed, with the receipts for it.
@@ -116,6 +118,7 @@ impl Masters {
             fresh: BTreeMap::new(),
             heard: BTreeMap::new(),
             approved: Stamp::ZERO,
+            newest: (stamp, 0),
         };
         Masters { inner: Mutex::new(inner), timeline: timeline.clone(), window_ms }
     }
@@ -176,9 +179,13 @@ impl Masters {
         let mut inner = self.lock();
         let windows = inner.windows.len();
         inner.windows.retain(|_, until| *until > now_ms);
+        if inner.newest.0 != inner.state.stamp {
+            inner.newest = (inner.state.stamp, now_ms);
+        }
+        let is_old = inner.coding.is_some() && now_ms - inner.newest.1 >= STAMP_AGE_MAX_MS;
         let mut volumes = inner.state.membership.nodes.values().flat_map(|node| node.volumes.values());
         // As the leading master does it: a replica that was confirmed at the newest stamp leaves its disk only after a newer one.
-        if volumes.any(|volume| volume.state == VolumeState::Draining) || inner.windows.len() < windows {
+        if is_old || volumes.any(|volume| volume.state == VolumeState::Draining) || inner.windows.len() < windows {
             inner.command();
         }
         while inner.releases.front().is_some_and(|(due, _)| *due <= now_ms) {
