@@ -1,6 +1,7 @@
 //! One bound on the memory of all chunk buffers of a client.
 
 use bytes::Bytes;
+use cairn_common::held_bytes::with_permit;
 use cairn_common::limits::CHUNK_MAX_BYTES;
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -32,21 +33,9 @@ impl MemoryPermit {
     }
 }
 
-/// Bytes that count against a budget for as long as anyone has them.
-struct Counted {
-    bytes: Bytes,
-    _held: Arc<MemoryPermit>,
-}
-
-impl AsRef<[u8]> for Counted {
-    fn as_ref(&self) -> &[u8] {
-        &self.bytes
-    }
-}
-
 /// The same bytes, which keep `held` until the last of them is dropped.
 pub(crate) fn counted(bytes: Bytes, held: &Arc<MemoryPermit>) -> Bytes {
-    Bytes::from_owner(Counted { bytes, _held: Arc::clone(held) })
+    with_permit(bytes, Arc::clone(held))
 }
 
 /// Memory for bytes of a body that are read next.

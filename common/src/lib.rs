@@ -20,6 +20,7 @@ pub mod event;
 pub mod file;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
+pub mod held_bytes;
 pub mod ids;
 pub mod import;
 pub mod lifecycle;

@@ -12,6 +12,7 @@ use axum::body::{Body, Bytes};
 use axum::extract::{Path, Query, State};
 use axum::response::{IntoResponse as _, Response};
 use cairn_common::chunk::{ChunkAddress, GroupRange};
+use cairn_common::held_bytes::with_permit;
 use cairn_common::limits::{CHUNK_STALL_MS, GROUP_BYTES, OUTGOING_PIECE_BYTES};
 use cairn_common::net::token_from_header;
 use cairn_common::seam::Clock;
@@ -58,7 +59,9 @@ pub(super) async fn get_chunk(
     // The first piece is read before the response begins, so that a disk that fails immediately gives a specific error.
     let first = outgoing.next().await.map_err(|error| api.service.failed(address, error.into()))?;
     let (sender, pieces) = mpsc::channel(1);
-    tokio::spawn(outgoing.send(sender, Arc::clone(&api.clock), permit));
+    if outgoing.left.bytes() > 0 {
+        tokio::spawn(outgoing.send(sender, Arc::clone(&api.clock), permit));
+    }
     let head_length = address.is_fragment().then(|| [(header::HEAD_LENGTH, outboard.len().to_string())]);
     let begin = stream::iter([Ok(outboard), Ok(first)]);
     let rest = stream::unfold(pieces, async |mut pieces| Some((pieces.recv().await?, pieces)));
@@ -85,18 +88,6 @@ struct Outgoing {
     left: GroupRange,
 }
 
-/// Counts among the large pieces until the connection has sent it, or is closed.
-struct LargePiece {
-    bytes: Bytes,
-    _permit: OwnedSemaphorePermit,
-}
-
-impl AsRef<[u8]> for LargePiece {
-    fn as_ref(&self) -> &[u8] {
-        &self.bytes
-    }
-}
-
 impl Outgoing {
     /// Reads the next piece. At the end it is empty.
     async fn next(&mut self) -> io::Result<Bytes> {
@@ -107,7 +98,7 @@ impl Outgoing {
         let bytes = self.service.store().read(&self.reader, start, end).await?;
         self.left.start = end;
         Ok(match permit {
-            Some(permit) => Bytes::from_owner(LargePiece { bytes, _permit: permit }),
+            Some(permit) => with_permit(bytes, permit),
             None => bytes,
         })
     }
