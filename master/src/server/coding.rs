@@ -32,6 +32,12 @@ pub(crate) struct RecodeSearch {
     handed_out: HandedOut,
 }
 
+/// Disks that a code needs, and the cluster does not have in service.
+struct DiskLack {
+    disks: usize,
+    reason: String,
+}
+
 /// When new forms were handed out, on the monotonic clock, and their bytes: heartbeats do not show them yet, and the room must not be given twice.
 #[derive(Debug, Default)]
 struct HandedOut(VecDeque<(Duration, u64)>);
@@ -106,7 +112,7 @@ impl MasterServer {
         } else if let Some(node) = down {
             Some(format!("node {} is silent: start it, or replace it", self.called(*node)))
         } else if let Some(lack) = coding.code.and_then(|code| self.lack_of_disks(coding, code)) {
-            Some(format!("{lack}: replace or add a disk"))
+            Some(format!("{}: replace or add a disk", lack.reason))
         } else if free_percent.is_none_or(|free| free < FREE_PERCENT_MIN) {
             Some(match free_percent {
                 None => "not every node has reported its free space yet".to_owned(),
@@ -153,16 +159,17 @@ impl MasterServer {
     }
 
     /// Why not every fragment of a code has a disk of its own, if that is so.
-    fn lack_of_disks(&self, coding: &Coding, code: Code) -> Option<String> {
-        let (needed, disks) = (code.width(), coding.disks());
-        if disks < usize::from(needed) {
-            return Some(format!("stripes of {code} need {needed} disks, and the cluster has {disks} in service"));
-        }
-        let (node, disks, needed) = self.node_short_of_disks(coding, code, |_| true)?;
-        Some(format!(
-            "stripes of {code} need {needed} disks on node {}, which has {disks} in service",
-            self.called(node)
-        ))
+    fn lack_of_disks(&self, coding: &Coding, code: Code) -> Option<DiskLack> {
+        let (width, disks) = (usize::from(code.width()), coding.disks());
+        let short = self.node_short_of_disks(coding, code, |_| true);
+        let reason = if disks < width {
+            format!("stripes of {code} need {width} disks, and the cluster has {disks} in service")
+        } else {
+            let (node, disks, needed) = short?;
+            format!("stripes of {code} need {needed} disks on node {}, which has {disks} in service", self.called(node))
+        };
+        let failed = short.map_or(0, |(_, disks, needed)| usize::from(needed) - disks);
+        Some(DiskLack { disks: width.saturating_sub(disks) + failed, reason })
     }
 
     /// The node that lacks most disks in service that are `usable`, with how many it has and how many its fragments need. A disk that has failed,
@@ -197,10 +204,8 @@ impl MasterServer {
     /// If disks are lacking: how many more may fail at best. Each that lacks has taken a fragment of some stripe.
     pub(crate) fn disks_to_spare(&self) -> Option<u8> {
         let (coding, code) = (self.members().ok()?.coding.clone()?, self.widest_code()?);
-        let failed = self.node_short_of_disks(&coding, code, |_| true);
-        let lacking = usize::from(code.width()).saturating_sub(coding.disks())
-            + failed.map_or(0, |(_, disks, needed)| usize::from(needed) - disks);
-        (lacking > 0).then(|| code.parity().saturating_sub(u8::try_from(lacking).unwrap_or(u8::MAX)))
+        let lacking = self.lack_of_disks(&coding, code)?.disks;
+        Some(code.parity().saturating_sub(u8::try_from(lacking).unwrap_or(u8::MAX)))
     }
 
     /// The widest code that has stripes or is written.
@@ -212,7 +217,7 @@ impl MasterServer {
     /// An alarm if fragments cannot be restored for want of disks.
     pub(crate) fn disks_alarm(&self) -> Option<String> {
         let (coding, code) = (self.members().ok()?.coding.clone()?, self.widest_code()?);
-        let lack = self.lack_of_disks(&coding, code)?;
+        let lack = self.lack_of_disks(&coding, code)?.reason;
         let earlier = if coding.code == Some(code) {
             ""
         } else {
