@@ -30,6 +30,9 @@ impl From<&ClusterStatus> for SurvivalRecord {
                 format!("perhaps nothing, and {} at best, until it has enough disks", any(disks, "more disk"))
             }
             None if details.unconfirmed.is_empty() => "not known: the leading master does not say".to_owned(),
+            None if status.membership.ring().is_some_and(|ring| ring.members.len() == 1) => {
+                "not known until the node has checked that its disks have all they should".to_owned()
+            }
             None => "not known until more nodes have confirmed their replicas".to_owned(),
             Some(Survival { disks: 0, .. }) if super::has_lost_chunks(status) => {
                 "nothing: files are damaged already".to_owned()
