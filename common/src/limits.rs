@@ -385,6 +385,16 @@ pub const DEAD_AFTER_MS: u64 = 10 * 60_000;
 pub const HEARTBEAT_MS: u64 = 2_000;
 /// A node that no master has heard for so long may have missed writes.
 pub const AWAY_AFTER_MS: u64 = 3 * HEARTBEAT_MS;
+/// How long a browser stays signed in.
+pub const SIGN_IN_MS: u64 = 12 * 3_600_000;
+/// How long the ticket of `cairn console` can be exchanged for a sign-in.
+pub const SIGN_IN_TICKET_MS: u64 = 120_000;
+/// Sign-ins and tickets of one access key. A further one ends that which would expire first.
+pub const SIGN_INS_MAX: usize = 100;
+/// How long a share lasts at most: ten years.
+pub const SHARE_MAX_MS: u64 = 3650 * 86_400_000;
+/// Shares of one access key.
+pub const SHARES_MAX: usize = 1000;
 /// A cluster with an erasure code gets a newer stamp at least this often, also while nobody uses it.
 pub const STAMP_AGE_MAX_MS: u64 = 60_000;
 /// Names in one certificate of a node.

@@ -6,6 +6,7 @@ use cairn_common::limits::REPORT_MS;
 use cairn_common::seam::Clock;
 use cairn_common::wire::master::{Caller, Master, MasterCall, MasterRequest, NodeReport, UnidentifiedDisk};
 use cairn_common::wire::{Extensible, feature_level};
+use cairn_gateway::Gateway;
 use cairn_master::MasterServer;
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -20,6 +21,7 @@ pub(super) async fn run(
     node: NodeId,
     own: Option<&MasterServer>,
     chunkserver: Option<&Chunkserver>,
+    gateway: Option<&Gateway>,
     faults: impl Fn() -> Vec<FailedDisk>,
 ) -> Infallible {
     let unidentified =
@@ -33,6 +35,7 @@ pub(super) async fn run(
         report.master_disk = own.map(MasterServer::disk_report);
         report.unidentified_disks = faults().into_iter().map(unidentified).collect();
         report.shares_file_system = chunkserver.is_some_and(shares_file_system);
+        report.traffic = gateway.map(Gateway::traffic);
         if send(MasterRequest::Report(Extensible(report))).await.is_err_and(|error| error.is_unknown_request()) {
             let _ = send(MasterRequest::Running { version: VERSION.to_owned() }).await;
         }

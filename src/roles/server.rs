@@ -230,7 +230,7 @@ async fn run(
     // A start may wait for the end of an upgrade, which waits for this node's report.
     let late_reports = async {
         shared.clock.sleep(START_PATIENCE).await;
-        report::run(shared.clock.as_ref(), &*master, identity.node, own.as_deref(), None, Vec::new).await
+        report::run(shared.clock.as_ref(), &*master, identity.node, own.as_deref(), None, None, Vec::new).await
     };
     let Started { chunkserver, boot, unfit } = tokio::select! {
         biased;
@@ -316,7 +316,8 @@ async fn run(
     if !shared.shutdown.has_begun() {
         health.set(readiness.first().await);
         ready::write(data, &addresses)?;
-        tracing::info!(node = ?addresses.node, s3 = ?addresses.s3, api = ?addresses.api, "ready");
+        let console = addresses.api.as_ref().map(|api| format!("{api}/console/"));
+        tracing::info!(node = ?addresses.node, s3 = ?addresses.s3, api = ?addresses.api, console, "ready");
         welcome::print(data, &addresses);
     }
     let (own_master, identity) = (own.as_deref(), identity.clone());
@@ -332,7 +333,7 @@ async fn run(
         is_replaced = until_the_end(shared, chunkserver.as_ref()) => is_replaced,
         never = keys.run() => match never {},
         never = readiness.run() => match never {},
-        never = report::run(clock, &*master, node, own_master, chunks, unreported) => match never {},
+        never = report::run(clock, &*master, node, own_master, chunks, gateway.as_ref().map(|(gateway, _)| gateway), unreported) => match never {},
     };
 
     while serving.join_next().await.is_some() {}

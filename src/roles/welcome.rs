@@ -27,6 +27,7 @@ fn text(addresses: &Addresses, key: Option<&Path>, authority: Option<&Path>) -> 
         let _ = url.as_ref().map(|url| writeln!(text, "  {name:<9} {url}"));
     }
     let here = api.as_ref().map(|api| api.replace("//0.0.0.0:", "//127.0.0.1:").replace("//[::]:", "//[::1]:"));
+    let _ = here.as_ref().map(|api| writeln!(text, "  Console   {api}/console/"));
     let Some(key) = key else { return text + "\n" };
     let trust = authority.map_or_else(String::new, |path| format!(" --ca-file {}", shell_path(path)));
     let connect = match (here.filter(|api| keeps_secrets(api)), node) {
@@ -36,7 +37,7 @@ fn text(addresses: &Addresses, key: Option<&Path>, authority: Option<&Path>) -> 
     };
     format!(
         "{text}\nIn another terminal:\n  cairn {connect} --key-file {}{trust}\n  cairn mb photos\n  cairn put FILE cairn://photos/\n  \
-         cairn s3-config aws\n\n",
+         cairn console\n  cairn s3-config aws\n\n",
         shell_path(key)
     )
 }
@@ -50,6 +51,7 @@ mod tests {
         let addresses = Addresses { api: Some("http://0.0.0.0:7080".to_owned()), ..Addresses::default() };
         let told = text(&addresses, Some(Path::new("/my data/admin.key")), None);
         assert!(told.contains("cairn login http://127.0.0.1:7080 --key-file '/my data/admin.key'\n"), "{told}");
+        assert!(told.contains("Console   http://127.0.0.1:7080/console/\n"), "{told}");
         assert!(!text(&addresses, None, None).contains("login"));
     }
 }

@@ -357,6 +357,14 @@ def test_who_does_not_administer_learns_nothing(api):
     assert len(answers) == 1 and answers.pop()[:2] == (403, "urn:cairn:problem:forbidden")
 
 
+def test_figures_of_the_last_hour_count_requests(api):
+    deadline = time.monotonic() + 90
+    while not any(sample["requests"] for sample in api.get("figures")["samples"]):
+        assert time.monotonic() < deadline
+        time.sleep(1)
+    assert records(api, "sample", "figures")
+
+
 def test_who_monitors_sees_how_the_cluster_is_and_changes_nothing(api):
     made = api.do("POST", "keys", {"name": "monitor", "grants": ["monitoring"]}, 201)
     ask = lambda method, path, body=None: api.ask(method, f"/v1/admin/{path}", body, (made["access_key"], made["secret_key"]))[0]
@@ -372,7 +380,7 @@ def test_who_monitors_sees_how_the_cluster_is_and_changes_nothing(api):
             for query in ["", "?dry_run"] if dry_run else [""]:
                 assert ask(method.upper(), place + query) == (200 if enough else 403), operation["operationId"]
             shown += [operation["operationId"]] * enough
-    assert len(shown) == 10
+    assert len(shown) == 11
 
 
 # What the command line asks the masters for, without a gateway in between, as operations of the API do.
@@ -383,6 +391,7 @@ READING = {
     "GetRebalance": "rebalance status",
     "GetCollection": "collect status",
     "GetCode": "code status",
+    "GetFigures": "figures",
     "GetUpgrade": "upgrade status",
     "ListKeys": "key ls",
     "ListWebhooks": "webhook ls",

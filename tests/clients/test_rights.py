@@ -238,7 +238,16 @@ BODIES = {
     "/commit": {"changes": [{"delete": {"key": "in/f"}}]},
     "/presign": {"method": "GET", "file": "target/in/f"},
     "/target": {"tags": {"a": "b"}},
+    "/restore": {"prefix": "in/", "at": "2100-01-01T00:00:00Z", "exact": True},
+    "/undo": {"name": "in/"},
+    "/remove": {"prefix": "in/"},
+    "/shares": {"bucket": "target", "prefix": "in/"},
 }
+
+REQUIRED = {"key": "in/f", "at": "2100-01-01T00:00:00Z"}
+
+# The gateway lets any key ask for these, and the masters refuse.
+OF_THE_BUCKET = ["changes", "comparison", "file-tags", "policy", "remove", "restore", "undo", "versions"]
 
 NAMES = {
     "bucket": "target",
@@ -249,6 +258,7 @@ NAMES = {
     "access_key": "CANARY",
     "webhook": "CANARY",
     "commit": "1",
+    "share": "0" * 32,
     "name": "localhost",
 }
 
@@ -265,6 +275,8 @@ def routes(scene):
             example = next(iter(operation.get("requestBody", {}).get("content", {}).values()), {}).get("example")
             for word, name in operation["x-operations"].items():
                 query = [f"upload={scene.upload}"] * appends + [word] * bool(word)
+                required = [it["name"] for it in operation.get("parameters", []) if it.get("required") and it["in"] == "query"]
+                query += [f"{it}={REQUIRED[it]}" for it in required if it in REQUIRED]
                 place = re.sub(r"\{(\w+)\}", lambda name: NAMES[name[1]], path)
                 body = next((body for end, body in BODIES.items() if end == word or place.endswith(end)), None)
                 body = (body if method in ("post", "patch") else None) or example
@@ -281,6 +293,8 @@ def test_nobody_is_let_in_over_http(scene):
             seen += 1
             # No policy speaks of snapshots, and there is nothing of the bucket in what any key may ask for.
             allowed = needs == "AnyKey" if key else False
+            allowed &= path.partition("?")[0].rpartition("/")[2] not in OF_THE_BUCKET and name not in ("PatchBucketRules", "CreateShare")
+            allowed |= name == "SignOut"
             allowed |= who == "who is denied" and name in ("MakeSnapshot", "RemoveSnapshot")
             if (status < 400 and not allowed) or "CANARY" in text:
                 found.append(f"{who}: {name}: {status} {text[:300]}")

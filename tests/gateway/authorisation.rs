@@ -31,6 +31,10 @@ async fn native_routes(gateway: &TestGateway) -> Vec<Route> {
         for (method, operation) in item.as_object().unwrap().iter().filter(|(name, _)| *name != "parameters") {
             let parameters: Vec<&Value> = operation["parameters"].as_array().into_iter().flatten().collect();
             let upload = parameters.iter().any(|one| one["name"] == "upload");
+            // It takes a token or a secret in place of a header: sign_in.rs, shares.rs.
+            if operation["x-needs"] == "Nothing" {
+                continue;
+            }
             for parameter in operation["x-operations"].as_object().unwrap().keys() {
                 let upload = upload.then_some("upload=0000000000000001");
                 let query: Vec<&str> = [upload, Some(parameter.as_str())].into_iter().flatten().collect();
@@ -166,14 +170,60 @@ async fn every_key_may_do_what_it_was_granted_on_every_route_and_no_more() {
             let is_blind = matches!(meets, ["Write" | "Delete"]);
             let shown = shown && !(is_blind && target.ends_with("/snapshots"));
             let may = needs.iter().any(|needs| (needs == "AnyKey" && shown) || meets.contains(&needs.as_str()));
+            // Each of its files is read.
+            let may = may && (!target.ends_with("/archive") || meets.contains(&"Read"));
             // Here files are named in the request's metadata or its body, and judged then.
-            let unnamed = ["/v1/uploads/bucket", "/v1/buckets/bucket/commit"].contains(&target.as_str());
+            let unnamed = ["/v1/uploads/bucket", "/v1/buckets/bucket/commit"].contains(&target.as_str())
+                || WITH_ARGUMENTS.iter().any(|(_, path, ..)| path.split('?').next() == target.rsplit('/').next());
             assert!(answer.status != 401, "{access}: {method} {target}");
             assert!(unnamed || (answer.status == 403) != may, "{access}: {method} {target}: {}", answer.status);
             cases += 1;
         }
     }
     assert!(cases >= 200, "{cases}");
+}
+
+/// Requests below a bucket that the masters authorize once they are understood: method, path, body, and the kinds of key that may.
+const WITH_ARGUMENTS: [(&str, &str, &str, &[&str]); 14] = [
+    ("GET", "versions", "", &["AKLIST"]),
+    ("GET", "changes", "", &["AKLIST"]),
+    ("GET", "comparison?at=then", "", &["AKLIST"]),
+    ("GET", "file-tags?key=key", "", &["AKREAD"]),
+    ("PUT", "file-tags?key=key", r#"{"tags": {}}"#, &["AKWRITE"]),
+    ("GET", "rules", "", &["AKREAD", "AKWRITE", "AKDELETE", "AKLIST", "AKADMIN", "AKBESIDE"]),
+    ("PATCH", "rules", r#"{"cors": []}"#, &["AKADMIN"]),
+    ("GET", "policy", "", &["AKADMIN"]),
+    (
+        "PUT",
+        "policy",
+        r#"{"policy": "{\"Statement\": {\"Effect\": \"Deny\", \"Principal\": \"*\", \"Action\": \"s3:GetObject\", \"Resource\": \"arn:aws:s3:::bucket/x\"}}"}"#,
+        &["AKADMIN"],
+    ),
+    ("DELETE", "policy", "", &["AKADMIN"]),
+    ("GET", "import", "", &["AKADMIN"]),
+    ("POST", "undo", r#"{"name": ""}"#, &[]),
+    ("POST", "restore", r#"{"prefix": "", "at": "then", "exact": true}"#, &[]),
+    ("POST", "remove", r#"{"prefix": ""}"#, &[]),
+];
+
+#[tokio::test]
+async fn what_is_authorized_by_its_arguments_is_refused_without_the_right() {
+    let mut wrong = Vec::new();
+    for (access, cluster_admin, grant, _) in KINDS {
+        let gateway = TestGateway::with_bucket().await;
+        let signer = gateway.add_key(key(access, cluster_admin, grant)).await;
+        gateway.api(Request::new("PUT", "/v1/buckets/bucket/snapshots/then")).await;
+        for (method, path, body, allowed) in WITH_ARGUMENTS {
+            restore_files(&gateway).await;
+            let request = Request::new(method, &format!("/v1/buckets/bucket/{path}")).body(body);
+            let status = gateway.api_as(&signer, request).await.status;
+            let may = access == "AKALL" || allowed.contains(&access);
+            if !(if may { status < 300 } else { status == 403 }) {
+                wrong.push(format!("{access}: {method} {path}: {status}"));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
 /// The word of the native API's document for a right.

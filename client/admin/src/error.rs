@@ -49,6 +49,9 @@ pub enum Missing {
     /// An access key, by id.
     #[error("there is no access key {0:?}")]
     Key(String),
+    /// A share, by id. That of another key counts as missing.
+    #[error("there is no share {0:?}; it may have expired")]
+    Share(String),
     /// A webhook, by name.
     #[error("there is no webhook {0:?}")]
     Webhook(String),
@@ -69,7 +72,7 @@ impl AdminError {
     /// What to do next, if that is known.
     pub fn remedy(&self) -> Option<Remedy> {
         match self {
-            AdminError::NotFound(missing) => Some(Remedy::Inspect(missing.subject())),
+            AdminError::NotFound(missing) => missing.subject().map(Remedy::Inspect),
             AdminError::Blocked { remedy, .. } => remedy.clone(),
             AdminError::OldMasters { .. } => Some(Remedy::UpgradeMasters),
             AdminError::Master(MasterError::Refused(refusal)) => remedy::explain(refusal).1,
@@ -100,14 +103,15 @@ impl From<cairn_client::Error> for AdminError {
 }
 
 impl Missing {
-    fn subject(&self) -> Subject {
-        match self {
+    fn subject(&self) -> Option<Subject> {
+        Some(match self {
+            Missing::Share(_) => return None,
             Missing::Node(_) => Subject::Nodes,
             Missing::Disk { .. } => Subject::Disks,
             Missing::Key(_) => Subject::Keys,
             Missing::Webhook(_) => Subject::Webhooks,
             Missing::Hold(_) => Subject::Holds,
             Missing::CertificateName { .. } => Subject::Certificates,
-        }
+        })
     }
 }

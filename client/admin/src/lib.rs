@@ -1,4 +1,4 @@
-//! The administration of a cluster. Each operation is written once, here, for every interface.
+//! The administration of a cluster, and what users ask about their keys, buckets and files. Each operation is written once, here, for every interface.
 //!
 //! An [`Operation`] is a request with its route and the code that runs it. The command line fills one in from its arguments,
 //! runs it and prints the output. The gateway finds it among the [`endpoints`] and reads it from an HTTP request. Its types and
@@ -7,12 +7,13 @@
 //! Operations call the masters with the client that they are given. So the masters authorize each one, and a dry-run client
 //! (`Client::dry_run`) changes nothing.
 //!
-//! The records in the outputs are public interface, in `cairn admin --json` and below `/v1/admin`: a field may be added, and none
+//! The records in the outputs are public interface, in `cairn admin --json` and in the HTTP API: a field may be added, and none
 //! is changed or removed.
 
 pub mod audit;
 mod backed_up;
 pub mod backup;
+pub mod bucket_rules;
 pub mod certificates;
 pub mod cluster;
 pub mod cluster_key;
@@ -21,14 +22,22 @@ pub mod collection;
 pub mod damaged;
 pub mod disks;
 mod error;
+pub mod figures;
+pub mod files;
 pub mod grants;
+pub mod history;
+pub mod identity;
+pub mod imports;
 pub mod join_tokens;
 pub mod keys;
 pub mod masters;
 pub mod nodes;
 pub mod openapi;
 pub mod operation;
+pub mod policy;
 pub mod rebalance;
+pub mod restore;
+pub mod shares;
 pub mod upgrade;
 pub mod webhooks;
 
@@ -44,6 +53,7 @@ pub fn endpoints() -> impl Iterator<Item = &'static Endpoint> {
     const RESOURCES: &[&[Endpoint]] = &[
         audit::ENDPOINTS,
         backup::ENDPOINTS,
+        bucket_rules::ENDPOINTS,
         certificates::ENDPOINTS,
         cluster::ENDPOINTS,
         cluster_key::ENDPOINTS,
@@ -51,11 +61,19 @@ pub fn endpoints() -> impl Iterator<Item = &'static Endpoint> {
         collection::ENDPOINTS,
         damaged::ENDPOINTS,
         disks::ENDPOINTS,
+        figures::ENDPOINTS,
+        files::ENDPOINTS,
+        history::ENDPOINTS,
+        identity::ENDPOINTS,
+        imports::ENDPOINTS,
         join_tokens::ENDPOINTS,
         keys::ENDPOINTS,
         masters::ENDPOINTS,
         nodes::ENDPOINTS,
+        policy::ENDPOINTS,
         rebalance::ENDPOINTS,
+        restore::ENDPOINTS,
+        shares::ENDPOINTS,
         upgrade::ENDPOINTS,
         webhooks::ENDPOINTS,
     ];

@@ -5,7 +5,7 @@
 //! A record is a named schema unless it has `#[schemars(inline)]`. Generated clients have types of these names, so they never
 //! change.
 
-use crate::operation::{BodyUse, Endpoint, Parameter};
+use crate::operation::{BodyUse, Endpoint, Needs, Parameter};
 use schemars::generate::SchemaSettings;
 use schemars::transform::{RecursiveTransform, Transform as _};
 use schemars::{JsonSchema, Schema, SchemaGenerator};
@@ -52,7 +52,15 @@ impl Schemas {
     /// The schemas that references lead to, for `components`.
     pub fn into_named(mut self) -> Map<String, Value> {
         let named = self.responses.take_definitions(false).into_iter();
-        named.map(|(name, schema)| (name, tidied(schema.try_into().expect("it was made as a schema")))).collect()
+        let open = |(name, schema): (String, Value)| {
+            let mut schema: Schema = schema.try_into().expect("it was made as a schema");
+            // A type that is also read refuses unknown fields. Later releases add fields to what is sent.
+            if schema.get("additionalProperties") == Some(&Value::Bool(false)) {
+                schema.remove("additionalProperties");
+            }
+            (name, tidied(schema))
+        };
+        named.map(open).collect()
     }
 }
 
@@ -88,10 +96,13 @@ pub fn paths(schemas: &mut Schemas) -> Map<String, Value> {
     let mut paths = Map::new();
     for endpoint in crate::endpoints() {
         let (mut arguments, responses) = (endpoint.describe)(schemas);
-        let item = paths.entry(format!("/v1/admin/{}", endpoint.route.path)).or_insert(json!({}));
+        let item = paths.entry(endpoint.route.template()).or_insert(json!({}));
         let in_path = endpoint.route.path_parameters().map(|name| {
             let description = take_field(&mut arguments, name)["description"].take();
-            let schema = json!({ "type": "string", "minLength": 1 });
+            let schema = match name {
+                "bucket" => json!({ "$ref": "#/components/schemas/BucketName" }),
+                _ => json!({ "type": "string", "minLength": 1 }),
+            };
             json!({ "name": name, "in": "path", "required": true, "description": description, "schema": schema })
         });
         let in_path: Vec<Value> = in_path.collect();
@@ -119,7 +130,7 @@ fn operation(Endpoint { name, route, .. }: &Endpoint, mut arguments: Value, mut 
         "operationId": name,
         "x-operations": { "": name },
         "x-needs": format!("{:?}", route.needs),
-        "tags": ["administration"],
+        "tags": [if route.needs == Needs::AnyKey { "files" } else { "administration" }],
         "summary": summary.trim_end_matches('.'),
         "responses": responses,
     });
@@ -146,10 +157,14 @@ fn query_parameter(parameter: Parameter, arguments: &mut Value) -> Value {
     let description = take(&mut schema, "description");
     match parameter {
         Parameter::Flag(name) => flag(name, description),
-        Parameter::Text(name) => {
+        Parameter::Text(name) | Parameter::Required(name) => {
             // A query has no null.
             schema["type"] = "string".into();
-            json!({ "name": name, "in": "query", "description": description, "schema": schema })
+            let mut described = json!({ "name": name, "in": "query", "description": description, "schema": schema });
+            if parameter == Parameter::Required(name) {
+                described["required"] = true.into();
+            }
+            described
         }
     }
 }
@@ -186,13 +201,16 @@ mod tests {
         let paths = paths(&mut Schemas::default());
         for endpoint in crate::endpoints() {
             let route = &endpoint.route;
-            let operation = &paths[&format!("/v1/admin/{}", route.path)][route.method.to_lowercase()];
+            let operation = &paths[&route.template()][route.method.to_lowercase()];
             let example = operation.pointer("/requestBody/content/application~1json/example");
             let example = example.map(Value::to_string).unwrap_or_default();
             let without_body = (route.body == BodyUse::Optional).then_some("");
             for (body, query) in [(&*example, None), (without_body.unwrap_or(&example), Some("1"))] {
                 let path = route.path_parameters().map(str::to_owned).collect();
-                let arguments = Arguments::new(route, path, &|_| query, body.as_bytes()).unwrap();
+                let is_required =
+                    |name: &str| route.query.iter().any(|it| matches!(it, Parameter::Required(it) if *it == name));
+                let query = |name: &str| if is_required(name) { Some("1") } else { query };
+                let arguments = Arguments::new(route, path, &query, body.as_bytes()).unwrap();
                 assert_eq!(endpoint.parse(arguments).err(), None, "{}", endpoint.name);
             }
         }

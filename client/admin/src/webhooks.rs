@@ -147,7 +147,7 @@ impl From<WebhookInfo> for WebhookRecord {
     fn from(info: WebhookInfo) -> WebhookRecord {
         let WebhookInfo { name, url, token, buckets } = info;
         WebhookRecord {
-            arn: format!("arn:cairn:sqs::{name}:webhook"),
+            arn: arn_of(&name),
             name: name.into(),
             url: url.split('#').next().unwrap_or_default().to_owned(),
             token,
@@ -168,6 +168,11 @@ fn without_fragment<'de, D: Deserializer<'de>>(value: D) -> Result<String, D::Er
 fn origin(url: &str) -> &str {
     let host = url.find("://").map_or(0, |at| at + 3);
     url[host..].find(['/', '?', '#']).map_or(url, |end| &url[..host + end])
+}
+
+/// How S3 names a webhook.
+pub(crate) fn arn_of(name: &WebhookName) -> String {
+    format!("arn:cairn:sqs::{name}:webhook")
 }
 
 #[cfg(test)]

@@ -1,9 +1,9 @@
 //! The command line of the client: verbs and the flags that all of them share.
 
 use crate::commands::{
-    admin, bench, bucket, cat, checksum, completion, cp, diff, doctor, du, find, fork, get, import, locate, log, login,
-    ls, mb, mv, presign, profile, put, rb, restore, rm, s3_config, snap, stat, sync, tree, uploads, verify, version,
-    watch,
+    admin, bench, bucket, cat, checksum, completion, console, cp, diff, doctor, du, find, fork, get, import, locate,
+    log, login, ls, mb, mv, presign, profile, put, rb, restore, rm, s3_config, shares, snap, stat, sync, tags, tree,
+    uploads, verify, version, versions, watch, whoami,
 };
 use crate::context::CommandContext;
 use crate::failure::Failure;
@@ -114,6 +114,10 @@ pub(crate) enum Verb {
     /// It survives the loss of masters, and ends with exit code 5 if the bucket's history no longer reaches back to its
     /// position.
     Watch(watch::WatchArgs),
+    /// List the versions of files
+    Versions(versions::VersionsArgs),
+    /// Show or replace the tags of a file
+    Tags(tags::TagsArgs),
     /// Manage snapshots of buckets
     #[command(subcommand)]
     Snap(snap::SnapVerb),
@@ -138,6 +142,9 @@ pub(crate) enum Verb {
     /// Create a presigned URL to download or upload one file without an access key
     #[command(visible_alias = "share")]
     Presign(presign::PresignArgs),
+    /// Manage links to files and directories that can be listed and revoked
+    #[command(subcommand)]
+    Shares(shares::SharesVerb),
     /// Manage unfinished multipart uploads
     #[command(subcommand)]
     Uploads(uploads::UploadsVerb),
@@ -148,6 +155,10 @@ pub(crate) enum Verb {
     /// It asks for the key, or reads --key-file or standard input. The profile is named by --profile, or else like the host. All verbs
     /// then work through this address alone.
     Login(login::LoginArgs),
+    /// Open the console in a browser, signed in
+    Console(console::ConsoleArgs),
+    /// Show the access key that is in use
+    Whoami(whoami::WhoamiArgs),
     /// Manage profiles: named clusters in the configuration file
     #[command(subcommand)]
     Profile(profile::ProfileVerb),
@@ -239,6 +250,11 @@ impl Verb {
             Verb::Log(args) => log::run(session, args).await,
             Verb::Fork(args) => fork::run(session, args).await,
             Verb::Watch(args) => watch::run(session, args).await,
+            Verb::Versions(args) => versions::run(session, &args).await,
+            Verb::Tags(args) => tags::run(session, args).await,
+            Verb::Shares(verb) => shares::run(session, verb).await,
+            Verb::Console(args) => console::run(session, &args).await,
+            Verb::Whoami(args) => whoami::run(session, &args).await,
             Verb::Snap(verb) => snap::run(session, verb).await,
             Verb::Du(args) => du::run(session, args).await,
             Verb::Where(args) => locate::run(session, args).await,
@@ -297,6 +313,7 @@ mod tests {
     const READING: &[&str] = &[
         "admin audit",
         "admin damaged",
+        "admin figures",
         "admin backup",
         "admin certificate ls",
         "admin cluster-key ca",
@@ -316,6 +333,7 @@ mod tests {
         "cat",
         "checksum",
         "completion",
+        "console",
         "diff",
         "doctor",
         "du",
@@ -327,6 +345,7 @@ mod tests {
         "presign",
         "profile ls",
         "s3-config",
+        "shares ls",
         "snap diff",
         "snap ls",
         "stat",
@@ -334,8 +353,10 @@ mod tests {
         "uploads ls",
         "verify",
         "version",
+        "versions",
         "watch",
         "where",
+        "whoami",
     ];
 
     /// All verbs that do something, with the words before them.

@@ -6,11 +6,11 @@ use std::fmt::Write as _;
 
 /// Each task with its verbs.
 const TASKS: [(&str, &[&str]); 7] = [
-    ("Connect", &["login", "profile", "doctor", "s3-config"]),
-    ("Store and fetch", &["put", "get", "sync", "pipe", "cat", "head", "presign", "import"]),
+    ("Connect", &["login", "profile", "whoami", "console", "doctor", "s3-config"]),
+    ("Store and fetch", &["put", "get", "sync", "pipe", "cat", "head", "presign", "shares", "import"]),
     ("Look", &["ls", "tree", "find", "stat", "du", "watch"]),
-    ("Organize", &["mb", "rb", "bucket", "cp", "mv", "rm", "uploads"]),
-    ("Go back in time", &["log", "undo", "restore", "snap", "fork"]),
+    ("Organize", &["mb", "rb", "bucket", "cp", "mv", "rm", "tags", "uploads"]),
+    ("Go back in time", &["log", "versions", "undo", "restore", "snap", "fork"]),
     ("Check", &["diff", "verify", "checksum", "where"]),
     ("Operate", &["admin", "bench", "completion", "version"]),
 ];

@@ -17,6 +17,7 @@ use axum::extract::Request;
 use axum::response::Response;
 use bytes::Bytes;
 use cairn_common::listen::Peer;
+use cairn_common::wire::figures::Traffic;
 use http::{HeaderValue, Method};
 use http_body::{Frame, SizeHint};
 use std::pin::Pin;
@@ -44,6 +45,11 @@ impl AccessLog {
     pub(crate) fn new(context: Arc<GatewayContext>, bucket_logs: Arc<BucketLogs>) -> AccessLog {
         let (running, signed) = (Shares::new(context.options.requests_max), Shares::new(context.options.requests_max));
         AccessLog { context, bucket_logs, metrics: RequestMetrics::new(), running, signed }
+    }
+
+    /// The requests for files that have ended.
+    pub(crate) fn traffic(&self) -> Traffic {
+        self.metrics.traffic()
     }
 
     /// Counts a request against its access key, once. `false`: the key has reached its limit of running requests.
@@ -112,7 +118,7 @@ impl RequestLog {
         self.facts().operation = operation;
     }
 
-    /// Whose key it came with, as stated, and how: `header`, `query`, `basic`, `bearer`, `link`.
+    /// Whose key it came with, as stated, and how: `header`, `query`, `basic`, `bearer`, `link`, `sign-in`.
     pub(crate) fn set_access(&self, access: &str, auth: &'static str) {
         let mut facts = self.facts();
         facts.access = Some(access.chars().take(128).collect());

@@ -54,6 +54,11 @@ impl RequestIdentity {
         RequestIdentity { by_acl, ..self }
     }
 
+    /// The same request, made for the holder of another key.
+    pub(crate) fn with_key(&self, key: Arc<AccessKey>) -> RequestIdentity {
+        RequestIdentity::new(Some(key), ServedRequest::clone(&self.served)).noting_acls(self.by_acl.clone())
+    }
+
     /// The access key that the request came with, if it came with one.
     pub(crate) fn access(&self) -> Option<&str> {
         self.served.context.access.as_deref()

@@ -8,6 +8,7 @@ use crate::context::GatewayContext;
 use crate::import::OwnS3;
 use crate::old_store::OldStores;
 use crate::ownership::Ownerships;
+use crate::shares::Shares;
 use crate::sse::Keyring;
 use crate::upload::Uploads;
 use crate::website::Websites;
@@ -18,6 +19,8 @@ use std::sync::Arc;
 pub(crate) struct Features {
     pub(crate) context: Arc<GatewayContext>,
     pub(crate) access_log: Arc<AccessLog>,
+    /// One permit for each archive that is being sent.
+    pub(crate) archives: Arc<Shares>,
     pub(crate) bucket_logs: Arc<BucketLogs>,
     pub(crate) keyring: Arc<Keyring>,
     pub(crate) old_stores: Arc<OldStores>,

@@ -5,9 +5,11 @@ use crate::bucket_log::{self, BucketLogs};
 use crate::context::GatewayContext;
 use crate::features::Features;
 use crate::import::{self, OwnS3};
+use crate::limits::ARCHIVES_MAX;
 use crate::old_store::OldStores;
 use crate::options::GatewayOptions;
 use crate::ownership::Ownerships;
+use crate::shares::Shares;
 use crate::sse::Keyring;
 use crate::upload::Uploads;
 use crate::website::Websites;
@@ -15,6 +17,7 @@ use crate::{native, s3};
 use axum::Router;
 use cairn_client::Client;
 use cairn_common::seam::{Clock, OsRandom, Random, SystemClock};
+use cairn_common::wire::figures::Traffic;
 use cairn_common::wire::master::Right;
 use std::sync::{Arc, Weak};
 
@@ -74,7 +77,12 @@ impl Gateway {
         }
     }
 
-    /// The native HTTP API under `/v1`, with `/livez`, `/readyz` and `/metrics`.
+    /// The requests for files that it has finished since it was made.
+    pub fn traffic(&self) -> Traffic {
+        self.features.access_log.traffic()
+    }
+
+    /// The native HTTP API under `/v1`, with the console, `/livez`, `/readyz` and `/metrics`.
     pub fn native_router(&self) -> Router {
         native::router(Arc::clone(&self.features))
     }
@@ -87,6 +95,7 @@ fn assemble(context: Arc<GatewayContext>, whole: &Weak<Features>) -> Features {
     let bucket_logs = Arc::new(BucketLogs::new(shared(), Arc::clone(&keyring), s3::logged_name));
     Features {
         access_log: Arc::new(AccessLog::new(shared(), Arc::clone(&bucket_logs))),
+        archives: Shares::new(ARCHIVES_MAX),
         old_stores: Arc::new(OldStores::new(shared(), own_s3(&context, Weak::clone(whole)), s3::stored_attributes)),
         own_s3: own_s3(&context, Weak::clone(whole)),
         ownerships: Ownerships::new(shared()),

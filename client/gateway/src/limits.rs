@@ -113,6 +113,13 @@ pub const FORM_FIELDS_MAX: usize = 100;
 /// Conditions of a form's policy.
 pub const FORM_CONDITIONS_MAX: usize = 200;
 
+/// Files in a ZIP archive of a folder. Their names stay in memory, three times, until its directory is sent.
+pub const ARCHIVE_FILES_MAX: usize = 100_000;
+/// Their keys together.
+pub const ARCHIVE_NAMES_MAX_BYTES: usize = 16 << 20;
+/// Archives that are sent at a time; more are answered 503.
+pub const ARCHIVES_MAX: usize = 16;
+
 /// How long a credential that was found is taken to be as it was.
 pub const CREDENTIAL_AGE_MS: u64 = 1_000;
 /// Credentials that are remembered.

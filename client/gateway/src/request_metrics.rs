@@ -2,6 +2,7 @@
 
 use crate::api::Api;
 use cairn_common::telemetry::REQUEST_DURATION;
+use cairn_common::wire::figures::Traffic;
 use metrics::{Counter, Histogram};
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -31,6 +32,8 @@ struct KindMetrics {
     seconds: [Histogram; 2],
     bytes_in: Counter,
     bytes_out: Counter,
+    /// The same for the figures of the last hour: the handles cannot be read.
+    traffic: Traffic,
 }
 
 struct KeyMetrics {
@@ -52,6 +55,7 @@ impl KindMetrics {
             ],
             bytes_in: metrics::counter!("cairn_gateway_bytes_in_total", "api" => api),
             bytes_out: metrics::counter!("cairn_gateway_bytes_out_total", "api" => api),
+            traffic: Traffic::default(),
         }
     }
 }
@@ -68,7 +72,7 @@ impl KeyMetrics {
 /// What an operation of either API is to its caller. Of reads and writes the time depends on the length of the file, of the others it does not.
 pub(crate) fn class(operation: &str) -> &'static str {
     match operation {
-        "GetObject" | "HeadObject" | "GetFile" | "HeadFile" | "Visit" => "read",
+        "GetObject" | "HeadObject" | "GetFile" | "HeadFile" | "GetArchive" | "GetShared" | "Visit" => "read",
         "PutObject"
         | "PostObject"
         | "CopyObject"
@@ -102,6 +106,14 @@ impl RequestMetrics {
         RequestMetrics::default()
     }
 
+    /// The sum of all requests for files.
+    pub(crate) fn traffic(&self) -> Traffic {
+        let kinds = self.kinds.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_of_files = |operation: &str| class(operation) != "other" || operation.starts_with("Relay");
+        let of_files = kinds.iter().filter(|((_, operation, _), _)| is_of_files(operation));
+        of_files.fold(Traffic::default(), |sum, (_, kind)| sum.combine(kind.traffic, u64::wrapping_add))
+    }
+
     /// Counts a finished request. `key`: the access key that it came with, if that was accepted.
     pub(crate) fn count(
         &self,
@@ -116,6 +128,8 @@ impl RequestMetrics {
         of_kind.seconds.iter().for_each(|seconds| seconds.record(took.as_secs_f64()));
         of_kind.bytes_in.increment(bytes_in);
         of_kind.bytes_out.increment(bytes_out);
+        let traffic = Traffic { requests: 1, errors: u64::from(kind.2 >= 500), bytes_in, bytes_out };
+        of_kind.traffic = of_kind.traffic.combine(traffic, u64::wrapping_add);
         drop(kinds);
 
         let key = key.unwrap_or(NO_KEY);

@@ -16,6 +16,7 @@ mod action;
 mod authorize;
 mod canned;
 mod condition;
+mod locate;
 mod parse;
 mod pattern;
 mod principal;
@@ -28,6 +29,7 @@ pub use action::{Action, Level};
 pub use authorize::{Decision, Resource, Rules, Scope, authorize};
 pub use canned::{CANNED_ACL_HEADER, CannedAcl, GRANT_HEADERS, GROUP_URIS, grant_header};
 pub use condition::{AddressBlock, ConditionKey, Context, HEADERS};
+pub use locate::PolicyFault;
 pub use principal::Principal;
 
 use crate::ids::TenantId;

@@ -26,7 +26,7 @@ struct RawPolicy {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "PascalCase")]
-struct RawStatement {
+pub(super) struct RawStatement {
     #[serde(rename = "Sid")]
     _sid: Option<String>,
     effect: Effect,
@@ -141,7 +141,7 @@ pub(super) fn statements(text: &str, bucket: &BucketName) -> Result<Vec<Statemen
     statements.into_iter().map(|statement| read(statement, bucket)).collect()
 }
 
-fn read(raw: RawStatement, bucket: &BucketName) -> Result<Statement, PolicyError> {
+pub(super) fn read(raw: RawStatement, bucket: &BucketName) -> Result<Statement, PolicyError> {
     let resources = match (raw.resource, raw.not_resource) {
         (Some(these), None) => Resources::These(resources(these)?),
         (None, Some(others)) => Resources::AllBut(resources(others)?),

@@ -10,6 +10,7 @@ mod cluster;
 mod coding;
 mod common_prefix;
 mod damage;
+mod delegation;
 mod details;
 mod event;
 mod file;
@@ -47,6 +48,7 @@ pub use coding::{
     RecodeCursor, StoredChunks, Unconverted, all_forms, listed_chunk, stored_chunks, stored_codes, unconverted,
 };
 pub use damage::{SuspectPage, Suspects, suspect_files};
+pub use delegation::{delegation, shares, usable_delegation};
 pub use details::{page_details, upload_details};
 pub use event::{
     Undelivered, deliveries, deliveries_of, events, lost_events, undelivered, webhook, webhook_tenants, webhooks,

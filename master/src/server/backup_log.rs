@@ -12,6 +12,7 @@ use cairn_common::limits::LIST_MAX_KEYS;
 use cairn_common::name::{BucketName, FilePath};
 use cairn_common::version::VersionSelector;
 use cairn_common::wire::command::{Command, Refusal};
+use cairn_common::wire::delegation::Purpose;
 use cairn_common::wire::master::{ListAfter, ListRequest, ListedFile, MasterError};
 use std::sync::Arc;
 
@@ -61,6 +62,8 @@ pub(super) fn is_change(command: &Command) -> bool {
         Command::CreateBucket { name: bucket, .. } | Command::DeleteFiles { bucket, .. } => {
             bucket.as_str() != pieces::BUCKET
         }
+        // Nobody misses a sign-in. A revocation must not be undone.
+        Command::ChangeDelegation(change) => change.creates().is_none_or(Purpose::is_share),
         Command::CommitFile(commit) => commit.path.bucket.as_str() != pieces::BUCKET,
         Command::DeleteBucket { .. }
         | Command::CopyFile(_)

@@ -17,6 +17,7 @@ use cairn_common::ids::NodeId;
 use cairn_common::seam::DiskErrorKind;
 use cairn_common::seam::{Disk, DiskSpace, OpenMode, Pool};
 use cairn_common::wire::command::{BatchItem, Command};
+use cairn_common::wire::delegation::Purpose;
 use cairn_common::wire::master::{MasterDisk, MasterError};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -197,6 +198,8 @@ pub(super) fn brings(command: &Command) -> bool {
         Command::AtomicBatch { changes, .. } => {
             !changes.iter().all(|change| matches!(change, BatchItem::Delete { .. }))
         }
+        // An operator must be able to sign in, to see what is full.
+        Command::ChangeDelegation(change) => change.creates().is_some_and(Purpose::is_share),
         Command::SetBucketSetting(set) => !set.value.is_default(),
         Command::TakeBack(back) => brings(&back.to_command()),
         Command::ImportFile(import) => brings(&import.to_command()),

@@ -10,6 +10,7 @@ mod coding;
 mod config;
 mod disk_reserve;
 mod fetches;
+mod figures;
 mod group_alarms;
 mod inline_budget;
 mod journal;
@@ -146,6 +147,7 @@ pub struct MasterServer {
     pub(crate) metrics: KeptMetrics,
     /// What the nodes report while this master leads.
     pub(crate) reports: NodeReports,
+    figures: figures::FigureLog,
     /// Chunks that an owner may have missed, while this master leads.
     unattested: Arc<unattested::Unattested>,
     recode_search: tokio::sync::Mutex<coding::RecodeSearch>,
@@ -265,6 +267,7 @@ impl MasterServer {
             fetch_wanted: tokio::sync::Notify::new(),
             metrics: KeptMetrics::default(),
             reports: NodeReports::default(),
+            figures: figures::FigureLog::default(),
             unattested: Arc::default(),
             recode_search: Default::default(),
             inline_budget: InlineBudget::new(inline_budget),

@@ -34,8 +34,10 @@ pub(crate) async fn run(server: Weak<MasterServer>) {
         }
         if !server.status().leading {
             walk = LifecycleWalk::default();
+            server.figures.clear();
             continue;
         }
+        server.sample_figures();
         if let Err(error) = adjust_group(&server).await {
             tracing::debug!(%error, "the members of the Raft group are not changed yet");
         }

@@ -1,7 +1,7 @@
 //! Access keys and join tokens.
 
-use super::authorization;
 use super::tx::{ApplyResult, Tx};
+use super::{authorization, delegation};
 use crate::store::key::{
     AccessKeyKey, JoinSecret, JoinTokenKey, JoinTokenRow, KeyRow, Record as _, RowKey as _, TotalsKey,
 };
@@ -38,6 +38,7 @@ pub(super) fn delete_key(tx: &mut Tx<'_>, access: &str) -> ApplyResult<CommandOu
         return Err(Refusal::Invalid(reason).into());
     }
     tx.delete(&key);
+    delegation::remove_all(tx, access)?;
     authorization::revoke(tx);
     tx.totals(|totals| totals.keys = totals.keys.saturating_sub(1))?;
     Ok(CommandOutput::Nothing)

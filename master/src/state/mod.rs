@@ -25,6 +25,7 @@ mod chunks;
 mod cluster_keys;
 mod coding;
 mod collection;
+mod delegation;
 mod file;
 mod fork;
 mod forms;
@@ -274,6 +275,7 @@ fn dispatch(tx: &mut Tx<'_>, command: &Command) -> ApplyResult<CommandOutput> {
         Command::SetLevel { level } => membership::set_level(tx, *level),
         Command::SetLost { chunks } => collection::set_lost(tx, chunks),
         Command::SetRebalance { paused, bytes_per_second } => collection::set_rebalance(tx, *paused, *bytes_per_second),
+        Command::ChangeDelegation(change) => delegation::change(tx, change),
         Command::CreateKey(record) => access::create_key(tx, record),
         Command::DeleteKey { access } => access::delete_key(tx, access),
         Command::CreateJoinToken { id, secret_hash, expires } => {

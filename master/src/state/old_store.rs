@@ -225,6 +225,7 @@ pub(crate) fn named(command: &Command) -> Option<(&BucketName, Vec<&Key>)> {
         | Command::ConfirmBoot { .. }
         | Command::TakeIn(_)
         | Command::AdmitDisk(_)
+        | Command::ChangeDelegation(_)
         | Command::RetireVolume { .. }
         | Command::SetNode { .. }
         | Command::RetireEpochs { .. }

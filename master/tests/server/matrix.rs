@@ -38,6 +38,7 @@ use cairn_common::wire::command::{
     Origin, Rights, SecretChange, TakeBack, TakeBackStep,
 };
 use cairn_common::wire::damage::FindDamage;
+use cairn_common::wire::delegation::{DelegationChange, DelegationId, DelegationRequest, NewDelegation, Purpose};
 use cairn_common::wire::disks::{AddDisk, AdmitDisk};
 use cairn_common::wire::encode;
 use cairn_common::wire::frame::Service;
@@ -84,7 +85,14 @@ fn needs(request: &MasterRequest) -> Needs {
     use MasterRequest as R;
     match request {
         R::Write { command, .. } => command_needs(command),
-        R::Time | R::Abandon(_) | R::Membership { .. } | R::Buckets { .. } => Needs::Someone,
+        R::Delegation(request) => match &**request {
+            DelegationRequest::Create(new) if new.purpose.is_share() => Needs::Files,
+            DelegationRequest::Find(_) => Needs::Gateway,
+            DelegationRequest::ListShares { owner: Some(_), .. } => Needs::Administrator,
+            _ => Needs::Someone,
+        },
+        R::Figures => Needs::Monitor,
+        R::Identity | R::Time | R::Abandon(_) | R::Membership { .. } | R::Buckets { .. } => Needs::Someone,
         R::Page { .. } | R::ReadTokens { .. } => Needs::Ticket,
         R::WriteTokens { .. }
         | R::Bucket { .. }
@@ -223,6 +231,7 @@ fn command_needs(command: &Command) -> Needs {
         | C::DrainVolume { .. }
         | C::SetRebalance { .. } => Needs::Administrator,
         C::UpdateImportJob(_) | C::Recode(_) => Needs::Gateway,
+        C::ChangeDelegation(_) => Needs::Leader,
         C::SetHold { .. } => Needs::Backup,
         C::SetLevel { .. }
         | C::SetLost { .. }
@@ -252,6 +261,12 @@ fn command_needs(command: &Command) -> Needs {
 }
 
 const THERE: NodeId = NodeId(1);
+const DELEGATION: DelegationId = DelegationId([1; 16]);
+
+fn delegate(purpose: Purpose) -> MasterRequest {
+    let new = NewDelegation { id: DELEGATION, lifetime_ms: 1000, purpose };
+    MasterRequest::Delegation(Extensible(DelegationRequest::Create(new)))
+}
 
 fn path() -> FilePath {
     FilePath::new("photos", "a").unwrap()
@@ -377,6 +392,7 @@ fn commands(session: SessionId) -> Vec<Command> {
             receipts: vec![],
             stripes: vec![],
         })),
+        Command::ChangeDelegation(Box::new(Extensible(DelegationChange::Revoke(DELEGATION)))),
         Command::CreateKey(Box::new(record)),
         Command::DeleteKey { access: ADMIN.to_owned() },
         Command::CreateJoinToken { id: text(), secret_hash: [0; 32], expires: Stamp::MAX },
@@ -545,6 +561,15 @@ fn requests(session: SessionId) -> Vec<MasterRequest> {
         MasterRequest::HeartbeatsPage(Extensible::default()),
         MasterRequest::CertificateNamesPage(Extensible::default()),
         MasterRequest::Time,
+        MasterRequest::Identity,
+        MasterRequest::Figures,
+        delegate(Purpose::SignIn),
+        delegate(Purpose::ShareFile { path: path(), version: None }),
+        delegate(Purpose::ShareFolder { bucket: photos(), prefix: String::new() }),
+        MasterRequest::Delegation(Extensible(DelegationRequest::Revoke(DELEGATION))),
+        MasterRequest::Delegation(Extensible(DelegationRequest::Find(DELEGATION))),
+        MasterRequest::Delegation(Extensible(DelegationRequest::ListShares { owner: None, after: None })),
+        MasterRequest::Delegation(Extensible(DelegationRequest::ListShares { owner: Some(text()), after: None })),
         MasterRequest::Unreferenced(Extensible::default()),
         MasterRequest::AddDisk(Extensible(AddDisk { node: THERE, path: text(), force: false })),
         MasterRequest::CodeStatus(Extensible::default()),
@@ -586,13 +611,13 @@ fn forged_write_token() -> WriteToken {
 /// That nothing was forgotten: numbers of variants on the wire have no gaps.
 fn check_complete(requests: &[MasterRequest]) {
     let kinds: BTreeSet<u8> = requests.iter().map(|request| encode(request)[1]).collect();
-    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..88).collect::<Vec<u8>>());
+    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..91).collect::<Vec<u8>>());
     let commands = requests.iter().filter_map(|request| match request {
         MasterRequest::Write { command, .. } => Some(encode(command)[1]),
         _ => None,
     });
     let kinds: BTreeSet<u8> = commands.collect();
-    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..78).collect::<Vec<u8>>());
+    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..79).collect::<Vec<u8>>());
 }
 
 /// Somebody, and what of all this somebody may do.

@@ -31,6 +31,12 @@ impl Answer {
         String::from_utf8_lossy(&self.body).into_owned()
     }
 
+    /// The JSON of a success.
+    pub(crate) fn json(&self) -> serde_json::Value {
+        assert!((200..300).contains(&self.status), "{} {}", self.status, self.text());
+        serde_json::from_slice(&self.body).unwrap()
+    }
+
     /// The code of an S3 error.
     pub(crate) fn code(&self) -> String {
         let text = self.text();
@@ -73,6 +79,11 @@ impl Request {
     pub(crate) fn body(mut self, body: impl Into<Vec<u8>>) -> Request {
         self.body = body.into();
         self
+    }
+
+    /// Sets the body to a JSON document.
+    pub(crate) fn json(self, document: serde_json::Value) -> Request {
+        self.body(document.to_string())
     }
 
     /// A header that was set.

@@ -69,6 +69,8 @@ pub struct ClusterRecord {
     pub survival: SurvivalRecord,
     /// Estimated seconds until every node can have its missing chunks.
     pub eta_seconds: Option<u64>,
+    /// The automatic backup of names, keys and settings: off, current (it was read back), pending or failing.
+    pub backup: &'static str,
     /// Its id.
     pub cluster: String,
     /// How many times the cluster was restored.
@@ -127,6 +129,12 @@ impl From<&ClusterStatus> for ClusterRecord {
             health: health(whole),
             survival: SurvivalRecord::from(whole),
             eta_seconds: eta_seconds(status),
+            backup: match whole.details.backup {
+                BackupState::Off => "off",
+                BackupState::Current => "current",
+                BackupState::Pending => "pending",
+                BackupState::Failing => "failing",
+            },
             cluster: membership.cluster.to_string(),
             generation: membership.generation.0,
             epoch: membership.epoch().0,

@@ -76,6 +76,24 @@ impl<Read: Operation> Answer for Changed<Read> {
     }
 }
 
+/// What a change did. Its dry run answers with what it would do, in the same form.
+#[derive(Clone, Debug)]
+pub struct Planned<T>(pub T);
+
+impl<T: Serialize + JsonSchema + Send> Answer for Planned<T> {
+    fn responses(schemas: &mut Schemas) -> Value {
+        T::responses(schemas)
+    }
+
+    async fn respond(self, client: &Client) -> Result<Response, AdminError> {
+        self.0.respond(client).await
+    }
+
+    async fn respond_to_dry_run(self, client: &Client) -> Result<Response, AdminError> {
+        self.0.respond(client).await
+    }
+}
+
 /// Something new that holds a secret: 201, and not to be cached. That of a dry run is not valid.
 pub struct Secret<T> {
     /// What was created.

@@ -48,7 +48,11 @@ impl Arguments {
         })
     }
 
-    pub(super) fn parse<T: DeserializeOwned>(self) -> Result<T, AdminError> {
+    /// The request that they make.
+    ///
+    /// # Errors
+    /// [`AdminError::Invalid`], which names the argument that is missing, unknown or wrong.
+    pub fn parse<T: DeserializeOwned>(self) -> Result<T, AdminError> {
         T::deserialize(self).map_err(|error| AdminError::Invalid(error.to_string()))
     }
 
@@ -148,6 +152,11 @@ pub struct PageLimit(pub(crate) usize);
 impl PageLimit {
     /// Everything in one page. HTTP requests cannot ask for that.
     pub const UNLIMITED: PageLimit = PageLimit(usize::MAX);
+
+    /// For one call to the masters.
+    pub(crate) fn of_page(self) -> u32 {
+        u32::try_from(self.0).map_or(LIST_MAX_KEYS, |limit| limit.min(LIST_MAX_KEYS))
+    }
 }
 
 impl Default for PageLimit {

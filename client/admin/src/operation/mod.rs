@@ -4,7 +4,7 @@ mod answer;
 mod arguments;
 mod route;
 
-pub use answer::{Answer, Body, Changed, Done, Response, Secret};
+pub use answer::{Answer, Body, Changed, Done, Planned, Response, Secret};
 pub(crate) use answer::{json_response, no_content};
 pub use arguments::{Arguments, PageLimit, nullable};
 pub use route::{BodyUse, Needs, Parameter, Route};
@@ -17,7 +17,7 @@ use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-/// A request to the administration of a cluster.
+/// A request whose arguments and answer are JSON: of the administration of a cluster, or about buckets and their files.
 ///
 /// Its fields are all its arguments: those that [`Operation::ROUTE`] places in the path or the query, and the rest, which are the
 /// JSON body. The name of the type is the operation's name in metrics, logs and OpenAPI, and never changes. The first paragraph of
@@ -112,7 +112,8 @@ mod tests {
         for (at, one) in endpoints().enumerate() {
             for other in endpoints().take(at) {
                 assert_ne!(one.name, other.name);
-                let [path, other_path] = [one, other].map(|one| one.route.path.split('/').collect::<Vec<_>>());
+                let templates = [one, other].map(|one| one.route.template());
+                let [path, other_path] = templates.each_ref().map(|path| path.split('/').collect::<Vec<_>>());
                 let overlap = path.len() == other_path.len()
                     && path.iter().zip(&other_path).all(|(a, b)| a == b || is_name(a) || is_name(b));
                 let is_other_method = path == other_path && one.route.method != other.route.method;

@@ -8,7 +8,9 @@ const DRY_RUN: &str = "dry_run";
 pub struct Route {
     /// The HTTP method.
     pub method: &'static str,
-    /// The path below `/v1/admin/`. A segment `{name}` is the argument of that name.
+    /// What its path begins with: `/v1/admin/`, or `/v1/` for what is not about the cluster.
+    pub base: &'static str,
+    /// The path below that. A segment `{name}` is the argument of that name.
     pub path: &'static str,
     /// The arguments in the query.
     pub query: &'static [Parameter],
@@ -27,6 +29,8 @@ pub enum Parameter {
     Flag(&'static str),
     /// A string.
     Text(&'static str),
+    /// A string that must be there.
+    Required(&'static str),
 }
 
 /// Whether a request has a JSON body.
@@ -43,6 +47,8 @@ pub enum BodyUse {
 /// What an access key must allow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Needs {
+    /// Nothing that is known beforehand: the masters authorize each thing that it does.
+    AnyKey,
     /// To monitor the cluster, or to administer it.
     Monitor,
     /// To administer the cluster.
@@ -52,14 +58,22 @@ pub enum Needs {
 impl Parameter {
     /// Its name.
     pub fn name(self) -> &'static str {
-        let (Parameter::Flag(name) | Parameter::Text(name)) = self;
+        let (Parameter::Flag(name) | Parameter::Text(name) | Parameter::Required(name)) = self;
         name
     }
 }
 
 impl Route {
     const fn change(method: &'static str, path: &'static str) -> Route {
-        Route { method, path, query: &[], body: BodyUse::None, needs: Needs::ClusterAdmin, has_dry_run: true }
+        Route {
+            method,
+            base: "/v1/admin/",
+            path,
+            query: &[],
+            body: BodyUse::None,
+            needs: Needs::ClusterAdmin,
+            has_dry_run: true,
+        }
     }
 
     pub(crate) const fn get(path: &'static str) -> Route {
@@ -86,6 +100,11 @@ impl Route {
         Route { needs, ..self }
     }
 
+    /// Directly below `/v1/`, for any key.
+    pub(crate) const fn for_users(self) -> Route {
+        Route { base: "/v1/", needs: Needs::AnyKey, ..self }
+    }
+
     pub(crate) const fn query(self, query: &'static [Parameter]) -> Route {
         Route { query, ..self }
     }
@@ -102,6 +121,11 @@ impl Route {
         Route { has_dry_run: false, ..self }
     }
 
+    /// The whole path, with `{name}` for its arguments.
+    pub fn template(&self) -> String {
+        format!("{}{}", self.base, self.path)
+    }
+
     /// The names of the arguments in the path, in their order.
     pub fn path_parameters(&self) -> impl Iterator<Item = &'static str> + use<> {
         self.path.split('/').filter_map(|segment| segment.strip_prefix('{')?.strip_suffix('}'))
@@ -112,9 +136,9 @@ impl Route {
         self.query.iter().map(|parameter| parameter.name()).chain(self.has_dry_run.then_some(DRY_RUN))
     }
 
-    /// If `path` (what follows `/v1/admin/`) is this route's: its segments that are arguments, still percent-encoded.
+    /// If `path` is this route's: its segments that are arguments, still percent-encoded.
     pub fn match_path<'a>(&self, path: &'a str) -> Option<Vec<&'a str>> {
-        let (mut given, mut values) = (path.split('/'), Vec::new());
+        let (mut given, mut values) = (path.strip_prefix(self.base)?.split('/'), Vec::new());
         for segment in self.path.split('/') {
             match given.next()? {
                 value if segment.starts_with('{') && !value.is_empty() => values.push(value),

@@ -1,5 +1,6 @@
 //! `bucket`: how buckets are configured. What is in them is the business of the other verbs.
 
+use super::bucket_rules::{self, RulesArgs};
 use super::records::{ActionRecord, count_cell, explain_hidden};
 use crate::address::Remote;
 use crate::context::{CommandContext, DryRun};
@@ -33,6 +34,8 @@ pub(crate) enum BucketVerb {
     Quota(QuotaArgs),
     /// Show, replace or remove the policy of a bucket
     Policy(PolicyArgs),
+    /// Show or change lifecycle, CORS, notifications, website and Object Lock, as JSON
+    Rules(RulesArgs),
 }
 
 /// Arguments of `bucket info`.
@@ -141,7 +144,7 @@ fn number_or_none(text: &str) -> Result<LimitArg, String> {
     if text == "none" { Ok(LimitArg(None)) } else { text.parse().map(|number| LimitArg(Some(number))).map_err(number) }
 }
 
-fn label(text: &str) -> Result<(String, String), String> {
+pub(super) fn label(text: &str) -> Result<(String, String), String> {
     let (name, value) = text.split_once('=').filter(|(name, _)| !name.is_empty()).ok_or("write NAME=VALUE")?;
     Ok((name.to_owned(), value.to_owned()))
 }
@@ -344,6 +347,7 @@ pub(crate) async fn run(session: &CommandContext, verb: BucketVerb) -> Result<Ta
         BucketVerb::Set(args) => set(session, args).await,
         BucketVerb::Quota(args) => quota(session, args).await,
         BucketVerb::Policy(args) => policy(session, args).await,
+        BucketVerb::Rules(args) => bucket_rules::run(session, args).await,
     }
 }
 
@@ -466,7 +470,7 @@ async fn policy(session: &CommandContext, args: PolicyArgs) -> Result<Tally, Fai
     let at = |error: cairn_client::Error| Failure::from(error).at(&remote);
     let client = session.clients.of(&remote).await?;
     let wanted = match (&args.set, args.remove) {
-        (Some(path), _) => Some(Some(read(session, path).await?)),
+        (Some(path), _) => Some(Some(read_json(session, path, "read the policy").await?)),
         (None, true) => Some(None),
         (None, false) => None,
     };
@@ -482,13 +486,14 @@ async fn policy(session: &CommandContext, args: PolicyArgs) -> Result<Tally, Fai
     Ok(Tally::one(0))
 }
 
-async fn read(session: &CommandContext, path: &Path) -> Result<String, Failure> {
+/// The text of a JSON file, or of standard input. `what`: to be done, for errors.
+pub(super) async fn read_json(session: &CommandContext, path: &Path, what: &str) -> Result<String, Failure> {
     let from = (path != Path::new("-")).then(|| path.to_owned());
     if from.is_none() {
         stdin::check()?;
     }
     let text = session.pool.run(move || from.map_or_else(|| read_text_from(std::io::stdin()), |from| read_text(&from)));
-    let text = text.await.map_err(|error| Failure::local(path, "read the policy", &error))?;
+    let text = text.await.map_err(|error| Failure::local(path, what, &error))?;
     match curly_quotes(&text).filter(|_| serde_json::from_str::<serde_json::Value>(&text).is_err()) {
         Some(cause) => Err(Failure::new(Exit::Usage, cause).at(path.display())),
         None => Ok(text),

@@ -21,8 +21,9 @@ const QUOTED: &AsciiSet = &CONTROLS.add(b'"').add(b'\\');
 /// Would end a field without them.
 const BARE: &AsciiSet = &QUOTED.add(b' ');
 /// Parameters of a query that are secret, in small letters.
-const SECRETS: [&str; 6] = [
+const SECRETS: [&str; 7] = [
     "signature",
+    "token",
     "x-amz-copy-source-server-side-encryption-customer-key",
     "x-amz-security-token",
     "x-amz-server-side-encryption-customer-key",

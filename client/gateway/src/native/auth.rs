@@ -1,4 +1,4 @@
-//! Authentication: HTTP Basic with an access key and its secret, or the same two as one Bearer token.
+//! Authentication: HTTP Basic with an access key and its secret, or the same two as one Bearer token. Browsers [sign in](super::sign_in).
 //!
 //! A Bearer token is `ACCESS.SECRET`: access keys have no dot in them, and what remains may have any letter that a token may
 //! (RFC 6750, section 2.1), so it can be put together in a shell without encoding anything.
@@ -7,12 +7,14 @@ use super::link::Link;
 use super::problem::{Outcome, Problem, forbidden, not_an_administrator, unauthorized};
 use super::resource::{self, Query, Resource};
 use super::routes::{Needs, Operation};
+use super::sign_in;
 use crate::access_log::RequestLog;
 use crate::context::{GatewayContext, RequestIdentity};
 use crate::credentials::AccessKey;
 use crate::request_facts::of_request;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use cairn_admin::shares::SHARED_PATH;
 use cairn_common::name::FilePath;
 use cairn_common::policy::Action;
 use cairn_common::wire::master::{RequestContext, Right};
@@ -37,7 +39,15 @@ pub(crate) async fn authenticate(
         let credential = link.check(context).await?;
         return Ok((identity(Some(credential), parts), Some(link)));
     }
+    if [resource::SIGN_IN, SHARED_PATH].contains(&parts.uri.path()) {
+        return Ok((identity(None, parts), None));
+    }
     let Some(value) = first else {
+        if sign_in::is_asked(parts) {
+            let key = Box::pin(sign_in::key_of(context, parts)).await?;
+            log.set_access(key.principal.access().unwrap_or_default(), "sign-in");
+            return Ok((identity(Some(key), parts), None));
+        }
         let reads = matches!(parts.method, Method::GET | Method::HEAD);
         return if reads && resource::is_file(&parts.uri) { Ok((identity(None, parts), None)) } else { Err(nobody()) };
     };
@@ -74,7 +84,7 @@ fn is_from_other_site(headers: &HeaderMap) -> bool {
     }
 }
 
-fn from_other_site() -> Problem {
+pub(super) fn from_other_site() -> Problem {
     let detail = "A page of another site had your browser send this, with the access key that you signed in with. Scripts send an access key \
                   and its secret as a Bearer token.";
     Problem::new(StatusCode::FORBIDDEN, "other-site", "The request comes from another site", detail)
@@ -115,11 +125,11 @@ pub(crate) async fn authorize(
         // The masters know what a bucket makes public.
         return Ok(());
     }
-    if identity.is_nobody() {
+    if identity.is_nobody() && operation.needs() != Needs::Nothing {
         return Err(nobody());
     }
     let action = match operation.needs() {
-        Needs::AnyKey => return Ok(()),
+        Needs::Nothing | Needs::AnyKey => return Ok(()),
         Needs::Monitor if identity.key.principal.monitors => return Ok(()),
         Needs::ClusterAdmin if identity.key.principal.cluster_admin => return Ok(()),
         Needs::Monitor | Needs::ClusterAdmin => return Err(not_an_administrator()),
@@ -135,11 +145,19 @@ pub(crate) async fn authorize(
         Resource::File(path) | Resource::Upload(path, _) | Resource::NewUpload(path) => {
             (&path.bucket, Some(path.key.as_str()))
         }
-        Resource::Files(bucket) | Resource::Events(bucket) => (bucket, Some(query.get("prefix").unwrap_or_default())),
+        Resource::Files(bucket) | Resource::Events(bucket) | Resource::Archive(bucket) => {
+            (bucket, Some(query.get("prefix").unwrap_or_default()))
+        }
         Resource::Bucket(bucket) | Resource::Snapshots(bucket) | Resource::Snapshot(bucket, _) => (bucket, None),
         // Its file is named in its metadata, and asked about then.
         Resource::Uploads(_) | Resource::Commit(_) => return Ok(()),
-        Resource::Buckets | Resource::Status | Resource::Presign | Resource::OpenApi | Resource::Admin(_) => {
+        Resource::Buckets
+        | Resource::Status
+        | Resource::Presign
+        | Resource::OpenApi
+        | Resource::SignIn
+        | Resource::Shared
+        | Resource::Admin(_) => {
             return Err(forbidden());
         }
     };

@@ -10,10 +10,13 @@ use cairn_common::name::FilePath;
 use cairn_common::wire::coding::PageStripes;
 use cairn_common::wire::master::ChunkLocationsPage;
 use http::StatusCode;
+use schemars::JsonSchema;
 use serde::Serialize;
 
-#[derive(Serialize)]
-struct ChunkLocationsDocument<'a> {
+/// Where the chunks of a file are: the answer to `?where`.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "ChunkLocations")]
+pub(super) struct ChunkLocationsDocument<'a> {
     bucket: &'a str,
     key: &'a str,
     size: u64,
@@ -27,7 +30,8 @@ struct ChunkLocationsDocument<'a> {
     next_offset: Option<u64>,
 }
 
-#[derive(Serialize)]
+#[derive(Serialize, JsonSchema)]
+#[schemars(inline)]
 struct Chunk {
     offset: u64,
     size: u64,
@@ -42,7 +46,8 @@ struct Chunk {
     misplaced: Vec<Holder>,
 }
 
-#[derive(Serialize)]
+#[derive(Serialize, JsonSchema)]
+#[schemars(inline)]
 struct Holder {
     node: String,
     zone: String,

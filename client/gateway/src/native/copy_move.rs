@@ -2,7 +2,7 @@
 
 use super::Call;
 use super::auth::may;
-use super::files::made;
+use super::files::{made, parse_version};
 use super::json;
 use super::problem::{Outcome, bad_request};
 use super::snapshots::moment;
@@ -15,7 +15,7 @@ use axum::response::{IntoResponse as _, Response};
 use cairn_common::file::{Condition, ETagCondition};
 use cairn_common::name::FilePath;
 use cairn_common::policy::Action;
-use cairn_common::version::VersionSelector;
+use cairn_common::version::{VersionId, VersionSelector};
 use serde::Deserialize;
 
 /// What is copied or moved. `If-Match` and `If-None-Match` are of the target.
@@ -26,10 +26,13 @@ pub(super) struct CopyDocument {
     from: String,
     /// ETag that the source must have, without quotes.
     if_match: Option<String>,
+    /// Version of the source, for a copy.
+    version: Option<String>,
 }
 
 struct CopyRequest {
     from: FilePath,
+    version: Option<VersionId>,
     from_condition: Condition,
     condition: Condition,
 }
@@ -40,19 +43,25 @@ async fn understand(call: &Call, body: IncomingBody) -> Outcome<CopyRequest> {
     let order: CopyDocument = json::read(body).await?.ok_or_else(missing)?;
     let (bucket, key) = order.from.split_once('/').ok_or_else(|| bad_request("from is not BUCKET/KEY."))?;
     let from = FilePath::new(bucket, key)?;
+    let version = order.version.as_deref().map(parse_version).transpose()?;
     if let Some(notes) = call.notes() {
-        notes.add([OtherObject::source(&from, None)]);
+        notes.add([OtherObject::source(&from, order.version)]);
     }
-    may(&call.features.context, &call.identity, &from, Action::GetObject).await?;
-    call.features.old_stores.settle(&call.client, Action::GetObject, &from).await?;
+    let action = if version.is_some() { Action::GetObjectVersion } else { Action::GetObject };
+    may(&call.features.context, &call.identity, &from, action).await?;
+    call.features.old_stores.settle(&call.client, action, &from).await?;
     let if_match = order.if_match.map(|tag| ETagCondition::OneOf(vec![tag]));
-    Ok(CopyRequest { from, from_condition: Condition { if_match, ..Condition::default() }, condition })
+    Ok(CopyRequest { from, version, from_condition: Condition { if_match, ..Condition::default() }, condition })
 }
 
 /// Makes a new version of `to` with the bytes and attributes of another file.
 pub(crate) async fn copy(call: Call, body: IncomingBody, to: FilePath) -> Outcome<Response> {
-    let CopyRequest { from, from_condition, condition } = understand(&call, body).await?;
-    let version = moment(&call, &from.bucket).await?.map_or(VersionSelector::Current, VersionSelector::AsOf);
+    let CopyRequest { from, version, from_condition, condition } = understand(&call, body).await?;
+    let version = match (moment(&call, &from.bucket).await?, version) {
+        (Some(_), Some(_)) => return Err(bad_request("at and version exclude each other.")),
+        (Some(stamp), None) => VersionSelector::AsOf(stamp),
+        (None, version) => version.into(),
+    };
     let copy = ObjectCopy { version, from_condition, condition, ..ObjectCopy::new(from, to) };
     let CopyOutcome { committed, .. } = copy.run(&call.features.keyring, &call.client).await?;
     Ok((copy.made_private.headers(), made(&copy.to, &committed, None)).into_response())
@@ -60,7 +69,10 @@ pub(crate) async fn copy(call: Call, body: IncomingBody, to: FilePath) -> Outcom
 
 /// Moves a file within its bucket, in one step.
 pub(crate) async fn rename(call: Call, body: IncomingBody, to: FilePath) -> Outcome<Response> {
-    let CopyRequest { from, from_condition, condition } = understand(&call, body).await?;
+    let CopyRequest { from, version, from_condition, condition } = understand(&call, body).await?;
+    if version.is_some() {
+        return Err(bad_request("A move takes the current version. To bring back another, copy it."));
+    }
     may(&call.features.context, &call.identity, &from, Action::DeleteObject).await?;
     if from.bucket != to.bucket {
         let detail = "A move is one step within a bucket. Between buckets, copy the file and then delete it.";

@@ -16,6 +16,7 @@ use axum::body::Body;
 use axum::response::{IntoResponse as _, Response};
 use cairn_client::{GetOptions, PutOptions};
 use cairn_common::chunk::Chunking;
+use cairn_common::content_type::attachment;
 use cairn_common::error::ErrorKind;
 use cairn_common::file::{Checksum, Condition, ConditionOutcome, ETagCondition, FileInfo};
 use cairn_common::limits::FILE_MAX_BYTES;
@@ -142,8 +143,11 @@ async fn bucket_exists(call: &Call, path: &FilePath) -> Outcome<()> {
 
 /// Which version is asked for; `None`: the current one.
 fn version(call: &Call) -> Outcome<Option<VersionId>> {
-    let invalid = |_| bad_request("version is an id as X-Version shows it.");
-    call.query.get("version").map(str::parse).transpose().map_err(invalid)
+    call.query.get("version").map(parse_version).transpose()
+}
+
+pub(super) fn parse_version(text: &str) -> Outcome<VersionId> {
+    text.parse().map_err(|_| bad_request("version is an id as X-Version shows it."))
 }
 
 /// Streams a file, or a range of it. The first piece is read before the answer begins, so that a file that cannot be read is an
@@ -161,6 +165,9 @@ pub(crate) async fn get(call: Call, path: FilePath) -> Outcome<Response> {
     let (start, end) = reader.range();
     let mut response = representation::of_object(reader.object()).into_response();
     show_range(&mut response, range != GetRange::All, (start, end), reader.info().length);
+    if call.query.has("as-stored") {
+        show_as_stored(&mut response, &path);
+    }
     let first = reader.try_next().await?;
     let whole = digest::Whole { all: end - start == reader.info().length, bytes: end - start, first: first.as_ref() };
     digest::show(&call.headers, response.headers_mut(), &whole);
@@ -232,11 +239,22 @@ pub(crate) async fn delete(call: Call, path: FilePath) -> Outcome<Response> {
 fn show_range(response: &mut Response, partial: bool, (start, end): (u64, u64), length: u64) {
     let headers = response.headers_mut();
     headers.insert(header::CONTENT_LENGTH, HeaderValue::from(end - start));
+    // Proxies that compress change or drop Content-Length.
+    headers.insert("x-size", HeaderValue::from(length));
     if partial && end > start {
         let range = HeaderValue::from_str(&format!("bytes {start}-{}/{length}", end - 1));
         headers.extend(range.map(|range| (header::CONTENT_RANGE, range)));
         *response.status_mut() = StatusCode::PARTIAL_CONTENT;
     }
+}
+
+/// Has a browser save these very bytes under the name of the key: it would unpack an encoding, and add the extension of a type.
+pub(super) fn show_as_stored(response: &mut Response, path: &FilePath) {
+    let name = HeaderValue::from_str(&attachment(path.key.as_str().rsplit('/').next().unwrap_or_default()));
+    let headers = response.headers_mut();
+    headers.remove(header::CONTENT_ENCODING);
+    headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
+    headers.insert(header::CONTENT_DISPOSITION, name.unwrap_or(HeaderValue::from_static("attachment")));
 }
 
 fn not_modified(info: &FileInfo) -> Response {

@@ -15,17 +15,24 @@ use cairn_common::name::BucketName;
 use cairn_common::wire::master::{FilesPage, ListAfter, ListRequest, ListedFile};
 use futures::TryStreamExt as _;
 use http::{HeaderMap, HeaderValue, StatusCode, header};
+use schemars::JsonSchema;
 use serde::Serialize;
 
 const NDJSON: &str = "application/x-ndjson";
 
-#[derive(Serialize)]
+/// A file in a listing.
+#[derive(Serialize, JsonSchema)]
+#[schemars(inline)]
 struct File {
+    /// The key of the file.
     key: String,
+    /// Its bytes.
     size: u64,
+    /// Its ETag. Empty while it is in an old store.
     etag: String,
+    /// When it was stored.
     modified: String,
-    /// A number beyond what JSON's readers keep exact.
+    /// Its position in the order of all changes: a number beyond what JSON's readers keep exact.
     commit: String,
 }
 
@@ -38,14 +45,16 @@ impl From<ListedFile> for File {
     }
 }
 
-#[derive(Serialize)]
-struct FilesDocument<'a> {
+/// One page of files and common prefixes.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "Listing")]
+pub(super) struct FilesDocument<'a> {
     bucket: &'a str,
     prefix: &'a str,
     delimiter: Option<&'a str>,
     files: Vec<File>,
     prefixes: Vec<String>,
-    /// To continue with: `?cursor=`.
+    /// Pass it as cursor to get the next page.
     cursor: Option<String>,
 }
 
@@ -68,7 +77,7 @@ pub(crate) async fn list(call: Call, bucket: BucketName) -> Outcome<Response> {
         prefix: call.query.get("prefix").unwrap_or_default().to_owned(),
         delimiter: call.query.get("delimiter").filter(|delimiter| !delimiter.is_empty()).map(str::to_owned),
         after: match call.query.get("cursor").filter(|cursor| !cursor.is_empty()) {
-            None => ListAfter::Start,
+            None => call.query.get("after").map_or(ListAfter::Start, |name| ListAfter::Name(name.to_owned())),
             Some(cursor) => ListAfter::Token(read_cursor(cursor)?),
         },
         limit: limit.unwrap_or(LIST_MAX_KEYS),

@@ -4,12 +4,15 @@
 //! ([`auth`]) or the request is such as a link allows ([`link`]), and a function of [`files`], [`copy_move`], [`commit`], [`uploads`],
 //! [`list`], [`buckets`], [`events`], [`snapshots`], [`status`] or [`admin`] answers it. [`metrics`] are the process's own. Errors are documents ([`problem`]). All of it happens before a byte of the body
 //! is asked for. [`openapi`] describes it to programs. [`website`] reads files as this API does, on another port.
+//! [`console`] is a page that uses this API, after a [`sign_in`]. [`shared`] serves the links of shares, and [`archive`] folders.
 
 mod admin;
+mod archive;
 mod auth;
 mod buckets;
 mod chunk_locations;
 mod commit;
+mod console;
 mod copy_move;
 mod cors;
 mod digest;
@@ -28,6 +31,8 @@ mod remedy;
 mod representation;
 mod resource;
 mod routes;
+mod shared;
+mod sign_in;
 mod snapshots;
 mod status;
 mod uploads;
@@ -90,7 +95,7 @@ impl Call {
 /// The API on a port of its own, with the routes that ask whether the process is well.
 pub(crate) fn router(features: Arc<Features>) -> Router {
     let health = cairn_common::listen::health_routes(features.context.options.health.clone());
-    Router::new().fallback(serve).with_state(features).merge(health)
+    console::routes(serve).fallback(serve).with_state(features).merge(health)
 }
 
 async fn serve(State(features): State<Arc<Features>>, request: Request) -> Response {
@@ -100,6 +105,7 @@ async fn serve(State(features): State<Arc<Features>>, request: Request) -> Respo
         let resumable = request.uri().path().starts_with(resource::UPLOADS);
         async move {
             let (parts, body) = request.into_parts();
+            let by_sign_in = sign_in::is_asked(&parts);
             let for_script = match parts.headers.contains_key(header::ORIGIN) {
                 true => Box::pin(cors::headers(&features.context, &parts)).await,
                 false => Ok(None),
@@ -108,13 +114,16 @@ async fn serve(State(features): State<Arc<Features>>, request: Request) -> Respo
                 log.set_operation("Preflight");
                 cors::preflight(&for_script)
             } else {
-                answer(features, parts, body, &log).await
+                answer(features, (parts, by_sign_in), body, &log).await
             };
             let mut response = answer.unwrap_or_else(|problem| problem.into_response(&log));
             // Rules may come at any time, and caches keep what was answered before.
             response.headers_mut().append(header::VARY, HeaderValue::from_static("Origin"));
             // Without the rules a browser shows its script nothing, which is the safe answer.
             response.headers_mut().extend(for_script.ok().flatten().unwrap_or_default());
+            if by_sign_in {
+                sign_in::guard(response.headers_mut());
+            }
             if resumable {
                 uploads::mark(response.headers_mut());
             }
@@ -124,8 +133,16 @@ async fn serve(State(features): State<Arc<Features>>, request: Request) -> Respo
     observe(&features.access_log, Api::Native, request, serve, busy).await
 }
 
-async fn answer(features: Arc<Features>, mut parts: Parts, body: Body, log: &Arc<RequestLog>) -> Outcome<Response> {
-    if matches!(parts.method, Method::GET | Method::HEAD) && !parts.headers.contains_key(header::AUTHORIZATION) {
+async fn answer(
+    features: Arc<Features>,
+    (mut parts, by_sign_in): (Parts, bool),
+    body: Body,
+    log: &Arc<RequestLog>,
+) -> Outcome<Response> {
+    if matches!(parts.method, Method::GET | Method::HEAD)
+        && !by_sign_in
+        && !parts.headers.contains_key(header::AUTHORIZATION)
+    {
         routes::drop_foreign_parameters(&mut parts.uri);
     }
     // Also for requests that are refused before their resource is looked at.
@@ -159,10 +176,19 @@ async fn answer(features: Arc<Features>, mut parts: Parts, body: Body, log: &Arc
     if identity.access().is_some_and(|access| !features.access_log.admit(log, access)) {
         return Err(problem::busy());
     }
-    if parts.uri.path().starts_with(cairn_common::wire::relay::PREFIX) {
+    // A sign-in must not reach the masters: it could make itself a successor.
+    if !by_sign_in && parts.uri.path().starts_with(cairn_common::wire::relay::PREFIX) {
         return Box::pin(relay::answer(&features, &identity, (&parts, body), log)).await;
     }
     let (target, mut query) = resource::read(&parts.uri)?;
+    if by_sign_in {
+        query.take(sign_in::FLAG);
+    }
+    if target == Resource::SignIn {
+        let operation = routes::resolve(&parts.method, &target, &query)?;
+        log.set_operation(operation.name());
+        return Box::pin(sign_in::answer(&features.context, operation, (&parts, body), log)).await;
+    }
     let mut method = parts.method;
     if matches!(target, Resource::Upload(..)) {
         method = uploads::meant(&method, &parts.headers)?;
@@ -194,7 +220,7 @@ async fn answer(features: Arc<Features>, mut parts: Parts, body: Body, log: &Arc
     if let Some(saved_as) = saved_as {
         response.headers_mut().insert(header::CONTENT_DISPOSITION, saved_as);
     }
-    if has_key && operation == Operation::GetFile {
+    if has_key && matches!(operation, Operation::GetFile | Operation::GetArchive) {
         response.extensions_mut().insert(ReaderMayPause);
     }
     Ok(response)
@@ -242,6 +268,8 @@ async fn dispatch(call: Call, body: IncomingBody, operation: Operation, target: 
         (Operation::AppendUpload, Resource::Upload(path, upload)) => uploads::append(call, body, path, upload).await,
         (Operation::DeleteUpload, Resource::Upload(path, upload)) => uploads::delete(call, path, upload).await,
         (Operation::Presign, Resource::Presign) => link::presign(call, body).await,
+        (Operation::GetArchive, Resource::Archive(bucket)) => Box::pin(archive::get(call, bucket)).await,
+        (Operation::GetShared, Resource::Shared) => Box::pin(shared::get(call)).await,
         (Operation::OpenApi, Resource::OpenApi) => Ok(openapi::answer()),
         (Operation::Admin(endpoint), Resource::Admin(path)) => admin::answer(call, body, endpoint, path).await,
         (operation, target) => unreachable!("{operation:?} was resolved for {target:?}"),

@@ -6,6 +6,7 @@
 
 use super::admin::AdminPath;
 use super::problem::{Outcome, bad_request, not_found};
+use cairn_admin::shares::SHARED_PATH;
 use cairn_common::ids::UploadId;
 use cairn_common::name::{BucketName, FilePath, Key, SnapshotName};
 use cairn_common::wire::command::Refusal;
@@ -19,6 +20,8 @@ const PLAIN: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.'
 pub(super) const OBJECTS: &str = "/v1/objects/";
 /// What the addresses of resumable uploads start with.
 pub(crate) const UPLOADS: &str = "/v1/uploads/";
+/// Where browsers sign in and out.
+pub(super) const SIGN_IN: &str = "/v1/sign-in";
 
 /// A resource.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,7 +54,13 @@ pub(crate) enum Resource {
     Presign,
     /// What this API is, for programs.
     OpenApi,
-    /// Something of the cluster, for its administrators.
+    /// The files of a folder, as one.
+    Archive(BucketName),
+    /// The sign-in of a browser.
+    SignIn,
+    /// What a share gives.
+    Shared,
+    /// What an operation of [`cairn_admin`] is about.
     Admin(AdminPath),
 }
 
@@ -68,8 +77,15 @@ impl Resource {
             | Resource::Commit(bucket)
             | Resource::Snapshots(bucket)
             | Resource::Snapshot(bucket, _)
+            | Resource::Archive(bucket)
             | Resource::Uploads(bucket) => Some((bucket, None)),
-            Resource::Buckets | Resource::Status | Resource::Presign | Resource::OpenApi | Resource::Admin(_) => None,
+            Resource::Admin(path) => Some((path.bucket.as_ref()?, None)),
+            Resource::Buckets
+            | Resource::Status
+            | Resource::Presign
+            | Resource::OpenApi
+            | Resource::SignIn
+            | Resource::Shared => None,
         }
     }
 }
@@ -129,17 +145,19 @@ pub(crate) fn read(uri: &Uri) -> Outcome<(Resource, Query)> {
     let target = match uri.path() {
         "/v1/status" => Resource::Status,
         "/v1/presign" => Resource::Presign,
+        SIGN_IN => Resource::SignIn,
+        SHARED_PATH => Resource::Shared,
         "/v1/openapi.json" => Resource::OpenApi,
         "/v1/buckets" | "/v1/buckets/" => Resource::Buckets,
         path => {
-            if let Some(name) = path.strip_prefix("/v1/buckets/") {
-                buckets(name)?
-            } else if let Some(rest) = path.strip_prefix(OBJECTS) {
+            if let Some(rest) = path.strip_prefix(OBJECTS) {
                 objects(rest, &mut query)?
             } else if let Some(rest) = path.strip_prefix(UPLOADS) {
                 uploads(rest, &mut query)?
-            } else if let Some(path) = path.strip_prefix("/v1/admin/").map(AdminPath::read).transpose()?.flatten() {
+            } else if let Some(path) = AdminPath::read(path)? {
                 Resource::Admin(path)
+            } else if let Some(name) = path.strip_prefix("/v1/buckets/") {
+                buckets(name)?
             } else {
                 let detail = "There is nothing here. The API is below /v1: objects, buckets, uploads, status, admin.";
                 return Err(not_found(detail));
@@ -149,11 +167,13 @@ pub(crate) fn read(uri: &Uri) -> Outcome<(Resource, Query)> {
     Ok((target, query))
 }
 
-/// A bucket, commits to it, its events, its snapshots, or one of them.
+/// A bucket, commits to it, its events, its archive, its snapshots, or one of them.
 fn buckets(rest: &str) -> Outcome<Resource> {
     // A snapshot may have the name, too.
-    if let Some((bucket, "events")) = rest.split_once('/') {
-        return Ok(Resource::Events(BucketName::new(decode(bucket)?)?));
+    match rest.split_once('/') {
+        Some((bucket, "events")) => return Ok(Resource::Events(BucketName::new(decode(bucket)?)?)),
+        Some((bucket, "archive")) => return Ok(Resource::Archive(BucketName::new(decode(bucket)?)?)),
+        _ => {}
     }
     match rest.split_once("/snapshots") {
         Some((bucket, "" | "/")) => Ok(Resource::Snapshots(BucketName::new(decode(bucket)?)?)),

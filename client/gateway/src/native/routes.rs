@@ -4,6 +4,7 @@ use super::link;
 use super::problem::{Outcome, Problem, bad_request};
 use super::resource::{self, Query, Resource};
 use cairn_admin::operation::{self as admin, Endpoint};
+use cairn_admin::shares::SHARED_PATH;
 use cairn_common::policy::Action;
 use http::{HeaderMap, Method, StatusCode, Uri, header};
 use std::borrow::Cow;
@@ -15,7 +16,7 @@ macro_rules! operations {
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub(crate) enum Operation {
             $($name,)*
-            /// One below `/v1/admin`.
+            /// One of [`cairn_admin`].
             Admin(&'static Endpoint),
         }
 
@@ -38,12 +39,14 @@ macro_rules! operations {
 operations! {
     PutFile PostFile GetFile HeadFile DeleteFile CopyFile MoveFile WhereFile ListFiles ListBuckets GetBucket PutBucket
     PatchBucket DeleteBucket ListEvents Commit ListSnapshots MakeSnapshot RemoveSnapshot Status
-    UploadOptions CreateUpload HeadUpload AppendUpload DeleteUpload Presign OpenApi
+    UploadOptions CreateUpload HeadUpload AppendUpload DeleteUpload Presign OpenApi GetArchive GetShared SignIn SignOut
 }
 
 /// What an operation needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Needs {
+    /// No key: it has a credential of its own.
+    Nothing,
     AnyKey,
     Read,
     Write,
@@ -83,7 +86,8 @@ impl Operation {
             Operation::GetFile | Operation::HeadFile | Operation::WhereFile => Needs::Read,
             Operation::PutFile | Operation::PostFile | Operation::CopyFile | Operation::MoveFile => Needs::Write,
             Operation::DeleteFile => Needs::Delete,
-            Operation::ListFiles | Operation::ListEvents => Needs::List,
+            Operation::ListFiles | Operation::ListEvents | Operation::GetArchive => Needs::List,
+            Operation::GetShared | Operation::SignIn | Operation::SignOut => Needs::Nothing,
             Operation::CreateUpload | Operation::HeadUpload | Operation::AppendUpload | Operation::DeleteUpload => {
                 Needs::Write
             }
@@ -101,6 +105,7 @@ impl Operation {
             | Operation::RemoveSnapshot => Needs::BucketAdmin,
             Operation::Status => Needs::Monitor,
             Operation::Admin(endpoint) => match endpoint.route.needs {
+                admin::Needs::AnyKey => Needs::AnyKey,
                 admin::Needs::Monitor => Needs::Monitor,
                 admin::Needs::ClusterAdmin => Needs::ClusterAdmin,
             },
@@ -110,12 +115,15 @@ impl Operation {
     /// Parameters of its query.
     pub(crate) fn parameters(self) -> Cow<'static, [&'static str]> {
         Cow::Borrowed(match self {
-            Operation::GetFile | Operation::HeadFile => &["version", "at"],
+            Operation::GetFile => &["version", "at", "as-stored"],
+            Operation::HeadFile => &["version", "at"],
             Operation::DeleteFile => &["strict", "version", "now"],
             Operation::CopyFile => &["copy", "at"],
             Operation::MoveFile => &["move"],
             Operation::WhereFile => &["where", "offset", "at"],
-            Operation::ListFiles => &["list", "prefix", "delimiter", "limit", "cursor", "at"],
+            Operation::ListFiles => &["list", "prefix", "delimiter", "after", "limit", "cursor", "at"],
+            Operation::GetArchive => &["prefix", "at"],
+            Operation::GetShared => &["token"],
             Operation::ListEvents => &["after", "prefix", "limit"],
             Operation::HeadUpload | Operation::AppendUpload | Operation::DeleteUpload => &["metadata"],
             Operation::Admin(endpoint) => return endpoint.route.query_parameters().collect(),
@@ -176,7 +184,16 @@ pub(crate) fn resolve(method: &Method, target: &Resource, query: &Query) -> Outc
         Resource::Presign | Resource::Commit(_) => return Err(not_allowed("POST")),
         Resource::OpenApi if method == Method::GET => Operation::OpenApi,
         Resource::Status if method == Method::GET => Operation::Status,
-        Resource::Status | Resource::OpenApi => return Err(not_allowed("GET")),
+        Resource::Archive(_) if method == Method::GET => Operation::GetArchive,
+        Resource::Shared if method == Method::GET => Operation::GetShared,
+        Resource::SignIn => match *method {
+            Method::POST => Operation::SignIn,
+            Method::DELETE => Operation::SignOut,
+            _ => return Err(not_allowed("POST, DELETE")),
+        },
+        Resource::Status | Resource::OpenApi | Resource::Archive(_) | Resource::Shared => {
+            return Err(not_allowed("GET"));
+        }
         Resource::Admin(path) => Operation::Admin(path.resolve(method)?),
     };
     query.only(&operation.parameters())?;
@@ -186,12 +203,18 @@ pub(crate) fn resolve(method: &Method, target: &Resource, query: &Query) -> Outc
 /// Takes out of the address of a file what was added on its way to a reader: `utm_source`, `fbclid`, `v=4.7`. For callers without a key;
 /// what those with one get wrong is mostly misspelt, and stays an error.
 pub(super) fn drop_foreign_parameters(uri: &mut Uri) {
-    let Some(query) = uri.query().filter(|_| uri.path().starts_with(resource::OBJECTS)) else { return };
-    let operations = [Operation::GetFile, Operation::WhereFile].map(Operation::parameters);
+    let operations: &[Operation] = match uri.path() {
+        SHARED_PATH => &[Operation::GetShared],
+        path if path.starts_with(resource::OBJECTS) => &[Operation::GetFile, Operation::WhereFile],
+        _ => return,
+    };
+    let Some(query) = uri.query() else { return };
     let is_ours = |pair: &&str| {
         let name = resource::decode(pair.split('=').next().unwrap_or_default()).unwrap_or_default();
         let name = name.as_str();
-        name == "key" || link::PARAMETERS.contains(&name) || operations.iter().any(|known| known.contains(&name))
+        name == "key"
+            || link::PARAMETERS.contains(&name)
+            || operations.iter().any(|known| known.parameters().contains(&name))
     };
     let ours: Vec<&str> = query.split('&').filter(is_ours).collect();
     if let Ok(shorter) = format!("{}?{}", uri.path(), ours.join("&")).parse() {
@@ -262,6 +285,10 @@ mod tests {
             ("DELETE", "/v1/uploads/one/a?upload=0000000000000001", Operation::DeleteUpload),
             ("POST", "/v1/presign", Operation::Presign),
             ("GET", "/v1/openapi.json", Operation::OpenApi),
+            ("GET", "/v1/buckets/one/archive?prefix=a/&at=b", Operation::GetArchive),
+            ("GET", "/v1/shared?token=a", Operation::GetShared),
+            ("POST", "/v1/sign-in", Operation::SignIn),
+            ("DELETE", "/v1/sign-in", Operation::SignOut),
         ];
         for (method, uri, operation) in requests {
             assert_eq!(of(method, uri).unwrap(), operation, "{method} {uri}");

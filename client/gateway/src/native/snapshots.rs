@@ -9,6 +9,7 @@ use cairn_common::ids::Stamp;
 use cairn_common::name::{BucketName, SnapshotName};
 use cairn_common::wire::master::Snapshot;
 use http::StatusCode;
+use schemars::JsonSchema;
 use serde::Serialize;
 
 /// The moment that `?at=` names.
@@ -29,7 +30,8 @@ pub(super) async fn view(call: Call, bucket: &BucketName) -> Outcome<Call> {
 }
 
 /// A snapshot, as it is shown.
-#[derive(Serialize)]
+#[derive(Serialize, JsonSchema)]
+#[schemars(inline)]
 struct SnapshotDocument {
     name: String,
     created: String,
@@ -49,8 +51,10 @@ impl SnapshotDocument {
     }
 }
 
-#[derive(Serialize)]
-struct Documents {
+/// The snapshots of a bucket, the oldest first.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "Snapshots")]
+pub(super) struct Documents {
     snapshots: Vec<SnapshotDocument>,
 }
 

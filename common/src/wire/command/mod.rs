@@ -578,6 +578,8 @@ pub enum Command {
     Recode(Extensible<coding::Recode>),
     /// Admits a disk to a node that runs. Answer: [`CommandOutput::Boot`], of the same run.
     AdmitDisk(Extensible<super::disks::AdmitDisk>),
+    /// Leader: makes or ends a sign-in or a share.
+    ChangeDelegation(Box<Extensible<super::delegation::DelegationChange>>),
 }
 
 impl Command {
@@ -591,6 +593,7 @@ impl Command {
             Command::SetCode(_) | Command::AppendStripes(_) | Command::Recode(_) | Command::AdmitDisk(_) => {
                 coding::LEVEL
             }
+            Command::ChangeDelegation(_) => super::delegation::LEVEL,
             Command::CommitFile(commit) => commit.content.level(),
             Command::CommitPart(part) => part.content.level(),
             Command::ImportFile(import) => match &import.change {

@@ -31,6 +31,8 @@ use crate::wire::bucket_setting::GetSetting;
 use crate::wire::coding;
 use crate::wire::command::{CertificateName, Command, CommandOutput, Grant, SessionSequence};
 use crate::wire::damage::{DamagePage, FindDamage};
+use crate::wire::delegation::{DelegationRequest, Delegations};
+use crate::wire::figures;
 use crate::wire::repair::{self, CompareSlots, LeaderDirectives, ReferencePage, SlotsDiff};
 use crate::wire::switch::{FetchOrders, FetchProgress, GetSwitch, NameState};
 use crate::wire::unattested::{GetUnattested, UnattestedBatch};
@@ -646,4 +648,11 @@ requests! {
     AddDisk(Extensible<crate::wire::disks::AddDisk>) -> crate::wire::disks::AddedDisk { R::AddedDisk(disk) => disk.0 }
     /// Chunks that a node may hold though nothing refers to them. Masters of 0.2.0 refuse it as one that they cannot read.
     Unreferenced(Extensible<crate::wire::repair::GetUnreferenced>) -> Vec<ChunkAddress> { R::Unreferenced(found) => found.0.chunks }
+
+    /// Makes, ends, finds or lists sign-ins and shares. Masters of 0.2.0 refuse it, and the next two, as one that they cannot read.
+    Delegation(Extensible<DelegationRequest>) -> Delegations { R::Delegations(found) => found.0 }
+    /// The caller's own access key.
+    Identity -> Option<KeyInfo> { R::Keys(keys) => keys.into_iter().next() }
+    /// The figures of the last hour.
+    Figures -> figures::Figures { R::Figures(figures) => figures.0 }
 }

@@ -3,6 +3,7 @@
 //! The request travels encoded. As a value, one could be nested in another, without limit, and decoding would overflow the stack.
 
 use super::{MasterError, MasterRequest, UpgradeOrder};
+use crate::wire::delegation::DelegationRequest;
 use crate::wire::{DecodeError, decode, encode};
 use bytes::Bytes;
 
@@ -47,6 +48,10 @@ impl MasterRequest {
     #[deny(clippy::wildcard_enum_match_arm)]
     fn effect(&self) -> Effect {
         match self {
+            MasterRequest::Delegation(request) => match **request {
+                DelegationRequest::Create(_) | DelegationRequest::Revoke(_) => Effect::IdempotentChange,
+                DelegationRequest::Find(_) | DelegationRequest::ListShares { .. } => Effect::None,
+            },
             MasterRequest::Write { .. }
             | MasterRequest::CreateKey { .. }
             | MasterRequest::DeleteKey { .. }
@@ -127,6 +132,8 @@ impl MasterRequest {
             | MasterRequest::Report(_)
             | MasterRequest::ClusterStatus
             | MasterRequest::Time
+            | MasterRequest::Identity
+            | MasterRequest::Figures
             | MasterRequest::Appended(_)
             | MasterRequest::Damage(_)
             | MasterRequest::Unattested(_)

@@ -213,6 +213,10 @@ pub enum MasterReply {
     AddedDisk(Extensible<crate::wire::disks::AddedDisk>),
     /// To `Unreferenced`.
     Unreferenced(Extensible<crate::wire::repair::UnreferencedChunks>),
+    /// To `Delegation`.
+    Delegations(Extensible<crate::wire::delegation::Delegations>),
+    /// To `Figures`.
+    Figures(Extensible<crate::wire::figures::Figures>),
 }
 
 /// How far the history of a bucket goes back.

@@ -70,6 +70,8 @@ impl MasterReply {
             | MasterReply::LostChunks(_)
             | MasterReply::AddedDisk(_)
             | MasterReply::Unreferenced(_)
+            | MasterReply::Delegations(_)
+            | MasterReply::Figures(_)
             | MasterReply::References(_)
             | MasterReply::Placement(_)
             | MasterReply::Audited(_)

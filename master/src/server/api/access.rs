@@ -5,7 +5,7 @@
 //! that is not in the table does not compile.
 
 use super::policy_actions::{looks_at_object, of_attributes, of_change, with_bypass};
-use super::settings;
+use super::{delegations, settings};
 use cairn_common::file::{Attributes, Condition};
 use cairn_common::ids::NodeId;
 use cairn_common::limits::CHANGES_MAX;
@@ -214,7 +214,12 @@ impl<'a> Demand<'a> {
         Demand::new(self.bucket, self.scope, &[Action::ListBucket])
     }
 
-    fn list(bucket: &'a BucketName, prefix: &'a str, delimiter: Option<&'a str>, actions: &[Action]) -> Demand<'a> {
+    pub(super) fn list(
+        bucket: &'a BucketName,
+        prefix: &'a str,
+        delimiter: Option<&'a str>,
+        actions: &[Action],
+    ) -> Demand<'a> {
         Demand { listing: Some(Listing { prefix, delimiter }), ..Demand::new(bucket, Scope::Prefix(prefix), actions) }
     }
 
@@ -296,9 +301,13 @@ pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Requireme
         MasterRequest::CheckAccess { bucket, key, action, .. } => {
             Demand::new(bucket, Scope::of(*action, key.as_deref()), &[*action])
         }
-        MasterRequest::Membership { .. } | MasterRequest::Buckets { .. } | MasterRequest::Time => {
+        MasterRequest::Membership { .. }
+        | MasterRequest::Buckets { .. }
+        | MasterRequest::Time
+        | MasterRequest::Identity => {
             return Requirement::Someone;
         }
+        MasterRequest::Delegation(request) => return delegations::need(request),
         // Its token is checked with the request itself.
         MasterRequest::Abandon(_) => return Requirement::Someone,
         MasterRequest::Page { .. } | MasterRequest::ReadTokens { .. } => return Requirement::Ticket,
@@ -355,6 +364,7 @@ pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Requireme
         | MasterRequest::CodeStatus(_)
         | MasterRequest::HeartbeatsPage(_)
         | MasterRequest::Metrics
+        | MasterRequest::Figures
         | MasterRequest::Upgrade(UpgradeOrder::Show) => return Requirement::Monitor,
         MasterRequest::Masters => return Requirement::MonitorOrNode,
         MasterRequest::BeginBackup | MasterRequest::BackupPage { .. } => return Requirement::AdminOrMaster,
@@ -541,6 +551,7 @@ fn need_of_command(command: &Command, stated: Option<Action>) -> Requirement<'_>
         | Command::AckEvents { .. }
         | Command::CreateJoinToken { .. }
         | Command::ChangeSecret(_)
+        | Command::ChangeDelegation(_)
         | Command::SetLevel { .. }
         | Command::SetLost { .. }
         | Command::SetOldStore { .. }

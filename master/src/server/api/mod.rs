@@ -13,6 +13,7 @@ mod backup;
 mod certificates;
 mod cluster_keys;
 mod damage;
+mod delegations;
 mod described;
 mod disks;
 mod drain;
@@ -288,6 +289,9 @@ impl MasterServer {
                 self.create_key(request, new).await
             }
             MasterRequest::DeleteKey { access } => self.delete_key(request, access).await,
+            MasterRequest::Delegation(asked) => self.delegations(request, asked.0).await,
+            MasterRequest::Identity => self.identity(request),
+            MasterRequest::Figures => self.must_lead().map(|()| MasterReply::Figures(Extensible(self.figures.all()))),
             MasterRequest::Keys => self.keys(),
             MasterRequest::KeysPage(from) => self.keys_page(&from),
             MasterRequest::CreateJoinToken => self.create_join_token(request, None, None).await,

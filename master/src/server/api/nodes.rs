@@ -68,11 +68,18 @@ impl MasterServer {
         if self.status().leading { Ok(()) } else { Err(self.not_leading()) }
     }
 
-    pub(super) fn note_report(&self, request: &Request<'_>, report: NodeReport) -> Result<MasterReply, MasterError> {
+    pub(super) fn note_report(
+        &self,
+        request: &Request<'_>,
+        mut report: NodeReport,
+    ) -> Result<MasterReply, MasterError> {
         let Caller::Node(node) = request.caller else { return Err(MasterError::Denied) };
         self.check_leading()?;
         let members = self.members()?;
         let node = members.membership.nodes.get(node).ok_or(Refusal::NoSuchNode(*node))?;
+        if let Some(traffic) = report.traffic.take() {
+            self.figures.note(node.id, report.up_ms, traffic);
+        }
         self.reports.note(node, report, self.clock.monotonic(), self.now_ms());
         Ok(MasterReply::Done(CommandOutput::Nothing))
     }

@@ -86,6 +86,7 @@ impl<'a> Payload<'a> {
             | Command::ConfirmBoot { .. }
             | Command::TakeIn(_)
             | Command::AdmitDisk(_)
+            | Command::ChangeDelegation(_)
             | Command::RetireVolume { .. }
             | Command::SetNode { .. }
             | Command::RetireEpochs { .. }

@@ -90,6 +90,8 @@ fn version_in(reply: &mut MasterReply) -> Option<(&mut FileInfo, Option<&mut Opt
         | MasterReply::LostChunks(_)
         | MasterReply::AddedDisk(_)
         | MasterReply::Unreferenced(_)
+        | MasterReply::Delegations(_)
+        | MasterReply::Figures(_)
         | MasterReply::References(_)
         | MasterReply::Placement(_)
         | MasterReply::Audited(_)

@@ -11,6 +11,7 @@
 mod attributes;
 mod bucket;
 mod cluster;
+mod delegation;
 mod file;
 mod forms;
 mod manifest;
@@ -36,6 +37,7 @@ pub use cluster::{
     JoinSecret, JoinTokenKey, JoinTokenRow, LevelKey, LostKey, MembershipKey, MembershipStampKey, RaftMembers,
     RaftMembersKey, RebalanceKey, RevokedKey, SilentKey, StripeCountsKey, Totals, TotalsKey,
 };
+pub use delegation::{DelegationKey, DelegationOfKey};
 pub use file::{
     AttributesKey, BodyLocation, CurrentKey, CurrentRow, HoldersKey, InlineId, InlineKey, InlineRow, InlineTotal,
     InlineTotalKey,
@@ -188,6 +190,8 @@ pub(crate) enum SystemKind {
     AppendState = 55,
     Coding = 56,
     StripeCounts = 57,
+    Delegation = 58,
+    DelegationOfKey = 59,
 }
 
 /// First byte of the keys of [`Table::Sessions`]. Numbers are never reused.

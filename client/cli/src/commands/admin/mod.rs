@@ -10,6 +10,7 @@ mod code;
 mod collect;
 mod damaged;
 mod disk;
+mod figures;
 mod join_token;
 mod key;
 mod master;
@@ -35,6 +36,8 @@ pub(crate) enum AdminVerb {
     ///
     /// On a terminal: its health, what it survives, what to do, and its nodes. -v adds the rest.
     Status,
+    /// Show the traffic of the gateways and the fill of the disks in the last hour
+    Figures,
     /// Manage nodes
     #[command(subcommand)]
     Node(node::NodeVerb),
@@ -101,6 +104,7 @@ pub(crate) async fn run(session: &CommandContext, verb: AdminVerb) -> Result<Tal
         AdminVerb::Collect(verb) => collect::run(session, verb).await,
         AdminVerb::Rebalance(verb) => rebalance::run(session, verb).await,
         AdminVerb::Audit(args) => audit::run(session, args).await,
+        AdminVerb::Figures => figures::run(session).await,
         AdminVerb::Damaged => damaged::run(session).await,
         AdminVerb::Backup(args) => backup::run(session, args).await,
         AdminVerb::Key(verb) => key::run(session, verb).await,
