@@ -81,6 +81,9 @@ need_boto3() { need_venv boto3 -c "$top/tests/requirements.txt" boto3 jsonschema
 
 # g++: RocksDB and everything that is linked. libclang-dev: the bindings to RocksDB are made from its headers. make: jemalloc.
 build_packages=(ca-certificates g++ libclang-dev make)
+# The browser, its font, and the proxies that the console is tested behind.
+# shellcheck disable=SC2034
+console_packages=(caddy chromium fonts-inter nginx-light unzip)
 # A node of Kubernetes, and the image for it.
 # shellcheck disable=SC2034
 kubernetes_packages=(binutils busybox-static conntrack containerd containernetworking-plugins curl dnsmasq-base git iproute2 iptables kmod openssl procps runc)
