@@ -23,11 +23,14 @@ impl From<&ClusterStatus> for SurvivalRecord {
     fn from(ClusterStatus { status, details }: &ClusterStatus) -> SurvivalRecord {
         let (survival, is_coded) = (details.survival, details.code.as_ref().is_some_and(|code| code.code.is_some()));
         let mut survives = match survival {
+            None if details.disks_to_spare.is_some() && silent_nodes(status).next().is_some() => {
+                "perhaps nothing, and files may be unreadable until the silent nodes are back".to_owned()
+            }
             None if details.disks_to_spare == Some(0) => {
                 "nothing until it has enough disks: files are unreadable when one more fails, if none are yet".to_owned()
             }
             None if let Some(disks) = details.disks_to_spare => {
-                format!("perhaps nothing, and {} at best, until it has enough disks", any(disks, "more disk"))
+                format!("at best {} while it lacks disks, and perhaps none", any(disks, "more disk"))
             }
             None if details.unconfirmed.is_empty() => "not known: the leading master does not say".to_owned(),
             None if status.membership.ring().is_some_and(|ring| ring.members.len() == 1) => {
