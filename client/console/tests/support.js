@@ -39,7 +39,11 @@ class Stage {
   cli = (...args) => this.cluster("cli", ...args);
 
   async start(options) {
-    this.cleanups.push(() => this.cluster("down"));
+    this.cleanups.push(async () => {
+      // An orderly stop can take ten seconds.
+      for (const [, name] of (await this.cluster("ps")).matchAll(/^(\S+) \d/gm)) await this.cluster("kill", name);
+      await this.cluster("down");
+    });
     const said = await this.cluster("up", ...options);
     for (const [, name, value] of said.matchAll(/\b(api|endpoint|access|secret)=(\S+)/g)) this[name] = value;
     this.admin = { access_key: this.access, secret_key: this.secret };
