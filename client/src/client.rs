@@ -12,6 +12,7 @@ use crate::relay::{DirectMode, Relay};
 use crate::session::Sessions;
 use arc_swap::ArcSwap;
 use cairn_common::error::ErrorKind;
+use cairn_common::iam::IamFault;
 use cairn_common::ids::{NodeId, Stamp};
 use cairn_common::limits;
 use cairn_common::name::FilePath;
@@ -295,6 +296,13 @@ impl Client {
         Client { asker, ..self.clone() }
     }
 
+    /// The same client, whose [`Client::check_access`] only asks: the audit log does not have its refusals.
+    pub fn only_asking(&self) -> Client {
+        let mut asker = self.asker.clone();
+        asker.context.options.only_asks = true;
+        Client { asker, ..self.clone() }
+    }
+
     /// The same client, which gives these system attributes to each file that it stores, each upload that it begins, and each copy that gets
     /// attributes of its own. Their ACL needs a bucket that allows ACLs, and is authorized like one that comes over S3.
     pub fn with_system_attributes(&self, system: SystemAttributes) -> Client {
@@ -493,6 +501,8 @@ impl ClientInner {
         loop {
             match self.send(asker, request.clone()).await {
                 Err(MasterError::Unknown) if !request.is_idempotent() => return Err(MasterError::Unknown),
+                // Who asks for too much must wait itself: a gateway that did would keep the whole flood.
+                answer @ Err(MasterError::Refused(Refusal::Iam(IamFault::Throttling, _))) => return answer,
                 Err(error) if error.kind().is_retryable() && patience.wait().await => {}
                 // Sending it again does no harm, so nothing is unknown.
                 Err(MasterError::Unknown) => return Err(MasterError::Unavailable("the answer was lost".to_owned())),

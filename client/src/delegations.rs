@@ -60,7 +60,7 @@ impl Client {
         self.call_since_0_3_0(call::Delegation(Extensible(request))).await
     }
 
-    async fn call_since_0_3_0<C: Call>(&self, call: C) -> Result<C::Reply, Error> {
+    pub(crate) async fn call_since_0_3_0<C: Call>(&self, call: C) -> Result<C::Reply, Error> {
         match self.call(call).await {
             Err(error) if error.is_unknown_request() => {
                 let reason = "the masters run an earlier release, which does not have this: finish their upgrade first";

@@ -6,6 +6,7 @@
 //! knows no clock; what does gets both through [`seam`].
 
 pub mod addresses;
+pub mod audit_log;
 pub mod auth;
 pub mod backup;
 pub mod bucket;
@@ -21,6 +22,7 @@ pub mod file;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
 pub mod held_bytes;
+pub mod iam;
 pub mod ids;
 pub mod import;
 pub mod lifecycle;

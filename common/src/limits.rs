@@ -130,8 +130,38 @@ pub const TAG_VALUE_MAX_CHARS: usize = 256;
 pub const ACL_GRANTS_MAX: usize = 100;
 /// Publicly readable prefixes of a bucket.
 pub const PUBLIC_PREFIXES_MAX: usize = 100;
-/// Access keys of a cluster.
+/// Access keys of a cluster, until its upgrade from 0.2.0 is finished.
 pub const ACCESS_KEYS_MAX: u64 = 10_000;
+/// The same afterwards, with those of users. Temporary keys are issued while a quarter of them is free.
+pub const ALL_KEYS_MAX: u64 = 2_000_000;
+/// Keys of the users and roles of one account, temporary ones among them.
+pub const ACCOUNT_KEYS_MAX: u32 = 500_000;
+/// Access keys of a user.
+pub const USER_KEYS_MAX: usize = 100;
+/// Temporary keys of one user, role or access key that have not expired.
+pub const TEMPORARY_KEYS_MAX: u32 = 10_000;
+/// The shortest and the longest life that can be asked for a temporary key, in seconds.
+pub const TEMPORARY_KEY_S: std::ops::RangeInclusive<u32> = 900..=12 * 3600;
+/// The life of a role's key unless another is asked for, and the longest unless the role allows more, in seconds.
+pub const ROLE_SESSION_DEFAULT_S: u32 = 3600;
+/// How long after a sign-in by OpenID Connect the keys of its user work.
+pub const OPENID_TRUST_MS: u64 = 30 * 24 * 3_600_000;
+/// Accounts that have a name or identities.
+pub const ACCOUNTS_MAX: usize = 10_000;
+/// Users of an account.
+pub const USERS_MAX: u32 = 200_000;
+/// Groups of an account; and its roles, and its managed policies.
+pub const ENTITIES_MAX: u32 = 20_000;
+/// Identity providers of an account.
+pub const PROVIDERS_MAX: u32 = 32;
+/// Groups that a user is put into, and those that its provider gives it.
+pub const USER_GROUPS_MAX: usize = 500;
+/// Managed policies of a user, group or role; and its inline ones, which have [`POLICY_MAX_BYTES`] together.
+pub const ENTITY_POLICIES_MAX: usize = 20;
+/// Versions of a managed policy, as in IAM.
+pub const POLICY_VERSIONS_MAX: usize = 5;
+/// Administrative changes that the masters keep a record of. A further one displaces the oldest.
+pub const AUDIT_RECORDS_MAX: u64 = 250_000;
 /// An access key with its name and its grants, as it is stored. A page of keys ends when it has as many bytes.
 pub const ACCESS_KEY_MAX_BYTES: usize = 1 << 20;
 /// Join tokens that are neither used nor expired.

@@ -1,5 +1,6 @@
 //! Flags of the roles, their environment variables, and the same names in a TOML file.
 
+use super::audit_log::Destination;
 use anyhow::{Context as _, anyhow, bail};
 use cairn_cli::{parse_age, parse_size};
 use cairn_common::limits::REPLICAS_MAX;
@@ -271,11 +272,39 @@ pub(super) struct RoleArgs {
     #[arg(long, env = "CAIRN_BELIEVE_CLOCK", num_args = 0..=1, default_missing_value = "true")]
     #[arg(help_heading = MASTERS)]
     pub(super) believe_clock: Option<bool>,
-    /// File of named keys for encrypting objects (SSE-KMS), one per line: NAME:KEY, 32 bytes in base64. Every gateway
-    /// needs the same keys
+    /// File of named keys for encrypting objects (SSE-KMS), one per line: NAME:KEY, 32 bytes in base64 or wrapped by
+    /// Vault. Every gateway needs the same keys
     #[arg(long, env = "CAIRN_KMS_KEYS", value_name = "FILE")]
     #[arg(help_heading = GATEWAYS)]
     pub(super) kms_keys: Option<PathBuf>,
+    /// Vault or OpenBao that unwraps the wrapped keys of --kms-keys: https, or a loopback address
+    #[arg(long, env = "CAIRN_VAULT_ADDRESS", value_name = "URL")]
+    #[arg(help_heading = GATEWAYS)]
+    pub(super) vault_address: Option<String>,
+    /// File with the token for Vault. It is read for each call, so it can be replaced at any time
+    #[arg(long, env = "CAIRN_VAULT_TOKEN_FILE", value_name = "FILE")]
+    #[arg(help_heading = GATEWAYS)]
+    pub(super) vault_token_file: Option<PathBuf>,
+    /// Where Vault's transit engine is mounted [default: transit]
+    #[arg(long, env = "CAIRN_VAULT_MOUNT", value_name = "PATH")]
+    #[arg(help_heading = GATEWAYS)]
+    pub(super) vault_mount: Option<String>,
+    /// The transit key that has wrapped the named keys [default: cairn]
+    #[arg(long, env = "CAIRN_VAULT_KEY", value_name = "NAME")]
+    #[arg(help_heading = GATEWAYS)]
+    pub(super) vault_key: Option<String>,
+    /// Vault's namespace of that mount [default: the root]
+    #[arg(long, env = "CAIRN_VAULT_NAMESPACE", value_name = "NAME")]
+    #[arg(help_heading = GATEWAYS)]
+    pub(super) vault_namespace: Option<String>,
+    /// CA certificates (PEM) to verify Vault's certificate [default: those of the system]
+    #[arg(long, env = "CAIRN_VAULT_CA_FILE", value_name = "FILE")]
+    #[arg(help_heading = GATEWAYS)]
+    pub(super) vault_ca_file: Option<PathBuf>,
+    /// Pause before keys are unwrapped again; a key that Vault then refuses is dropped [default: 300]
+    #[arg(long, env = "CAIRN_VAULT_REFRESH", value_name = "SECONDS", value_parser = value_parser!(u64).range(1..PAUSE_MAX))]
+    #[arg(help_heading = GATEWAYS)]
+    pub(super) vault_refresh: Option<u64>,
     /// FOR TESTS ONLY: lifecycle rules count this many seconds as a day, and so remove what they should keep
     #[arg(long, env = "CAIRN_TEST_LIFECYCLE_DAY", value_name = "SECONDS")]
     #[arg(help_heading = MASTERS)]
@@ -289,6 +318,27 @@ pub(super) struct RoleArgs {
     #[arg(long, env = "CAIRN_ACCESS_LOG", num_args = 0..=1, default_missing_value = "true")]
     #[arg(help_heading = GATEWAYS)]
     pub(super) access_log: Option<bool>,
+    /// Where to write the audit log, as JSON lines: `file:PATH` (relative to --data), `journald`, `journald:SOCKET`,
+    /// `bucket:NAME` or `bucket:NAME/PREFIX` [default: nowhere]
+    #[arg(long, env = "CAIRN_AUDIT_LOG", value_name = "SINK")]
+    #[arg(help_heading = MASTERS)]
+    pub(super) audit_log: Option<Destination>,
+    /// Write only administrative changes to the audit log, and no requests for files
+    #[arg(long, env = "CAIRN_AUDIT_LOG_CHANGES_ONLY", num_args = 0..=1, default_missing_value = "true")]
+    #[arg(help_heading = MASTERS)]
+    pub(super) audit_log_changes_only: Option<bool>,
+    /// Size at which the file of the audit log is rotated: bytes, or a size such as 1G [default: 100M]
+    #[arg(long, env = "CAIRN_AUDIT_LOG_FILE_SIZE", value_name = "BYTES", value_parser = parse_size)]
+    #[arg(help_heading = MASTERS)]
+    pub(super) audit_log_file_size: Option<u64>,
+    /// Files of the audit log that are kept, with the current one [default: 10]
+    #[arg(long, env = "CAIRN_AUDIT_LOG_FILES", value_name = "N", value_parser = value_parser!(u16).range(2..=1000))]
+    #[arg(help_heading = MASTERS)]
+    pub(super) audit_log_files: Option<u16>,
+    /// Account that the bucket of the audit log must belong to [default: 1]
+    #[arg(long, env = "CAIRN_AUDIT_LOG_ACCOUNT", value_name = "NUMBER", value_parser = value_parser!(u32).range(1..))]
+    #[arg(help_heading = MASTERS)]
+    pub(super) audit_log_account: Option<u32>,
     /// Format of the log, which is written to standard error; RUST_LOG selects what is logged [default: text]
     #[arg(long, env = "CAIRN_LOG_FORMAT")]
     pub(super) log_format: Option<LogFormat>,

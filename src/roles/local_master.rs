@@ -107,6 +107,10 @@ impl Verifier for LocalMasterFrames {
         self.own.next_secret_of(identity).await
     }
 
+    fn is_replaced(&self, access: &str, proved: &Secret) -> bool {
+        self.own.is_replaced(access, proved)
+    }
+
     fn server(&self) -> (ClusterId, Generation) {
         self.own.server()
     }

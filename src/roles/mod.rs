@@ -9,6 +9,7 @@ mod addresses;
 mod admission;
 mod announce;
 mod args;
+mod audit_log;
 mod backup_finder;
 mod backup_sources;
 mod backups;
@@ -43,6 +44,7 @@ mod server;
 mod settings;
 mod tls;
 mod upkeep_master;
+mod vault;
 mod welcome;
 
 use clap::{CommandFactory as _, FromArgMatches as _};

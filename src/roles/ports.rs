@@ -174,6 +174,10 @@ impl Verifier for NodePort {
         None
     }
 
+    fn is_replaced(&self, access: &str, proved: &Secret) -> bool {
+        self.master.get().is_some_and(|role| role.verifier.is_replaced(access, proved))
+    }
+
     fn server(&self) -> (ClusterId, Generation) {
         self.identity
     }

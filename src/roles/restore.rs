@@ -11,6 +11,7 @@ use super::restore_journal::Journals;
 use super::restore_plan::{Plan, next_steps};
 use anyhow::{Context as _, bail, ensure};
 use cairn_chunkserver::store::volume::{VolumeIdentity, identity_of};
+use cairn_client::settings::parse_key as parse_access_key;
 use cairn_common::auth::ClusterKey;
 use cairn_common::backup::BackupReader;
 use cairn_common::ids::{NodeId, Stamp};
@@ -320,13 +321,24 @@ fn choose_master(
     })
 }
 
-/// Writes `admin.key` if the directory has lost it: the disks and the cluster's key must be all that is needed.
+/// Writes `admin.key` if the directory has lost it, or has one that is newer than the backup: the disks and the cluster's key must be all that
+/// is needed.
 fn give_admin_key(data: &DataFolder, state: &Replay<'_>) -> anyhow::Result<()> {
-    if RealDisk.exists(&data.file("admin.key"))? {
+    let file = data.file("admin.key");
+    let present = RealDisk.exists(&file)?.then(|| RealDisk.read(&file)).transpose()?;
+    let pair = present.as_ref().and_then(|text| parse_access_key(std::str::from_utf8(text).ok()?).ok());
+    let is_unknown = pair.map(|(access, _)| state.has_key(&access)).transpose()? == Some(false);
+    if present.is_some() && !is_unknown {
         return Ok(());
     }
     match state.admin_key()? {
         Some((access, secret)) => {
+            if let Some(text) = present {
+                // It may be the key of a newer backup.
+                let kept = data.file(&format!("admin.key.replaced-{}", &blake3::hash(&text).to_hex()[..8]));
+                RealDisk.replace(&kept, &text).context("cannot keep the other admin.key")?;
+                eprintln!("cairn: the backup does not have the key in admin.key, which is kept as {}", kept.display());
+            }
             let path = cluster::write_admin_key(data, &access, &secret)?;
             eprintln!("The administrator's access key {access} is now in {}.", path.display());
         }

@@ -128,6 +128,7 @@ pub(super) fn next_steps(has_others: bool) -> String {
     }
     steps.extend([
         "See `cairn admin audit --unreferenced`: it names every chunk that is missing, and those of files that were written after the backup.",
+        "Keys, users and rights are as they were then. Take away again those that were taken away since: `cairn admin audit-log` shows the last changes that were kept.",
         "Nothing is removed before `cairn admin collect resume`",
     ]);
     (1..).zip(steps).map(|(number, step): (u32, _)| format!("{number}. {step}\n")).collect()

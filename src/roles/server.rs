@@ -6,6 +6,7 @@
 
 use super::added_disks::{self, DiskFrames};
 use super::addresses;
+use super::audit_log::AuditLog;
 use super::backup_sources;
 use super::backups::{BackupMarks, BackupTask};
 use super::bring_up::{Started, start_with_masters};
@@ -26,6 +27,7 @@ use super::report;
 use super::settings::RoleSettings;
 use super::tls::{self, OwnCertificates, Slots, TrustingTransport};
 use super::upkeep_master::UpkeepMaster;
+use super::vault;
 use super::welcome;
 use cairn_chunkserver::Chunkserver;
 use cairn_client::{Client, ClientConfig, LocalNode};
@@ -184,7 +186,9 @@ async fn run(
     let mut own = if is_lost { None } else { start_master(shared, data, identity).await? };
     let remote = remote_masters(shared, data, identity, own.as_deref())?;
     let serving_master = Arc::new(OnceLock::new());
+    let audit_log = AuditLog::new(shared, data, identity);
     let serve_master = |own: &Arc<MasterServer>| {
+        audit_log.start(own);
         let frames = Arc::new(LocalMasterFrames::new(Arc::clone(own), Arc::clone(&remote), identity.node));
         node_port.set_master(RoleHandler { handler: Arc::clone(&frames) as Arc<_>, verifier: frames });
         let _ = serving_master.set(Arc::clone(own));
@@ -269,6 +273,7 @@ async fn run(
     }
     let mut gateway = None;
     if shared.settings.roles.gateway && !shared.shutdown.has_begun() {
+        vault::start(shared, shared.shutdown.clone(), &mut serving).await?;
         let client = embedded_client(shared, identity, Arc::clone(&master), remote, chunkserver.as_ref()).await?;
         let options = GatewayOptions {
             region: shared.settings.s3_region.clone(),
@@ -282,17 +287,20 @@ async fn run(
             ..GatewayOptions::default()
         };
         let made = Gateway::new(client.clone(), options);
+        audit_log.set_gateway(&made);
         s3.set(made.s3_router());
         api.set(made.native_router().merge(of_api));
         if let Some(website) = ports.website {
             serving.spawn(website.serve(made.website_router(), shared.shutdown.clone(), GRACE));
         }
+        let directories = made.clone().watch_directories();
         let (imports, shutdown) = (made.clone().run_imports(), shared.shutdown.clone());
         serving.spawn(async move {
             tokio::select! {
                 biased;
                 () = shutdown.begun() => {}
                 never = imports => match never {},
+                never = directories => match never {},
             }
         });
         let setting = client.view().coding().map(|it| it.setting).unwrap_or_default();
@@ -337,6 +345,7 @@ async fn run(
     };
 
     while serving.join_next().await.is_some() {}
+    audit_log.finish().await;
     if let Some((gateway, client)) = gateway {
         gateway.finish().await;
         client.close().await;

@@ -2,6 +2,8 @@
 
 use super::added_disks::is_same_folder;
 use super::args::{LogFormat, RoleArgs};
+use super::audit_log::AuditLogSettings;
+use super::vault::VaultSettings;
 use anyhow::{Context as _, anyhow, bail};
 use cairn_chunkserver::UpkeepSettings;
 use cairn_client::settings::{is_exposed, variable};
@@ -69,6 +71,8 @@ pub(super) struct RoleSettings {
     pub(super) log_format: LogFormat,
     /// Whether each request has a line.
     pub(super) access_log: bool,
+    /// `None`: no audit log is written.
+    pub(super) audit_log: Option<AuditLogSettings>,
     /// Time from reporting not ready to stopping, if readiness is polled.
     pub(super) shutdown_delay: Duration,
     /// A chunkserver that is unresponsive this long leaves the ring.
@@ -77,6 +81,8 @@ pub(super) struct RoleSettings {
     pub(super) believe_clock: bool,
     /// What objects can be encrypted under by name.
     pub(super) named_keys: NamedKeys,
+    /// What unwraps those of them that are wrapped.
+    pub(super) vault: Option<VaultSettings>,
     /// How long a day is to lifecycles.
     pub(super) lifecycle_day: DayLength,
     pub(super) upkeep: UpkeepSettings,
@@ -91,6 +97,8 @@ pub(super) struct RoleSettings {
 impl RoleSettings {
     /// Checks what was given, and puts in what was not.
     pub(super) fn new(roles: Roles, args: RoleArgs) -> anyhow::Result<RoleSettings> {
+        let audit_log = AuditLogSettings::new(roles, &args)?;
+        let vault = VaultSettings::new(&args)?;
         // systemd names the directory that it keeps for a service (`StateDirectory=`).
         let data = args.data.map(expand_home).or_else(|| variable("STATE_DIRECTORY").map(PathBuf::from));
         let data = data.context("--data DIR is needed: the directory that keeps this node's identity and data")?;
@@ -134,10 +142,12 @@ impl RoleSettings {
             ca_file: args.ca_file.map(expand_home),
             log_format: args.log_format.unwrap_or(LogFormat::Text),
             access_log: args.access_log.unwrap_or(false),
+            audit_log,
             shutdown_delay: Duration::from_secs(args.shutdown_delay.unwrap_or(SHUTDOWN_DELAY_S)),
             dead_after: args.dead_after.map_or(Duration::from_millis(DEAD_AFTER_MS), Duration::from_secs),
             believe_clock: args.believe_clock.unwrap_or(false),
             named_keys: args.kms_keys.map(expand_home).as_deref().map(read_named_keys).transpose()?.unwrap_or_default(),
+            vault,
             lifecycle_day: args.test_lifecycle_day.map_or_else(DayLength::default, DayLength::of_seconds),
             upkeep: UpkeepSettings {
                 pause: args.repair_pause.map_or(upkeep.pause, Duration::from_secs),
@@ -177,6 +187,12 @@ impl RoleSettings {
             |(at, disk): &(usize, &PathBuf)| self.disks[..*at].iter().any(|other| is_same_folder(other, disk));
         if let Some((_, disk)) = self.disks.iter().enumerate().find(is_repeated) {
             bail!("--disk {} names a directory that is named already: give each disk once", disk.display());
+        }
+        if let Some((name, _)) = self.named_keys.wrapped().next()
+            && self.roles.gateway
+            && self.vault.is_none()
+        {
+            bail!("--kms-keys: the key {name} is wrapped by Vault; set --vault-address and --vault-token-file");
         }
         if let Some(file) = &self.ca_file {
             super::tls::check_file(file)?;

@@ -87,6 +87,18 @@ class Cluster:
         assert done.returncode == 0, f"{command}: {done.stderr}"
         return done.stdout
 
+    def restart(self, name, settings=None):
+        """Ends a process and starts it again; with `settings`, these replace all earlier ones."""
+        self._script("kill", name, "TERM")
+        if settings is not None:
+            (self.folder / "config.toml").write_text(settings)
+        self._script("start", name)
+
+    def metric(self, name):
+        """A value of /metrics, by its name with labels; 0 if it is not there."""
+        lines = self.curl("-f", f"{self.api}/metrics?scope=process").stdout.decode().splitlines()
+        return sum(float(line.split()[-1]) for line in lines if line.startswith(f"{name} "))
+
     def cli(self, *arguments, check=True, **options):
         """Runs `cairn ARGUMENTS`."""
         options.setdefault("stdin", subprocess.DEVNULL)

@@ -20,8 +20,8 @@ ALL = "*=all"
 class Api:
     """The API by its document."""
 
-    def __init__(self, cluster):
-        self.cluster, self.document, self.seen = cluster, {"paths": {}}, set()
+    def __init__(self, cluster, base="/v1/admin/"):
+        self.cluster, self.base, self.document, self.seen = cluster, base, {"paths": {}}, set()
         self.document = self.ask("GET", "/v1/openapi.json")[1]
 
     def ask(self, method, path, body=None, key=None):
@@ -41,11 +41,11 @@ class Api:
         return answer.status, document
 
     def operation(self, method, path):
-        """What the document says of a request, if it is one of administrators."""
+        """What the document says of a request, if it is below the base."""
         path = path.partition("?")[0]
         fits = lambda known: re.fullmatch(re.sub(r"\{\w+\}", "[^/]+", known), path) and method.lower() in self.document["paths"][known]
         known = next(filter(fits, self.document["paths"]), None)
-        return self.document["paths"][known][method.lower()] if known and path.startswith("/v1/admin/") else None
+        return self.document["paths"][known][method.lower()] if known and path.startswith(self.base) else None
 
     def check(self, method, path, status, document):
         """Holds an answer against what the document says of it."""
@@ -67,7 +67,7 @@ class Api:
 
     def do(self, method, path, body=None, status=200):
         """The document of an answer that must have this status. If there is a dry run of the request, that comes first, and must say the same."""
-        path = f"/v1/admin/{path}"
+        path = self.base + path
         parameters = [parameter.get("name") for parameter in (self.operation(method, path) or {}).get("parameters", [])]
         tried = None
         if "dry_run" in parameters and "dry_run" not in path:
@@ -191,6 +191,28 @@ def test_a_key_is_made_used_and_removed(api):
         api.do("DELETE", f"keys/{key}", status=404)
         api.do("GET", f"keys/{key}", status=404)
     wait("the end of the key", lambda: api.ask("GET", "/v1/buckets", key=("MINE", given["secret_key"]))[0] == 401)
+
+
+def test_a_key_is_disabled_and_limited_in_an_account_that_is_made_and_named(api):
+    account = api.do("POST", "accounts", {"name": "research"})
+    renamed = api.do("POST", "accounts", {"name": "science", "tenant": account["tenant"]})
+    assert renamed == {**account, "name": "science"} and api.get("accounts")["accounts"] == records(api, "account", "account", "ls") == [renamed]
+    for wrong, status in [({"name": "Science"}, 409), ({"name": "7"}, 400), ({"name": "x", "tenant": 0}, 400)]:
+        api.do("POST", "accounts", wrong, status)
+    made = api.do("POST", "keys", {"name": "keeper", "grants": [ALL], "tenant": account["tenant"], "iam": True}, 201)
+    place, key = f"keys/{made['access_key']}", (made["access_key"], made["secret_key"])
+    may = lambda: [api.ask("GET", path, key=key)[0] for path in ("/v1/buckets", "/v1/users")]
+    assert api.get(place)["iam"] and may() == [200, 200]
+    assert api.do("PATCH", place, {"enabled": False}) == api.get(place) and not api.get(place)["enabled"]
+    wait("the end of the key", lambda: may() == [401, 401])
+    limit = json.dumps({"Statement": {"Effect": "Allow", "Action": "s3:*", "Resource": "*"}})
+    assert api.do("PATCH", place, {"enabled": True, "policy": limit}) == api.get(place) and api.get(place)["limited"]
+    wait("the return of the key", lambda: may() == [200, 403])
+    assert "line 1" in api.do("PATCH", place, {"policy": "{"}, 400)["detail"]
+    api.do("PATCH", "keys/none", {"enabled": True}, 404)
+    api.do("PATCH", f"keys/{api.cluster.access}", {"enabled": False}, 400)
+    api.do("POST", "keys", {"name": "x", "grants": [ALL], "user": "ann"}, 400)
+    api.do("DELETE", place, status=204)
 
 
 def test_a_node_joins_with_a_token_and_is_removed(api):

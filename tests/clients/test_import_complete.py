@@ -239,7 +239,9 @@ def test_what_only_minio_has_is_copied_or_named(new):
         }
         code, printed = run(new, old.url, "--all", "--from-minio", "--without", "quota")
         states = {line["access_key"]: line["state"] for line in printed["import_key"]}
-        assert code == 0 and states == {"boss": "needs a new key", "ROOTAPP": "needs a new key", "ann": "not copied", "ANNAPP": "not copied"}, printed
+        assert code == 0 and states == dict.fromkeys(["boss", "ROOTAPP", "ann", "ANNAPP"], "needs a new key"), printed
+        assert [line["access_key"] for line in printed["import_key"] if line["user"] is None] == ["ROOTAPP"]
+        assert "disabled group" in next(line["reason"] for line in printed["import_identity"] if line["name"] == "ann")
         assert settings(printed)["cors"][0] == "left out" and "hides" in remarks(printed)
         said = remarks(run(new, "switch", f"{old.url}/odd", "--dry-run")[1])
         assert "hides" in said and "CORS" in said

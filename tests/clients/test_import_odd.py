@@ -245,6 +245,14 @@ def allow(actions, resources):
     return {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": actions, "Resource": [f"arn:aws:s3:::{name}" for name in resources]}]}
 
 
+def states(printed):
+    return {line["name"]: line["state"] for line in printed["import_identity"]}
+
+
+def key_states(printed):
+    return {line["access_key"]: line["state"] for line in printed["import_key"]}
+
+
 def test_users_of_minio_get_keys_that_may_do_the_same(new, tmp_path):
     user = {"status": "enabled"}
     account = {"parentUser": "ann", "accountStatus": "on", "impliedPolicy": False, "policy": json.dumps(allow(["s3:GetObject"], ["*"])), "expiration": "1970-01-01T00:00:00Z"}
@@ -266,16 +274,16 @@ def test_users_of_minio_get_keys_that_may_do_the_same(new, tmp_path):
         old.admin["list-users"]["nobody"] = {**user, "policyName": "absent," * 5000}
         old.admin["list-service-accounts", "nobody"] = {"accounts": []}
         keys = tmp_path / "keys"
+        code, printed = import_from(old, new, "--all", "--from-minio", "--keys", keys, "--dry-run")
+        assert code == 0 and states(printed)["ann"] == states(printed)["readers"] == "would be made" and not keys.exists(), printed
         code, printed = import_from(old, new, "--all", "--from-minio")
-        assert code == 0, printed
-        states = {line["access_key"]: line["state"] for line in printed["import_key"]}
-        assert (states["ann"], states["bob"], states["ann-backup"], states["nobody"]) == ("needs a new key", "not copied", "needs a new key", "not copied")
+        assert code == 0 and set(states(printed).values()) == {"made"} and set(key_states(printed).values()) == {"needs a new key"}, printed
         code, printed = import_from(old, new, "--all", "--from-minio", "--keys", keys)
         assert code == 0, printed
-        made = {line["access_key"]: line["grants"] for line in printed["import_key"] if line["state"] == "made"}
-        assert made == {"ann": ["odd=read,list", "odd/ann/=write"], "ann-backup": ["odd=read"], "root-job": ["*=all"]}
+        made = {line["access_key"]: (line["user"], line["grants"], line["limited"]) for line in printed["import_key"] if line["state"] == "made"}
+        assert made == {**{name: (name, [], False) for name in ("ann", "bob", "nobody")}, "ann-backup": ("ann", [], True), "root-job": (None, ["*=all"], False)}
         _, printed = import_from(old, new, "--all", "--from-minio", "--keys", keys)
-        assert [line["access_key"] for line in printed["import_key"] if line["state"] == "the same"] == ["ann", "ann-backup", "root-job"]
+        assert {*states(printed).values(), *key_states(printed).values()} == {"the same"}
     assert stat.S_IMODE(keys.stat().st_mode) == 0o600
     sections = configparser.ConfigParser()
     sections.read(keys)
@@ -284,8 +292,39 @@ def test_users_of_minio_get_keys_that_may_do_the_same(new, tmp_path):
     ann.put_object(Bucket="odd", Key="ann/b", Body=b"b")
     with pytest.raises(ann.exceptions.ClientError):
         ann.put_object(Bucket="odd", Key="b", Body=b"b")
+    assert ann.list_objects_v2(Bucket="odd")["KeyCount"] == 2
+    for name, key in [("bob", "ann/c"), ("ann-backup", "ann/c")]:
+        with pytest.raises(ann.exceptions.ClientError):
+            new.boto3(key=(name, sections[name]["aws_secret_access_key"])).put_object(Bucket="odd", Key=key, Body=b"c")
     quota = json.loads(new.cli("--json", "bucket", "quota", "odd").stdout.splitlines()[0])
     assert quota["quota_bytes"] == 5 << 30
+
+
+def test_nobody_of_minio_gets_more_than_there_or_takes_over_what_is_here(new, tmp_path):
+    def run(policies, users):
+        with MockStore({}) as old:
+            old.admin = {
+                "accountinfo": {"AccountName": "root", "Policy": None},
+                "list-users": {name: {"status": "enabled", **user} for name, user in users.items()},
+                "groups": ["guarded"],
+                ("group", "guarded"): {"status": "enabled", "policy": "unknown"},
+                "list-canned-policies": {"unknown": allow(["s3:Fly"], ["*"]), **policies},
+                "list-access-keys-bulk": {},
+            }
+            code, printed = import_from(old, new, "--all", "--from-minio", "--without", "quota", "--keys", tmp_path / "keys")
+        assert code == 0, printed
+        return printed
+
+    run({"taken": allow(["s3:*"], ["*"])}, {"cid": {"policyName": "taken"}})
+    console = {"Statement": [{"Effect": "Allow", "Action": ["admin:*"]}, *allow(["s3:*"], ["*"])["Statement"]]}
+    policies = {"taken": allow(["s3:GetObject"], ["odd/*"]), "readonly": allow(["s3:GetObject"], ["odd/*"]), "consoleAdmin": console}
+    users = {"cid": {}, "dan": {"policyName": "taken"}, "eve": {"memberOf": ["guarded"]}, "fay": {"policyName": "readonly"}, "g.h": {"policyName": "consoleAdmin"}}
+    printed = run(policies, users)
+    kept, left_out = dict.fromkeys(["taken", "readonly", "cid"], "kept as it is here"), dict.fromkeys(["unknown", "consoleAdmin", "guarded", "dan", "eve", "fay"], "not copied")
+    assert states(printed) == {**kept, **left_out, "g.h": "made"}
+    assert "s3:Fly" in next(line["reason"] for line in printed["import_identity"] if line["name"] == "unknown")
+    assert [name for name, state in key_states(printed).items() if state == "made"] == ["g.h"]
+    assert key_states(run(policies, users))["g.h"] == "the same"
 
 
 def test_a_key_that_does_not_administer_minio_is_told(new):

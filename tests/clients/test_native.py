@@ -133,8 +133,9 @@ def test_what_the_document_of_the_api_says_is_so(cluster, bucket, tmp_path):
         os.path.join(os.path.dirname(sys.executable), "schemathesis"), "run", "openapi.json", "--url", cluster.api,
         "-H", f"Authorization: {basic(cluster)}",
         "--checks", "not_a_server_error,status_code_conformance,content_type_conformance,response_schema_conformance",
-        # What administrators do has a test and a cluster of its own.
-        "--exclude-path-regex", "^/v1/admin/",
+        # Administration and identities have tests and clusters of their own. Gateways would contact the providers that it makes up.
+        # It would follow the redirects of a sign-in, and take the console for their answer.
+        "--exclude-path-regex", "^/v1/(admin/|users|groups|roles|policies|providers|sign-in/(start|callback))",
         "--max-examples", "12", "--seed", "20261123", "--phases", "examples,coverage,fuzzing", "--no-color",
     ]  # fmt: skip
     hooks = {**os.environ, "SCHEMATHESIS_HOOKS": "schemathesis_hooks", "PYTHONPATH": str(tmp_path)}

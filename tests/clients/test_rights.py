@@ -71,6 +71,7 @@ class Scene:
             "who has no rights": self.key("nothing-at-all=read"),
             "who has rights beside": self.key("other=all", "target/in-side=all"),
             "who is denied": self.key("target=all", "other=all"),
+            **self.identities(),
         }
         self.deny("s3:*")
         (cluster.folder / "canary").write_text("CANARY\nsecret-of-CANARY\n")
@@ -80,9 +81,36 @@ class Scene:
         self.before = self.state()
 
     def key(self, *grants):
-        options = [word for grant in grants for word in ("--grant", grant)]
-        made = json.loads(self.cluster.cli("--json", "admin", "key", "create", "k", *options).stdout.splitlines()[0])
-        return made["access_key"], made["secret_key"]
+        return self.made("admin", "key", "create", "k", *[word for grant in grants for word in ("--grant", grant)])
+
+    def made(self, *words):
+        """The key that a command makes, with its session token if it has one."""
+        made = json.loads(self.cluster.cli("--json", *words).stdout.splitlines()[0])
+        return tuple(made[part] for part in ("access_key", "secret_key", "session_token") if part in made)
+
+    def identities(self):
+        """Keys whose policies give them nothing of the bucket, and an entity of each kind to be found."""
+
+        def policy(name, effect, action, **rest):
+            path = self.cluster.folder / f"{name}.json"
+            path.write_text(json.dumps({"Statement": {"Effect": effect, "Action": action, **rest}}))
+            return path
+
+        create = lambda kind, *words: self.cluster.cli("admin", kind, "create", *words)
+        found = [NAMES["name"], "--description", "CANARY"]
+        elsewhere = policy("elsewhere", "Allow", "s3:*", Resource=["arn:aws:s3:::other", "arn:aws:s3:::other/*"])
+        create("policy", *found, elsewhere)
+        create("group", *found, "--inline", f"nothing={policy('nothing', 'Deny', 's3:*', Resource='*')}")
+        create("role", *found, "--policy", found[0], "--trust", policy("trust", "Allow", "sts:AssumeRole", Principal={"AWS": "1"}))
+        create("provider", *found, "--issuer", "http://127.0.0.1:9", "--disable")
+        create("user", *found, "--policy", "AmazonS3FullAccess", "--group", found[0])
+        create("user", "plain")
+        return {
+            "a user without policies": self.made("admin", "key", "create", "k", "--user", "plain"),
+            "a member of a group that is denied": self.made("admin", "key", "create", "k", "--user", found[0]),
+            "the session of a role for another bucket": self.made("assume", found[0]),
+            "a key that is limited to another bucket": self.made("admin", "key", "create", "k", "--policy", elsewhere),
+        }
 
     def deny(self, *actions):
         """Denies one of the keys this, and nothing else."""
@@ -97,7 +125,8 @@ class Scene:
     def state(self):
         """All that could have been changed."""
         # They name CANARY, which no answer may; nor may any of them change.
-        cluster = [self.cluster.cli("--json", "admin", kind, "ls").stdout.splitlines()[:-1] for kind in ("key", "webhook")]
+        kinds = ("key", "webhook", "account", "user", "group", "role", "policy", "provider")
+        cluster = [self.cluster.cli("--json", "admin", kind, "ls").stdout.splitlines()[:-1] for kind in kinds]
         nodes = [json.loads(line) for line in self.cluster.cli("--json", "admin", "node", "ls").stdout.splitlines()[:-1]]
         cluster.append([(node["state"], node["weight"]) for node in nodes])
         versions = self.s3.list_object_versions(Bucket="target")
@@ -281,7 +310,9 @@ def routes(scene):
                 body = next((body for end, body in BODIES.items() if end == word or place.endswith(end)), None)
                 body = (body if method in ("post", "patch") else None) or example
                 body = json.dumps(body).encode() if body else None
-                yield name, operation["x-needs"], method.upper(), f"{place}?{'&'.join(query)}".rstrip("?"), body
+                # Any key may ask about itself, and for a copy of itself. The masters refuse the rest.
+                is_of_others = "identities" in operation.get("tags", []) and name not in ("Explain", "CreateTemporaryKey")
+                yield name, "Identities" if is_of_others else operation["x-needs"], method.upper(), f"{place}?{'&'.join(query)}".rstrip("?"), body
 
 
 def test_nobody_is_let_in_over_http(scene):

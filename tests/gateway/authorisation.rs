@@ -19,6 +19,8 @@ struct Route {
     target: String,
     /// Any of these is enough.
     needs: Vec<String>,
+    /// Whether the masters judge it by its body: tests/clients/test_rights.py sends one.
+    is_judged_by_body: bool,
 }
 
 /// Every operation of the served document, on `bucket` and `key`.
@@ -35,6 +37,11 @@ async fn native_routes(gateway: &TestGateway) -> Vec<Route> {
             if operation["x-needs"] == "Nothing" {
                 continue;
             }
+            // The gateway lets any key ask. Of the keys here, only an administrator of the cluster manages identities.
+            let is_of_identities = operation["tags"][0] == "identities";
+            let needs = ["x-needs", "x-or-needs"].into_iter().filter_map(|name| operation[name].as_str());
+            let needs: Vec<String> =
+                needs.map(|needs| if is_of_identities { "ClusterAdmin" } else { needs }.to_owned()).collect();
             for parameter in operation["x-operations"].as_object().unwrap().keys() {
                 let upload = upload.then_some("upload=0000000000000001");
                 let query: Vec<&str> = [upload, Some(parameter.as_str())].into_iter().flatten().collect();
@@ -42,11 +49,8 @@ async fn native_routes(gateway: &TestGateway) -> Vec<Route> {
                 routes.push(Route {
                     method: method.to_uppercase(),
                     target: format!("{path}?{}", query.join("&")).trim_end_matches(['?', '&']).to_owned(),
-                    needs: ["x-needs", "x-or-needs"]
-                        .iter()
-                        .filter_map(|name| operation[name].as_str())
-                        .map(str::to_owned)
-                        .collect(),
+                    needs: needs.clone(),
+                    is_judged_by_body: is_of_identities && operation["requestBody"].is_object(),
                 });
             }
         }
@@ -162,7 +166,7 @@ async fn every_key_may_do_what_it_was_granted_on_every_route_and_no_more() {
         let reaches = reach(grant);
         let signer = gateway.add_key(key(access, cluster_admin, grant)).await;
         for route in &native_routes(&gateway).await {
-            let Route { method, target, needs } = route;
+            let Route { method, target, needs, is_judged_by_body } = route;
             restore_files(&gateway).await;
             let answer = gateway.api_as(&signer, request(route)).await;
             let shown = reaches || !target.starts_with("/v1/buckets/bucket");
@@ -173,7 +177,8 @@ async fn every_key_may_do_what_it_was_granted_on_every_route_and_no_more() {
             // Each of its files is read.
             let may = may && (!target.ends_with("/archive") || meets.contains(&"Read"));
             // Here files are named in the request's metadata or its body, and judged then.
-            let unnamed = ["/v1/uploads/bucket", "/v1/buckets/bucket/commit"].contains(&target.as_str())
+            let unnamed = *is_judged_by_body
+                || ["/v1/uploads/bucket", "/v1/buckets/bucket/commit"].contains(&target.as_str())
                 || WITH_ARGUMENTS.iter().any(|(_, path, ..)| path.split('?').next() == target.rsplit('/').next());
             assert!(answer.status != 401, "{access}: {method} {target}");
             assert!(unnamed || (answer.status == 403) != may, "{access}: {method} {target}: {}", answer.status);

@@ -53,7 +53,7 @@ async fn keys_that_fill_more_than_a_frame_are_listed_in_pages() {
     gateway.master.take_calls();
     let page = gateway.api(Request::new("GET", &format!("/v1/admin/keys?limit=1&cursor={}", all[5].access))).await;
     assert!(page.text().contains(&all[6].access) && !page.text().contains(&all[7].access));
-    assert_eq!(gateway.master.take_work(), ["KeysPage"]);
+    assert_eq!(gateway.master.take_work(), ["Keys"]);
 }
 
 #[tokio::test]

@@ -15,6 +15,7 @@ mod encryption;
 mod folders;
 mod forms;
 mod hostile;
+mod identities;
 mod inline_budget;
 mod limits;
 mod links;

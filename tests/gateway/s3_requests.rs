@@ -3,6 +3,7 @@
 use crate::support::http::Request;
 use crate::support::sign::{Signer, sha256, time};
 use crate::support::{ACCESS, SECRET, TestGateway, TestKey, bucket};
+use cairn_common::iam::{IamReply, SecretText};
 use cairn_common::listen::Readiness;
 use cairn_common::wire::master::{MasterError, MasterReply};
 use cairn_gateway::GatewayOptions;
@@ -133,8 +134,10 @@ async fn a_key_without_a_secret_is_no_key() {
     let gateway = TestGateway::with_bucket().await;
     // The masters make no such key.
     gateway.master.alter_replies(|reply| {
-        if let MasterReply::Credential(Some(credential)) = reply {
-            credential.secret.clear();
+        if let MasterReply::Iam(reply) = reply
+            && let IamReply::Credential(Some((_, secret))) = &mut reply.0
+        {
+            *secret = SecretText::Plain(String::new());
         }
     });
     let empty = Signer::of(ACCESS, "");

@@ -183,7 +183,7 @@ const GATEWAY_LAYERS: &[&[&str]] = &[
     &["bucket_cache", "credentials", "made_private", "options", "request_metrics"],
     &["context"],
     // Features, each with its own state.
-    &["cors", "import", "ownership", "sse", "upload", "website"],
+    &["cors", "federation", "import", "ownership", "sse", "upload", "website"],
     &["bucket_log", "copy", "old_store", "reading"],
     &["access_log"],
     &["features"],

@@ -49,6 +49,9 @@ pub enum Missing {
     /// An access key, by id.
     #[error("there is no access key {0:?}")]
     Key(String),
+    /// An account, by name.
+    #[error("there is no account {0:?}")]
+    Account(String),
     /// A share, by id. That of another key counts as missing.
     #[error("there is no share {0:?}; it may have expired")]
     Share(String),
@@ -105,7 +108,7 @@ impl From<cairn_client::Error> for AdminError {
 impl Missing {
     fn subject(&self) -> Option<Subject> {
         Some(match self {
-            Missing::Share(_) => return None,
+            Missing::Account(_) | Missing::Share(_) => return None,
             Missing::Node(_) => Subject::Nodes,
             Missing::Disk { .. } => Subject::Disks,
             Missing::Key(_) => Subject::Keys,

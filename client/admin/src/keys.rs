@@ -1,9 +1,11 @@
 //! Access keys.
 
 use crate::grants::{grant_text, parse_grant};
+use crate::iam::is_unsupported;
 use crate::operation::{Done, PageLimit, Parameter, Route, Secret, operations};
 use crate::{AdminError, Missing, Operation, moment};
-use cairn_client::{Client, Error, NewAccessKey};
+use cairn_client::{Client, Error, IamPage, NewAccessKey};
+use cairn_common::iam::{IamChange, KeyDetails, KeyFilter, KeyTerms, KeyUpdate, NewKey, Page, SecretText};
 use cairn_common::ids::TenantId;
 use cairn_common::wire::command::Grant;
 use cairn_common::wire::master::{KeyInfo, MasterError};
@@ -13,7 +15,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-operations![ListKeys, CreateKey, GetKey, DeleteKey];
+operations![ListKeys, CreateKey, GetKey, PatchKey, DeleteKey];
 
 /// List access keys, without their secrets.
 #[derive(Debug, Deserialize, JsonSchema)]
@@ -30,6 +32,10 @@ impl Operation for ListKeys {
     type Output = Keys;
 
     async fn run(self, client: &Client) -> Result<Keys, AdminError> {
+        match self.limit.collect(self.cursor.clone(), |page| client.iam(None).keys(KeyFilter::Cluster, page)).await {
+            Err(error) if is_unsupported(&error) => {}
+            page => return Ok(page?.into()),
+        }
         let mut keys = client.keys_after(self.cursor, self.limit.0.saturating_add(1)).await?;
         let has_more = keys.len() > self.limit.0;
         keys.truncate(self.limit.0);
@@ -45,7 +51,7 @@ pub struct CreateKey {
     /// A human-readable name.
     pub name: String,
     /// The rights of the key: `BUCKET[/PREFIX]=RIGHT,…` or `*=RIGHT,…` with read, write, list, delete, admin, all; or
-    /// monitoring.
+    /// monitoring. Empty for the key of a user.
     // No default: leaving it out must never mean everything.
     #[serde(deserialize_with = "read_grants")]
     #[schemars(with = "Vec<String>")]
@@ -64,6 +70,46 @@ pub struct CreateKey {
     pub access_key: Option<String>,
     /// The secret for that id.
     pub secret_key: Option<String>,
+    /// Also let the key manage the users, groups, roles and policies of its tenant.
+    #[serde(default)]
+    pub iam: bool,
+    /// Name of the user whose key it is, and whose rights it has.
+    pub user: Option<String>,
+    /// The text of a policy that limits the key: it may do only what this allows too.
+    pub policy: Option<String>,
+}
+
+impl CreateKey {
+    fn check(&self) -> Result<(), AdminError> {
+        let reason = if self.access_key.is_some() != self.secret_key.is_some() {
+            "a key that you supply needs both access_key and secret_key"
+        } else if self.user.is_some() && (self.cluster_admin || self.iam || !self.grants.is_empty()) {
+            "the key of a user has the rights of that user, and no grants or rights of its own"
+        } else if self.policy.is_some() && (self.cluster_admin || self.iam) {
+            "a key that administers the cluster or manages identities cannot be limited by a policy"
+        } else {
+            return Ok(());
+        };
+        Err(AdminError::invalid(reason))
+    }
+
+    /// Returns the id and the secret. A key that release 0.2.0 could make is asked for as there, so its masters still make it.
+    async fn issue(self, client: &Client) -> Result<(String, String), Error> {
+        let CreateKey { name, grants, cluster_admin, tenant, expires_ms, access_key, secret_key, iam, user, policy } =
+            self;
+        let (given, tenant) = (access_key.zip(secret_key), tenant.map(TenantId));
+        // An administrator of the cluster manages all identities.
+        if cluster_admin || !(iam || user.is_some() || policy.is_some()) {
+            return client
+                .create_key_for(NewAccessKey { name, given, cluster_admin, grants, tenant, expires_ms })
+                .await;
+        }
+        let given = given.map(|(access, secret)| (access, SecretText::Plain(secret)));
+        let grants = user.is_none().then_some(grants);
+        let key =
+            client.iam(tenant).create_key(NewKey { user, name, given, expires_ms, limit: policy, grants, iam }).await?;
+        Ok((key.access, key.secret.plain().to_owned()))
+    }
 }
 
 impl Operation for CreateKey {
@@ -71,13 +117,9 @@ impl Operation for CreateKey {
     type Output = Secret<NewKeyRecord>;
 
     async fn run(self, client: &Client) -> Result<Secret<NewKeyRecord>, AdminError> {
-        let CreateKey { name, grants, cluster_admin, tenant, expires_ms, access_key, secret_key } = self;
-        if access_key.is_some() != secret_key.is_some() {
-            return Err(AdminError::invalid("a key that you supply needs both access_key and secret_key"));
-        }
-        let (given, tenant) = (access_key.zip(secret_key), tenant.map(TenantId));
-        let new = NewAccessKey { name: name.clone(), given, cluster_admin, grants, tenant, expires_ms };
-        let (access_key, secret_key) = client.create_key_for(new).await.map_err(|error| match error {
+        self.check()?;
+        let name = self.name.clone();
+        let (access_key, secret_key) = self.issue(client).await.map_err(|error| match error {
             Error::Master(MasterError::BadRequest(reason)) => AdminError::Invalid(reason),
             error => error.into(),
         })?;
@@ -98,8 +140,41 @@ impl Operation for GetKey {
     type Output = KeyRecord;
 
     async fn run(self, client: &Client) -> Result<KeyRecord, AdminError> {
-        let found = client.keys().await?.into_iter().find(|key| key.access == self.access_key);
-        Ok(found.ok_or(Missing::Key(self.access_key))?.into())
+        let (filter, page) = (KeyFilter::One(self.access_key.clone()), Page { after: None, limit: 1 });
+        let found = match client.iam(None).keys(filter, page).await {
+            Err(error) if is_unsupported(&error) => {
+                client.keys().await?.into_iter().find(|key| key.access == self.access_key).map(KeyRecord::from)
+            }
+            page => page?.0.pop().map(KeyRecord::from),
+        };
+        Ok(found.ok_or(Missing::Key(self.access_key))?)
+    }
+}
+
+/// Disable, enable or limit an access key.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[schemars(extend("example" = { "enabled": false }))]
+pub struct PatchKey {
+    /// Id of the key.
+    pub access_key: String,
+    /// A disabled key does not work, and neither do the temporary keys that were got with it.
+    pub enabled: Option<bool>,
+    /// The text of a policy that limits the key. Empty: it has none.
+    pub policy: Option<String>,
+}
+
+impl Operation for PatchKey {
+    const ROUTE: Route = Route::patch("keys/{access_key}").body();
+    type Output = KeyRecord;
+
+    // The key is read before the change, not after it: it may be the caller's own.
+    async fn run(self, client: &Client) -> Result<KeyRecord, AdminError> {
+        let PatchKey { access_key: access, enabled, policy: limit } = self;
+        let key = GetKey { access_key: access.clone() }.run(client).await?;
+        let limited = limit.as_ref().map_or(key.limited, |text| !text.is_empty());
+        let update = KeyUpdate { access, disabled: enabled.map(|enabled| !enabled), limit, ..KeyUpdate::default() };
+        client.iam(Some(TenantId(key.tenant))).change(IamChange::UpdateKey(update)).await?;
+        Ok(KeyRecord { enabled: enabled.unwrap_or(key.enabled), limited, ..key })
     }
 }
 
@@ -127,6 +202,12 @@ pub struct Keys {
     pub keys: Vec<KeyRecord>,
     /// Pass it as cursor to continue. `null`: this was the last page.
     pub cursor: Option<String>,
+}
+
+impl From<IamPage<KeyDetails>> for Keys {
+    fn from((keys, cursor): IamPage<KeyDetails>) -> Keys {
+        Keys { keys: keys.into_iter().map(KeyRecord::from).collect(), cursor }
+    }
 }
 
 /// A new access key. Its secret is returned only this once.
@@ -162,6 +243,25 @@ pub struct KeyRecord {
     pub created: String,
     /// When the key expires. `null`: never.
     pub expires: Option<String>,
+    // These are always sent. The schema does not require them, because earlier releases lack them.
+    /// Name of the user whose rights it has. `null`: it has its grants.
+    #[schemars(skip_serializing_if = "never")]
+    pub user: Option<String>,
+    /// `false`: it is disabled.
+    #[schemars(skip_serializing_if = "never")]
+    pub enabled: bool,
+    /// Whether it was granted to manage the identities of its tenant.
+    #[schemars(skip_serializing_if = "never")]
+    pub iam: bool,
+    /// Whether a policy limits it.
+    #[schemars(skip_serializing_if = "never")]
+    pub limited: bool,
+}
+
+impl From<KeyDetails> for KeyRecord {
+    fn from(KeyDetails { key, user, terms: KeyTerms { disabled, iam, limit, .. } }: KeyDetails) -> KeyRecord {
+        KeyRecord { user: user.map(|user| user.name), enabled: !disabled, iam, limited: limit.is_some(), ..key.into() }
+    }
 }
 
 impl From<KeyInfo> for KeyRecord {
@@ -174,6 +274,10 @@ impl From<KeyInfo> for KeyRecord {
             grants: info.grants.iter().map(grant_text).collect(),
             created: moment(info.created.ms()),
             expires: info.expires.map(|stamp| moment(stamp.ms())),
+            user: None,
+            enabled: true,
+            iam: false,
+            limited: false,
         }
     }
 }
@@ -184,7 +288,7 @@ fn read_grants<'de, D: Deserializer<'de>>(value: D) -> Result<Vec<Grant>, D::Err
 }
 
 /// A time as RFC 3339, in milliseconds since 1970.
-fn read_time<'de, D: Deserializer<'de>>(value: D) -> Result<Option<u64>, D::Error> {
+pub(crate) fn read_time<'de, D: Deserializer<'de>>(value: D) -> Result<Option<u64>, D::Error> {
     let Some(text) = Option::<String>::deserialize(value)? else { return Ok(None) };
     let time = OffsetDateTime::parse(&text, &Rfc3339).ok();
     let ms = time.and_then(|time| u64::try_from(time.unix_timestamp_nanos() / 1_000_000).ok());

@@ -11,6 +11,7 @@
 //! is changed or removed.
 
 pub mod audit;
+pub mod audit_log;
 mod backed_up;
 pub mod backup;
 pub mod bucket_rules;
@@ -26,6 +27,7 @@ pub mod figures;
 pub mod files;
 pub mod grants;
 pub mod history;
+pub mod iam;
 pub mod identity;
 pub mod imports;
 pub mod join_tokens;
@@ -52,6 +54,7 @@ use time::format_description::well_known::Rfc3339;
 pub fn endpoints() -> impl Iterator<Item = &'static Endpoint> {
     const RESOURCES: &[&[Endpoint]] = &[
         audit::ENDPOINTS,
+        audit_log::ENDPOINTS,
         backup::ENDPOINTS,
         bucket_rules::ENDPOINTS,
         certificates::ENDPOINTS,
@@ -64,6 +67,13 @@ pub fn endpoints() -> impl Iterator<Item = &'static Endpoint> {
         figures::ENDPOINTS,
         files::ENDPOINTS,
         history::ENDPOINTS,
+        iam::accounts::ENDPOINTS,
+        iam::explain::ENDPOINTS,
+        iam::kinds::ENDPOINTS,
+        iam::provider::ENDPOINTS,
+        iam::related::ENDPOINTS,
+        iam::temporary_keys::ENDPOINTS,
+        iam::user_keys::ENDPOINTS,
         identity::ENDPOINTS,
         imports::ENDPOINTS,
         join_tokens::ENDPOINTS,

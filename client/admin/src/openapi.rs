@@ -5,7 +5,7 @@
 //! A record is a named schema unless it has `#[schemars(inline)]`. Generated clients have types of these names, so they never
 //! change.
 
-use crate::operation::{BodyUse, Endpoint, Needs, Parameter};
+use crate::operation::{BodyUse, Endpoint, Parameter};
 use schemars::generate::SchemaSettings;
 use schemars::transform::{RecursiveTransform, Transform as _};
 use schemars::{JsonSchema, Schema, SchemaGenerator};
@@ -130,7 +130,7 @@ fn operation(Endpoint { name, route, .. }: &Endpoint, mut arguments: Value, mut 
         "operationId": name,
         "x-operations": { "": name },
         "x-needs": format!("{:?}", route.needs),
-        "tags": [if route.needs == Needs::AnyKey { "files" } else { "administration" }],
+        "tags": [route.tag],
         "summary": summary.trim_end_matches('.'),
         "responses": responses,
     });

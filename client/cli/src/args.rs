@@ -1,9 +1,9 @@
 //! The command line of the client: verbs and the flags that all of them share.
 
 use crate::commands::{
-    admin, bench, bucket, cat, checksum, completion, console, cp, diff, doctor, du, find, fork, get, import, locate,
-    log, login, ls, mb, mv, presign, profile, put, rb, restore, rm, s3_config, shares, snap, stat, sync, tags, tree,
-    uploads, verify, version, versions, watch, whoami,
+    admin, assume, bench, bucket, cat, checksum, completion, console, cp, diff, doctor, du, find, fork, get, import,
+    locate, log, login, ls, mb, mv, presign, profile, put, rb, restore, rm, s3_config, shares, snap, stat, sync, tags,
+    tree, uploads, verify, version, versions, watch, whoami,
 };
 use crate::context::CommandContext;
 use crate::failure::Failure;
@@ -153,12 +153,17 @@ pub(crate) enum Verb {
     /// Check an access key at a cluster's address, and save both as the current profile
     ///
     /// It asks for the key, or reads --key-file or standard input. The profile is named by --profile, or else like the host. All verbs
-    /// then work through this address alone.
+    /// then work through this address alone. With --provider it gets a temporary key: for a name and a password, or for a sign-in in a
+    /// browser.
     Login(login::LoginArgs),
     /// Open the console in a browser, signed in
     Console(console::ConsoleArgs),
     /// Show the access key that is in use
     Whoami(whoami::WhoamiArgs),
+    /// Get a temporary access key, with the rights of a role or with your own
+    ///
+    /// See docs/identities.md.
+    Assume(assume::AssumeArgs),
     /// Manage profiles: named clusters in the configuration file
     #[command(subcommand)]
     Profile(profile::ProfileVerb),
@@ -255,6 +260,7 @@ impl Verb {
             Verb::Shares(verb) => shares::run(session, verb).await,
             Verb::Console(args) => console::run(session, &args).await,
             Verb::Whoami(args) => whoami::run(session, &args).await,
+            Verb::Assume(args) => assume::run(session, args).await,
             Verb::Snap(verb) => snap::run(session, verb).await,
             Verb::Du(args) => du::run(session, args).await,
             Verb::Where(args) => locate::run(session, args).await,
@@ -311,7 +317,20 @@ mod tests {
 
     /// Verbs that change nothing in a cluster, nor in files that were there; every other one has a dry run.
     const READING: &[&str] = &[
+        "admin account ls",
         "admin audit",
+        "admin audit-log",
+        "admin explain",
+        "admin user ls",
+        "admin user show",
+        "admin group ls",
+        "admin group show",
+        "admin role ls",
+        "admin role show",
+        "admin policy ls",
+        "admin policy show",
+        "admin provider ls",
+        "admin provider show",
         "admin damaged",
         "admin figures",
         "admin backup",

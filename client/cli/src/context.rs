@@ -8,6 +8,7 @@ use crate::local::DiskFull;
 use crate::output::Output;
 use crate::profile::{ConnectionArgs, ConnectionSettings, Credential, KeySource};
 use cairn_client::RateLimiter;
+use cairn_common::iam::TEMPORARY_KEY_PREFIX;
 use cairn_common::seam::Pool;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -98,6 +99,15 @@ impl CommandContext {
 
 /// What to do when an access key was refused, or may not do something.
 fn advice_on_key(settings: &ConnectionSettings) -> String {
+    if let (KeySource::Profile(_), Credential::Known { access, .. }) = (&settings.key_source, &settings.credential)
+        && access.starts_with(TEMPORARY_KEY_PREFIX)
+    {
+        let url = settings.endpoint.as_deref().unwrap_or("URL");
+        return format!(
+            "if cairn whoami works, your policies do not allow this, and cairn admin explain says why. If not, log in again: \
+             cairn login {url} --provider NAME"
+        );
+    }
     let file = match &settings.credential {
         Credential::File(path) => format!(" {}", path.display()),
         _ => String::new(),
@@ -111,7 +121,7 @@ fn advice_on_key(settings: &ConnectionSettings) -> String {
         KeySource::Profile(name) => format!("the profile {name}"),
     };
     format!(
-        "the access key came from {source}: check it there, and what it may do (cairn admin key ls). A bucket's policy may deny it too. cairn doctor says whether the addresses are right"
+        "the access key came from {source}: check it there, and what it may do (cairn whoami). A bucket's policy may deny it too. cairn doctor says whether the addresses are right"
     )
 }
 

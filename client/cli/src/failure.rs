@@ -8,6 +8,7 @@ use cairn_admin::{AdminError, Missing};
 use cairn_client::settings::SettingsError;
 use cairn_client::{ConnectError, Error, GetError, PutError};
 use cairn_common::error::ErrorKind;
+use cairn_common::iam::IamFault;
 use cairn_common::name::{BucketName, NameError};
 use cairn_common::remedy::explain;
 use cairn_common::wire::command::Refusal;
@@ -162,7 +163,9 @@ impl Failure {
                 "nothing was changed; try again. cairn doctor checks the way to the cluster"
             }
             ErrorKind::Unavailable => "nothing was changed; try again, and look at cairn admin status",
-            ErrorKind::Unknown => "it may or may not have happened: look (cairn stat) and repeat it if needed",
+            ErrorKind::Unknown => {
+                "it may or may not have happened: look (at a file: cairn stat) and repeat it if needed"
+            }
             ErrorKind::NoSpace => {
                 "add a disk or a node, or remove files with cairn rm --now. cairn admin status -v says what else is kept, and until when"
             }
@@ -268,6 +271,7 @@ fn advice_on(refusal: &Refusal) -> Option<String> {
             "nothing was changed; repeat the command. It needs a gateway that runs"
         }
         Refusal::NotFetched { .. } => "nothing was changed; repeat the command when the old store delivers the file",
+        Refusal::Iam(IamFault::DeleteConflict, _) => "to remove it all the same, give --force",
         Refusal::NoSuchUpload(_) => "see which there are: cairn uploads ls",
         Refusal::BucketChanged(_) | Refusal::RulesChanged => "repeat the command",
         other if other.missing().is_some() => "list what exists: cairn ls",

@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 
 /// Each task with its verbs.
 const TASKS: [(&str, &[&str]); 7] = [
-    ("Connect", &["login", "profile", "whoami", "console", "doctor", "s3-config"]),
+    ("Connect", &["login", "profile", "whoami", "assume", "console", "doctor", "s3-config"]),
     ("Store and fetch", &["put", "get", "sync", "pipe", "cat", "head", "presign", "shares", "import"]),
     ("Look", &["ls", "tree", "find", "stat", "du", "watch"]),
     ("Organize", &["mb", "rb", "bucket", "cp", "mv", "rm", "tags", "uploads"]),

@@ -42,6 +42,11 @@ pub fn parse_size(text: &str) -> Result<u64, String> {
     if bytes.is_finite() && bytes < 9e18 { Ok(bytes as u64) } else { Err("that is too large".to_owned()) }
 }
 
+/// Parses a duration as [`parse_age`] does, into seconds.
+pub(crate) fn parse_seconds(text: &str) -> Result<u32, String> {
+    u32::try_from(parse_age(text)?.as_secs()).map_err(|_| "that is too long".to_owned())
+}
+
 /// Parses a duration: numbers with units `w d h m s` (`7d`, `1h30m`); a bare number is seconds.
 pub fn parse_age(text: &str) -> Result<Duration, String> {
     let wrong = || "write a time such as 7d, 12h or 1h30m".to_owned();

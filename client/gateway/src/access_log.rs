@@ -9,6 +9,7 @@
 use crate::api::Api;
 use crate::bucket_log::{BucketLogs, FinishedRequest, RequestNotes};
 use crate::context::GatewayContext;
+use crate::credentials::AccessKey;
 use crate::request_metrics::RequestMetrics;
 use crate::shares::{SharePermit, Sharer, Shares};
 use crate::upload::Arrived;
@@ -53,9 +54,9 @@ impl AccessLog {
     }
 
     /// Counts a request against its access key, once. `false`: the key has reached its limit of running requests.
-    pub(crate) fn admit(&self, log: &RequestLog, access: &str) -> bool {
+    pub(crate) fn admit(&self, log: &RequestLog, key: &AccessKey) -> bool {
         log.is_admitted() || {
-            let place = self.signed.try_acquire(Sharer::Key(access.to_owned()));
+            let place = self.signed.try_acquire(Sharer::Key(key.principal.subject().unwrap_or_default()));
             place.map(|place| log.keep(place)).is_some()
         }
     }

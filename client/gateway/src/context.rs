@@ -5,6 +5,7 @@
 use crate::bucket_cache::{AnySetting, BucketCache, SettingsCache};
 use crate::credentials::{AccessKey, Credentials};
 use crate::options::GatewayOptions;
+use crate::shares::Sharer;
 use cairn_client::Client;
 use cairn_common::bucket_setting::BucketSetting;
 use cairn_common::file::FileInfo;
@@ -64,6 +65,11 @@ impl RequestIdentity {
         self.served.context.access.as_deref()
     }
 
+    /// Whose share of the gateway it uses. All keys of a user or role have one, however many it gets.
+    pub(crate) fn sharer(&self) -> Sharer {
+        Sharer::Key(self.key.principal.subject().unwrap_or_default())
+    }
+
     /// Whether the request is anonymous.
     pub(crate) fn is_nobody(&self) -> bool {
         self.served.context.access.is_none()
@@ -72,14 +78,17 @@ impl RequestIdentity {
     /// Whether the grants of the key show of a listing only the file that is called like its prefix, and those below it.
     pub(crate) fn lists_below(&self, bucket: &BucketName, prefix: &str) -> bool {
         let resource = Resource { bucket, scope: Scope::Prefix(prefix), rules: None, acl: None };
-        authorize(&self.key.principal, Action::ListBucket, &resource, &Context::new([])) == Decision::AllowBelow
+        self.key.principal.granted(Action::ListBucket, &resource) == Decision::AllowBelow
     }
 
-    /// Whether the key's grants allow this action on an object, a prefix or the bucket itself. If not, the bucket policy may still
+    /// Whether the key's grants or own policies allow this action on an object, a prefix or the bucket itself. If not, the bucket policy may still
     /// allow it: the masters decide that, and they authorize every call again.
     pub(crate) fn is_granted(&self, action: Action, bucket: &BucketName, name: Option<&str>) -> bool {
         let resource = Resource { bucket, scope: Scope::of(action, name), rules: None, acl: None };
-        authorize(&self.key.principal, action, &resource, &Context::new([])).is_allowed()
+        let principal = &self.key.principal;
+        let mut context = Context::new(self.served.context.facts.iter().filter(|_| principal.has_policies()).cloned());
+        context.is_early = true;
+        authorize(principal, action, &resource, &context).is_allowed()
     }
 }
 
@@ -123,7 +132,8 @@ impl GatewayContext {
     ) -> Result<Option<TenantId>, cairn_client::Error> {
         match action {
             _ if identity.is_granted(action, bucket, name) => Ok(None),
-            // Policies do not cover it.
+            // It cannot be asked for in advance, and policies of buckets do not cover it.
+            Action::Own(_) if identity.key.principal.has_policies() => Ok(None),
             Action::Own(_) => Err(cairn_client::Error::Master(MasterError::Denied)),
             _ => self.client_of(identity).check_access(bucket, name, action.right(), action).await,
         }

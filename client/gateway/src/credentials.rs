@@ -6,21 +6,26 @@
 
 use crate::limits::{CREDENTIAL_AGE_MS, CREDENTIALS_MAX};
 use cairn_client::Client;
+use cairn_common::iam::session_token;
 use cairn_common::ids::Stamp;
-use cairn_common::policy::Principal;
+use cairn_common::policy::{IdentityPolicies, Principal};
 use cairn_common::seam::Clock;
-use cairn_common::wire::master::{Caller, Credential, MasterError};
+use cairn_common::wire::master::{Caller, MasterError};
 use cairn_import::signing::signing_key;
 use ring::hmac;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
+/// Bytes of the texts of policies that are kept read.
+const POLICIES_MAX_BYTES: usize = 8 << 20;
+
 /// Finds credentials.
 pub(crate) struct Credentials {
     client: Client,
     clock: Arc<dyn Clock>,
     found: Mutex<BTreeMap<String, CachedCredential>>,
+    policies: IdentityPolicies,
 }
 
 struct CachedCredential {
@@ -48,6 +53,19 @@ impl AccessKey {
         }
     }
 
+    /// Whether an AWS request has the session token that its key needs: that of a temporary key, and none with any other.
+    pub(crate) fn check_token(&self, token: Option<&str>) -> Result<(), CredentialError> {
+        let is_temporary = self.principal.identity.as_ref().is_some_and(|identity| identity.holder.issued.is_some());
+        let is_right = match token.filter(|token| !token.is_empty()) {
+            Some(token) => {
+                is_temporary
+                    && constant_time_eq::constant_time_eq(token.as_bytes(), session_token(&self.secret).as_bytes())
+            }
+            None => !is_temporary,
+        };
+        if is_right { Ok(()) } else { Err(CredentialError::WrongToken) }
+    }
+
     /// The key of its signatures of Version 4 on a day, `YYYYMMDD`, for a region.
     pub(crate) fn signing_key(&self, day: &str, region: &str) -> hmac::Key {
         let make = || signing_key(&self.secret, day, region);
@@ -56,18 +74,15 @@ impl AccessKey {
     }
 }
 
-impl From<Credential> for AccessKey {
-    fn from(Credential { key, secret }: Credential) -> AccessKey {
-        AccessKey { expires: key.expires, principal: key.into(), secret, signing: OnceLock::new() }
-    }
-}
-
 /// Why there is no credential.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum CredentialError {
-    /// There is no such key, or it has expired.
-    #[error("there is no such access key, or it has expired")]
+    /// There is no such key, or it does not work any more.
+    #[error("there is no such access key, or it has expired or is disabled")]
     Unknown,
+    /// The session token is missing, or is not that of the key.
+    #[error("a temporary key needs its session token, and any other key has none")]
+    WrongToken,
     /// The secret is not that of the key.
     #[error("the secret is not that of the access key")]
     WrongSecret,
@@ -78,7 +93,12 @@ pub(crate) enum CredentialError {
 
 impl Credentials {
     pub(crate) fn new(client: Client, clock: Arc<dyn Clock>) -> Credentials {
-        Credentials { client, clock, found: Mutex::new(BTreeMap::new()) }
+        Credentials {
+            client,
+            clock,
+            found: Mutex::new(BTreeMap::new()),
+            policies: IdentityPolicies::new(POLICIES_MAX_BYTES),
+        }
     }
 
     /// The key with its secret. An absent record is an error, never a credential that equals anything.
@@ -87,9 +107,11 @@ impl Credentials {
             Some(credential) => credential,
             None => {
                 let at = self.clock.monotonic();
-                let found = Box::pin(self.client.credential(access)).await;
+                let found = Box::pin(self.client.standing_of(access)).await;
                 let found = found.map_err(|cairn_client::Error::Master(error)| error)?;
-                let credential = Arc::new(AccessKey::from(found.ok_or(CredentialError::Unknown)?));
+                let (standing, secret) = found.ok_or(CredentialError::Unknown)?;
+                let (expires, principal) = (standing.key.expires, standing.principal(&self.policies));
+                let credential = Arc::new(AccessKey { principal, secret, expires, signing: OnceLock::new() });
                 self.remember(access, &credential, at);
                 credential
             }

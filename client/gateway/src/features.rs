@@ -5,6 +5,7 @@
 use crate::access_log::AccessLog;
 use crate::bucket_log::BucketLogs;
 use crate::context::GatewayContext;
+use crate::federation::Federation;
 use crate::import::OwnS3;
 use crate::old_store::OldStores;
 use crate::ownership::Ownerships;
@@ -22,6 +23,7 @@ pub(crate) struct Features {
     /// One permit for each archive that is being sent.
     pub(crate) archives: Arc<Shares>,
     pub(crate) bucket_logs: Arc<BucketLogs>,
+    pub(crate) federation: Federation,
     pub(crate) keyring: Arc<Keyring>,
     pub(crate) old_stores: Arc<OldStores>,
     pub(crate) own_s3: OwnS3,

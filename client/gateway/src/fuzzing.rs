@@ -66,6 +66,11 @@ pub fn policy(data: &[u8]) {
     crate::s3::fuzzing::policy(data);
 }
 
+/// A token of an identity provider, and after a line break the keys of its issuer.
+pub fn web_token(data: &[u8]) {
+    crate::federation::fuzz_token(data);
+}
+
 /// A form of a browser, to the end of its file. The first byte says how the connection cuts it.
 pub fn form(data: &[u8]) {
     let [cut, body @ ..] = data else { return };
@@ -100,5 +105,6 @@ mod tests {
         replay("document", document);
         replay("policy", policy);
         replay("form", form);
+        replay("web_token", web_token);
     }
 }

@@ -1,9 +1,10 @@
 //! The gateway: what it is made of, and the routers it serves.
 
 use crate::access_log::AccessLog;
-use crate::bucket_log::{self, BucketLogs};
+use crate::bucket_log::{self, BucketLogs, StoreAuditLogError};
 use crate::context::GatewayContext;
 use crate::features::Features;
+use crate::federation::Federation;
 use crate::import::{self, OwnS3};
 use crate::limits::ARCHIVES_MAX;
 use crate::old_store::OldStores;
@@ -16,6 +17,8 @@ use crate::website::Websites;
 use crate::{native, s3};
 use axum::Router;
 use cairn_client::Client;
+use cairn_common::ids::TenantId;
+use cairn_common::name::FilePath;
 use cairn_common::seam::{Clock, OsRandom, Random, SystemClock};
 use cairn_common::wire::figures::Traffic;
 use cairn_common::wire::master::Right;
@@ -67,6 +70,17 @@ impl Gateway {
         bucket_log::finish(&self.features.bucket_logs).await;
     }
 
+    /// Stores lines of a master's audit log as a new object, if its bucket belongs to `owner` and lets the service of access logs write. An object
+    /// that is at `path` already counts as stored, so a call can be repeated.
+    pub async fn store_audit_log(
+        &self,
+        path: &FilePath,
+        owner: TenantId,
+        lines: &[u8],
+    ) -> Result<(), StoreAuditLogError> {
+        self.features.bucket_logs.store_audit_log(path, owner, lines).await
+    }
+
     /// Takes part in the cluster's imports, and fetches what changes of switched buckets wait for, until it is dropped. Dropping it is always safe: another gateway continues.
     pub async fn run_imports(self) -> std::convert::Infallible {
         let context = &self.features.context;
@@ -75,6 +89,11 @@ impl Gateway {
             never = self.features.old_stores.serve_masters() => never,
             never = import::worker::run(context, &self.features.own_s3) => never,
         }
+    }
+
+    /// Keeps the users of LDAP directories up to date, until it is dropped. Dropping it is always safe.
+    pub async fn watch_directories(self) -> std::convert::Infallible {
+        self.features.federation.watch_directories().await
     }
 
     /// The requests for files that it has finished since it was made.
@@ -96,6 +115,7 @@ fn assemble(context: Arc<GatewayContext>, whole: &Weak<Features>) -> Features {
     Features {
         access_log: Arc::new(AccessLog::new(shared(), Arc::clone(&bucket_logs))),
         archives: Shares::new(ARCHIVES_MAX),
+        federation: Federation::new(shared()),
         old_stores: Arc::new(OldStores::new(shared(), own_s3(&context, Weak::clone(whole)), s3::stored_attributes)),
         own_s3: own_s3(&context, Weak::clone(whole)),
         ownerships: Ownerships::new(shared()),

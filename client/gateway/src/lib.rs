@@ -38,6 +38,7 @@ mod copy;
 mod cors;
 mod credentials;
 mod features;
+mod federation;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
 mod gateway;
@@ -61,8 +62,9 @@ mod upload;
 mod website;
 
 pub use access_log::ACCESS_LOG;
+pub use bucket_log::StoreAuditLogError;
 pub use gateway::Gateway;
-pub use named_keys::{NamedKeys, NamedKeysError};
+pub use named_keys::{NamedKeys, NamedKeysError, UnwrapError, WrappedKey};
 pub use native::access_and_secret;
 pub use options::{GatewayOptions, MetricsRefusal, MetricsSource, SignatureVersion2};
 

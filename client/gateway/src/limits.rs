@@ -62,6 +62,8 @@ pub const CDATA_GROWTH_MAX_BYTES: u64 = 64 << 10;
 pub const LARGE_XML_BYTES: u64 = 256 << 10;
 /// Large XML bodies that are held in memory at a time.
 pub const LARGE_XML_MAX: usize = 8;
+/// Body of a request to IAM or STS: a policy and 50 tags, each byte percent-encoded.
+pub const QUERY_FORM_MAX_BYTES: usize = 128 << 10;
 /// JSON body of the native API.
 pub const JSON_MAX_BYTES: usize = 64 << 10;
 /// The same of changes that are made together: 1,000 with two keys of 1,024 bytes, many of them escaped.
@@ -119,6 +121,76 @@ pub const ARCHIVE_FILES_MAX: usize = 100_000;
 pub const ARCHIVE_NAMES_MAX_BYTES: usize = 16 << 20;
 /// Archives that are sent at a time; more are answered 503.
 pub const ARCHIVES_MAX: usize = 16;
+
+/// The body of a call of MinIO's administration API.
+pub const MINIO_BODY_MAX_BYTES: usize = 64 << 10;
+/// Its payloads that are encrypted or decrypted at a time. Each takes 64 MiB.
+pub const MINIO_CIPHERS_MAX: usize = 2;
+/// Entries of one of its lists.
+pub const MINIO_LIST_MAX: usize = 10_000;
+/// The texts in its list of policies together.
+pub const MINIO_TEXTS_MAX_BYTES: usize = 8 << 20;
+
+/// How long an identity provider may take for one answer.
+pub const PROVIDER_PATIENCE_MS: u64 = 10_000;
+/// Characters of a token's or a provider's text that an error repeats.
+pub const QUOTED_MAX_CHARS: usize = 255;
+/// A token of an issuer: a thousand groups fit.
+pub const TOKEN_MAX_BYTES: usize = 64 << 10;
+/// Its subject, as in OpenID Connect.
+pub const SUBJECT_MAX_BYTES: usize = 255;
+/// By how many seconds an issuer's clock may differ.
+pub const TOKEN_SKEW_S: u32 = 60;
+/// Issuers whose keys are cached.
+pub const ISSUERS_MAX: usize = 1024;
+/// Signing keys of an issuer; further ones are ignored.
+pub const ISSUER_KEYS_MAX: usize = 100;
+/// An answer of an issuer.
+pub const ISSUER_ANSWER_MAX_BYTES: usize = 512 << 10;
+/// How long an issuer's keys are used without asking again.
+pub const ISSUER_FRESH_MS: u64 = 5 * 60_000;
+/// The same while it does not answer.
+pub const ISSUER_STALE_MS: u64 = 24 * 3_600_000;
+/// Pause between two fetches of an issuer's keys.
+pub const ISSUER_PAUSE_MS: u64 = 2_000;
+/// How long a person may take at an issuer.
+pub const CODE_FLOW_MS: u64 = 10 * 60_000;
+/// Finished sign-ins at issuers that are remembered.
+pub const SPENT_FLOWS_MAX: usize = 10_000;
+/// The place in the console that a sign-in returns to; it travels in a cookie.
+pub const RETURN_MAX_BYTES: usize = 2 << 10;
+/// Life of the key that `cairn login` gets through a provider, in seconds.
+pub const LOGIN_KEY_S: u32 = 12 * 3600;
+
+/// How often something may happen.
+#[derive(Clone, Copy, Debug)]
+pub struct Rate {
+    /// So many times at once.
+    pub burst: u32,
+    /// Then once in this time.
+    pub interval_ms: u64,
+}
+
+/// Wrong passwords for one name.
+pub const GUESSES_BY_NAME: Rate = Rate { burst: 5, interval_ms: 60_000 };
+/// Wrong passwords from one address, which may be that of an office.
+pub const GUESSES_BY_ADDRESS: Rate = Rate { burst: 50, interval_ms: 5_000 };
+/// A wrong name or password is answered no sooner.
+pub const WRONG_PASSWORD_MS: u64 = 500;
+/// The name that goes with a password.
+pub const LOGIN_NAME_MAX_BYTES: usize = 256;
+/// Passwords that are checked at a time.
+pub const DIRECTORY_CONNECTIONS_MAX: usize = 64;
+/// Entries that one search of a directory returns, and groups of one person.
+pub const DIRECTORY_ENTRIES_MAX: u16 = 2_000;
+/// Groups whose own groups are asked for in one search.
+pub const GROUPS_PER_SEARCH: usize = 50;
+/// From the start of one check of a directory's users to the next.
+pub const DIRECTORY_CHECK_MS: u64 = 5 * 60_000;
+/// From the start of a gateway to the first.
+pub const DIRECTORY_FIRST_CHECK_MS: u64 = 2_000;
+/// Users that a check reads from the masters at a time.
+pub const SUBJECTS_PER_PAGE: u32 = 500;
 
 /// How long a credential that was found is taken to be as it was.
 pub const CREDENTIAL_AGE_MS: u64 = 1_000;

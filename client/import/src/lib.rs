@@ -14,6 +14,7 @@ mod details;
 mod difference;
 mod interim;
 mod listing;
+pub mod minio;
 mod multipart;
 mod object;
 pub mod origin;

@@ -57,7 +57,7 @@ mod tests {
     #[test]
     fn each_peer_has_its_own_bound_and_nothing_is_kept_of_those_that_went() {
         let peers = ConnectionLimiter::new(2);
-        let admit = |text: &str| peers.admit(Peer { address: text.parse().unwrap(), tls: false });
+        let admit = |text: &str| peers.admit(Peer { address: text.parse().unwrap(), tls: false, tls_version: None });
         let (one, two) = (admit("10.0.0.1"), admit("::ffff:10.0.0.1"));
         assert!(one.is_some() && two.is_some() && admit("10.0.0.1").is_none());
         assert!(admit("10.0.0.2").is_some());

@@ -206,7 +206,7 @@ impl Listener {
                     continue;
                 }
             };
-            let peer = Peer { address: address.ip(), tls: tls.is_some() };
+            let peer = Peer { address: address.ip(), tls: tls.is_some(), tls_version: None };
             let is_proxy = is_trusted(&options.trusted_proxies, peer.address);
             let admitted = if is_proxy { None } else { peers.admit(peer) };
             if admitted.is_none() && !is_proxy {
@@ -219,8 +219,9 @@ impl Listener {
             let mut place = ConnectionPlace { _place: Arc::new((permit, admitted)), session: None, shutdown };
             tokio::spawn(async move {
                 let may_pause = PauseSwitch::default();
-                if let Some((io, session)) = secure(stream, tls, Arc::clone(&may_pause)).await {
+                if let Some((io, session, version)) = secure(stream, tls, Arc::clone(&may_pause)).await {
                     place.session = session.filter(|_| !is_proxy);
+                    let peer = Peer { tls_version: version.filter(|_| !is_proxy), ..peer };
                     serve_connection((io, may_pause), peer, router, place, options).await;
                 }
             });
@@ -238,15 +239,16 @@ async fn secure(
     stream: TcpStream,
     tls: Option<TlsAcceptor>,
     may_pause: PauseSwitch,
-) -> Option<(BoxedIo, Option<TlsSession>)> {
+) -> Option<(BoxedIo, Option<TlsSession>, Option<&'static str>)> {
     // Without it a small answer on a kept connection waits for the peer's delayed acknowledgement: 40 ms.
     let _ = stream.set_nodelay(true);
     let stream = TimedSend::of(stream, Duration::from_millis(STALLED_SEND_MS), may_pause);
-    let Some(tls) = tls else { return Some((Box::new(stream), None)) };
+    let Some(tls) = tls else { return Some((Box::new(stream), None, None)) };
     match tokio::time::timeout(Duration::from_millis(HEADER_TIMEOUT_MS), tls.accept(stream)).await {
         Ok(Ok(stream)) => {
             let session = TlsSession::new(stream.get_ref().1);
-            Some((Box::new(stream), session))
+            let is_old = stream.get_ref().1.protocol_version() == Some(rustls::ProtocolVersion::TLSv1_2);
+            Some((Box::new(stream), session, Some(if is_old { "1.2" } else { "1.3" })))
         }
         Ok(Err(error)) => {
             tracing::debug!(%error, "a TLS handshake failed");
@@ -272,7 +274,7 @@ async fn serve_connection(
         turn.begin();
         let address = client_of(&options.trusted_proxies, peer.address, request.headers());
         let tls = tls_of(&options.trusted_proxies, peer.address, request.headers()).unwrap_or(peer.tls);
-        request.extensions_mut().insert(Peer { address, tls });
+        request.extensions_mut().insert(Peer { address, tls, ..peer });
         request.extensions_mut().insert(place.clone());
         async move {
             if head_bytes(&request) > options.head_max_bytes {

@@ -140,6 +140,11 @@ pub trait Verifier: Send + Sync {
         None
     }
 
+    /// Whether the access key of this id is gone, or has another secret than the one that a connection proved. It does not wait.
+    fn is_replaced(&self, _access: &str, _proved: &Secret) -> bool {
+        false
+    }
+
     /// This side's identity.
     fn server(&self) -> (ClusterId, Generation);
 }
@@ -150,6 +155,8 @@ pub struct AuthenticatedStream {
     pub io: BoxedIo,
     /// Bytes that were read but belong to later frames.
     pub buffered: BytesMut,
+    /// What the client has proved to know.
+    pub(super) secret: Secret,
 }
 
 /// The client's side. `expected`: the cluster it wants to talk to; `None`: any.
@@ -174,7 +181,7 @@ pub async fn connect(
         Welcome::Accepted(mac) => {
             let genuine = mac == credential.secret.mac(&proof("server", &hello, &nonce, &credential.identity));
             if genuine || credential.identity == Caller::Anonymous {
-                Ok((AuthenticatedStream { io, buffered }, hello))
+                Ok((AuthenticatedStream { io, buffered, secret: credential.secret.clone() }, hello))
             } else {
                 Err(HandshakeError::ServerNotVerified)
             }
@@ -225,7 +232,7 @@ pub async fn accept(
     }
     let mac = secret.mac(&proof("server", &hello, &auth.nonce, &auth.identity));
     write(&mut io, Kind::Welcome, &Welcome::Accepted(mac)).await?;
-    Ok((AuthenticatedStream { io, buffered }, auth.identity))
+    Ok((AuthenticatedStream { io, buffered, secret }, auth.identity))
 }
 
 fn proof(side: &'static str, hello: &Hello, nonce: &[u8; 16], identity: &Caller) -> MacInput {

@@ -2,6 +2,7 @@
 
 use super::handshake::{self, HandshakeError, Verifier};
 use super::pipe;
+use crate::auth::Secret;
 use crate::limits::{ANONYMOUS_FRAME_MAX_BYTES, FRAME_IDLE_MS, FRAME_MAX_BYTES, FRAME_REQUESTS_MAX, HEADER_TIMEOUT_MS};
 use crate::policy::ConditionKey;
 use crate::seam::{BoxedIo, Clock, Random};
@@ -22,6 +23,8 @@ pub struct Peer {
     pub address: IpAddr,
     /// Whether the connection is encrypted.
     pub tls: bool,
+    /// By which version of TLS, `1.2` or `1.3`, if that ends here and not at a proxy.
+    pub tls_version: Option<&'static str>,
 }
 
 impl Peer {
@@ -35,7 +38,12 @@ impl Peer {
 
     /// What policies can test about it.
     pub fn facts(self) -> Vec<(ConditionKey, String)> {
-        vec![(ConditionKey::SourceIp, self.address.to_string()), (ConditionKey::SecureTransport, self.tls.to_string())]
+        let always =
+            [(ConditionKey::SourceIp, self.address.to_string()), (ConditionKey::SecureTransport, self.tls.to_string())];
+        always
+            .into_iter()
+            .chain(self.tls_version.map(|version| (ConditionKey::TlsVersion, version.to_owned())))
+            .collect()
     }
 }
 
@@ -48,6 +56,32 @@ pub trait FrameHandler: Send + Sync + 'static {
 
     /// Takes a message that wants no answer. `None` ends the connection.
     async fn message(&self, caller: &Caller, service: Service, body: Bytes) -> Option<()>;
+}
+
+/// For how long a connection's secret is taken to be that of its key.
+const PROOF_AGE_MAX: Duration = Duration::from_secs(1);
+
+/// The secret that a connection was opened with. A connection outlasts its key, and must not get the rights of a later one of the same id.
+struct Proof {
+    secret: Secret,
+    /// When it last was the right one.
+    checked: Duration,
+}
+
+impl Proof {
+    /// Who the peer counts as now.
+    fn caller(&mut self, opener: &Arc<Caller>, clock: &dyn Clock, verifier: &dyn Verifier) -> Arc<Caller> {
+        if let Caller::Key(access) = &**opener {
+            let now = clock.monotonic();
+            if now.saturating_sub(self.checked) >= PROOF_AGE_MAX {
+                if verifier.is_replaced(access, &self.secret) {
+                    return Arc::new(Caller::Anonymous);
+                }
+                self.checked = now;
+            }
+        }
+        Arc::clone(opener)
+    }
 }
 
 /// Serves one connection, from `peer` if that is known, until it ends. Requests are answered as they are done, not in order; at most
@@ -68,6 +102,7 @@ pub async fn serve(
             return Err(HandshakeError::Io(io::ErrorKind::TimedOut.into()));
         }
     };
+    let mut proof = Proof { secret: handshaken.secret.clone(), checked: clock.monotonic() };
     let (mut reader, writer, sender) = pipe::split(handshaken);
     let writing = tokio::spawn(writer.run());
     let caller = Arc::new(caller);
@@ -105,7 +140,8 @@ pub async fn serve(
             }
             Kind::Request => {
                 let permit = Arc::clone(&permits).acquire_owned().await.expect("never closed");
-                let (handler, caller, sender) = (Arc::clone(&handler), Arc::clone(&caller), sender.clone());
+                let (handler, caller, sender) =
+                    (Arc::clone(&handler), proof.caller(&caller, clock, verifier), sender.clone());
                 tokio::spawn(async move {
                     if let Some(body) = handler.request(&caller, peer, frame.service, frame.body).await {
                         assert!(body.len() <= FRAME_MAX_BYTES, "an answer of {} bytes", body.len());

@@ -7,7 +7,8 @@
 //! An object's ACL is among its [system attributes](crate::system_attributes), so it follows the object: into noncurrent versions, history,
 //! snapshots and forks.
 
-use super::{Action, Actions, Level, Named, Policy, Principals, Resources, Statement};
+use super::statement::{Actions, Named, Principals, Resources, Statement};
+use super::{Action, Level, Policy};
 use crate::file::Attributes;
 use crate::ids::TenantId;
 use crate::limits::ACL_GRANTS_MAX;

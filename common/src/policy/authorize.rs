@@ -4,9 +4,12 @@
 //! |---|---|
 //! | any | nothing that the policy denies |
 //! | keys of the bucket's tenant | what their grants allow, and what the policy allows |
+//! | users and roles of the bucket's tenant | what their policies allow, and what the bucket's policy allows them by name or allows `*` |
 //! | keys of other tenants | what the policy allows, if their own grants would allow it in a bucket of their own; both sides must agree |
 //! | anonymous | what the policy allows |
 //! | the service that stores access logs | what the policy allows, even one that is restricted to the owner |
+//!
+//! A `Deny` in a policy of the caller comes before all of that, and a key with a limiting policy may only do what that allows as well.
 //!
 //! Where a bucket lets objects have access control lists, these allow what nothing else does. An object that belongs to another tenant than its
 //! bucket is for that tenant's keys, and for those that its list names: the policy of the bucket can only deny.
@@ -14,12 +17,16 @@
 //! To prevent a lockout, a `Deny` never takes access to the policy itself from a principal with admin rights on every bucket
 //! of the tenant.
 
+use super::fact::Facts;
 use super::{AccessLists, Acl, Action, Context, Level, Policy, Principal};
 use crate::bucket::{covers, covers_all};
 use crate::ids::TenantId;
 use crate::name::BucketName;
 use crate::wire::master::Right;
 use std::sync::Arc;
+
+/// What the ARNs of buckets and objects begin with.
+pub(super) const S3_ARN: &str = "arn:aws:s3:::";
 
 /// What is decided. The least of several is what they come to together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -40,6 +47,17 @@ impl Decision {
     /// Whether it may be, be it in part.
     pub fn is_allowed(self) -> bool {
         self >= Decision::AllowBelow
+    }
+
+    /// What statements or policies come to: any one allows, unless one denies.
+    pub(super) fn of_all(each: impl IntoIterator<Item = Decision>) -> Decision {
+        let join = |most: Decision, one| (one != Decision::Deny).then(|| most.max(one));
+        each.into_iter().try_fold(Decision::NoMatch, join).unwrap_or(Decision::Deny)
+    }
+
+    /// Nothing follows from an evaluation that was cut short.
+    pub(super) fn within_budget(self, context: &Context) -> Decision {
+        if context.is_spent() { Decision::Deny } else { self }
     }
 }
 
@@ -104,8 +122,8 @@ impl Resource<'_> {
     /// As patterns name it.
     pub(super) fn name(&self, action: Action) -> String {
         match (self.scope, action.level()) {
-            (Scope::Key(key), Level::Object) => format!("{}/{key}", self.bucket),
-            _ => self.bucket.to_string(),
+            (Scope::Key(key), Level::Object) => format!("{S3_ARN}{}/{key}", self.bucket),
+            _ => format!("{S3_ARN}{}", self.bucket),
         }
     }
 }
@@ -126,6 +144,91 @@ pub struct Rules {
 /// Decides whether `principal` may do this.
 pub fn authorize(principal: &Principal, action: Action, resource: &Resource<'_>, context: &Context) -> Decision {
     let granted = principal.grants.evaluate(principal, action, resource, context);
+    let Some(identity) = &principal.identity else { return by_bucket(principal, action, resource, context, granted) };
+    let own = by_policies(&identity.policies, principal, action, resource, context);
+    if own == Decision::Deny {
+        return own;
+    }
+    let decision = by_bucket(principal, action, resource, context, granted.max(own));
+    let limit = identity.limits.iter().map(std::slice::from_ref);
+    limit.fold(decision, |decision, limit| decision.min(by_policies(limit, principal, action, resource, context)))
+}
+
+/// Decides an action that is not on a bucket, such as `iam:CreateUser`, on the resource of an ARN in the caller's account. A key that manages
+/// identities may do all of them.
+pub fn authorize_other(principal: &Principal, action: &str, arn: &str, context: &Context) -> Decision {
+    let facts = Facts { principal, context, owner: principal.tenant };
+    let evaluate = |policy: &Arc<Policy>| policy.evaluate_other(action, arn, facts, true);
+    let (policies, limits) =
+        principal.identity.as_deref().map_or((&[][..], &[][..]), |it| (&it.policies[..], &it.limits[..]));
+    let granted = principal.manages_identities.then_some(Decision::Allow);
+    limits.iter().map(evaluate).fold(Decision::of_all(policies.iter().map(evaluate).chain(granted)), Decision::min)
+}
+
+/// Decides whether the caller may assume a role. A trust policy that names the caller is enough. One that names its account, or `*`, leaves it
+/// to the caller's own rights.
+pub fn authorize_role(
+    principal: &Principal,
+    action: &str,
+    (arn, trust): (&str, &Policy),
+    context: &Context,
+) -> Decision {
+    let facts = Facts { principal, context, owner: None };
+    let own = authorize_other(principal, action, arn, context);
+    if own == Decision::Deny { own } else { trust.evaluate_other(action, arn, facts, own.is_allowed()) }
+}
+
+/// What it takes to have a whole bucket read, written or emptied.
+pub(super) fn whole_bucket(right: Right) -> &'static [Action] {
+    use Action as A;
+    match right {
+        Right::Read | Right::List => &[
+            A::GetObject,
+            A::GetObjectVersion,
+            A::GetObjectTagging,
+            A::GetObjectVersionTagging,
+            A::ListBucket,
+            A::ListBucketVersions,
+        ],
+        Right::Write => &[A::PutObject],
+        Right::Delete => &[A::DeleteObject],
+        Right::Admin => &[],
+    }
+}
+
+/// What the caller's own policies say.
+fn by_policies(
+    policies: &[Arc<Policy>],
+    principal: &Principal,
+    action: Action,
+    resource: &Resource<'_>,
+    context: &Context,
+) -> Decision {
+    let facts = Facts { principal, context, owner: None };
+    let is_unnamed = action.level() == Level::Object && !matches!(resource.scope, Scope::Key(_));
+    let decision = match action {
+        Action::Own(right) if right != Right::Admin => {
+            let of = |action: &Action| {
+                Decision::of_all(policies.iter().map(|it| it.evaluate_whole(*action, resource.bucket, facts)))
+            };
+            whole_bucket(right).iter().map(of).min().unwrap_or(Decision::NoMatch)
+        }
+        _ if is_unnamed && policies.iter().any(|policy| policy.denies_whole(action, resource.bucket, facts)) => {
+            Decision::Deny
+        }
+        _ => Decision::of_all(policies.iter().map(|policy| policy.evaluate(principal, action, resource, context))),
+    };
+    decision.within_budget(context)
+}
+
+/// What the bucket's rules make of what the caller was granted.
+fn by_bucket(
+    principal: &Principal,
+    action: Action,
+    resource: &Resource<'_>,
+    context: &Context,
+    granted: Decision,
+) -> Decision {
     // A bucket that does not exist counts as the principal's own.
     let Some(rules) = resource.rules else { return granted };
     let owner = resource.owner(action, rules);

@@ -1,10 +1,6 @@
-//! Conditions of a statement: what must hold of a request beside its principal, action and resource.
-//!
-//! A value that is not known (the request has no such header; a program that talks to the masters itself has none) meets no
-//! condition, except those that ask for it to be other than something, as in S3: a `Deny` that requires a value also denies
-//! a request that lacks it. ("IAM JSON policy elements: Condition operators", AWS IAM User Guide.)
+//! What is known about a request beside its principal, action and resource: what the conditions of a statement test.
 
-use super::pattern::{self, Steps};
+use super::pattern::Steps;
 use crate::limits::POLICY_STEPS_MAX;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -41,12 +37,44 @@ pub enum ConditionKey {
     SourceArn,
     /// `aws:SourceAccount`: of a service, whose that bucket is, in 12 digits.
     SourceAccount,
+    /// `s3:TlsVersion`, where the connection ends here.
+    TlsVersion,
+    /// `s3:signatureAge` of a presigned URL, in milliseconds.
+    SignatureAge,
+    /// `s3:max-keys` of a listing.
+    MaxKeys,
+    /// `s3:if-match` of a write.
+    IfMatch,
+    /// `s3:if-none-match` of a write.
+    IfNoneMatch,
+    /// `s3:ObjectCreationOperation`: whether the request makes an object, as a part of an upload does not.
+    ObjectCreation,
+    /// `s3:object-lock-mode`.
+    LockMode,
+    /// `s3:object-lock-legal-hold`.
+    LegalHold,
+    /// `s3:object-lock-retain-until-date`, in seconds since 1970.
+    RetainUntil,
+    /// `s3:object-lock-remaining-retention-days`.
+    RetentionDays,
+    /// `sts:ExternalId`.
+    ExternalId,
+    /// `sts:RoleSessionName`.
+    RoleSessionName,
+    /// `iam:PolicyARN`: the policy that is attached or detached.
+    PolicyArn,
 }
 
 impl ConditionKey {
     /// Whether it is one of the requested object: a request for several has it several times.
     pub(super) fn is_of_object(&self) -> bool {
         matches!(self, ConditionKey::VersionId | ConditionKey::ExistingTag(_) | ConditionKey::RequestTag(_))
+            || (ConditionKey::IfMatch..=ConditionKey::RetentionDays).contains(self)
+    }
+
+    /// Whether release 0.2.0 knows it.
+    pub fn is_released(&self) -> bool {
+        *self <= ConditionKey::SourceAccount
     }
 
     /// Whether it is the same whatever is requested.
@@ -55,7 +83,9 @@ impl ConditionKey {
             AuthType, Referer, SecureTransport, SignatureVersion, SourceAccount, SourceArn, SourceIp, UserAgent,
         };
         let is_of_service = matches!(self, SourceArn | SourceAccount);
-        is_of_service || matches!(self, SourceIp | SecureTransport | Referer | UserAgent | AuthType | SignatureVersion)
+        is_of_service
+            || *self == ConditionKey::TlsVersion
+            || matches!(self, SourceIp | SecureTransport | Referer | UserAgent | AuthType | SignatureVersion)
     }
 }
 
@@ -67,6 +97,8 @@ pub struct Context {
     pub is_early: bool,
     /// Whether the tags of the object are not known and never will be, so that the worst is assumed.
     pub tags_unknown: bool,
+    /// The time, in milliseconds since 1970.
+    pub now_ms: Option<u64>,
     pub(super) steps: Steps,
 }
 
@@ -77,8 +109,24 @@ impl Context {
             facts: facts.into_iter().collect(),
             is_early: false,
             tags_unknown: false,
+            now_ms: None,
             steps: Steps::new(POLICY_STEPS_MAX),
         }
+    }
+
+    /// The same at a time, in milliseconds since 1970.
+    pub fn at(now_ms: u64, facts: impl IntoIterator<Item = (ConditionKey, String)>) -> Context {
+        Context { now_ms: Some(now_ms), ..Context::new(facts) }
+    }
+
+    pub(super) fn get(&self, key: &ConditionKey) -> Option<&str> {
+        self.facts.get(key).map(String::as_str)
+    }
+
+    pub(super) fn request_tag_names(&self) -> impl Iterator<Item = &str> {
+        self.facts
+            .keys()
+            .filter_map(|key| if let ConditionKey::RequestTag(name) = key { Some(name.as_str()) } else { None })
     }
 
     /// Moves on to another object of the same request, of which nothing is known yet.
@@ -122,7 +170,7 @@ pub const HEADERS: &[&str] = &[
 
 impl ConditionKey {
     /// The fact of a condition key; `None`: none that is known. Keys are case-insensitive, tag names are not.
-    pub(super) fn parse(key: &str) -> Option<ConditionKey> {
+    pub fn parse(key: &str) -> Option<ConditionKey> {
         let label = |start: &str| {
             let head = key.get(..start.len())?;
             head.eq_ignore_ascii_case(start).then(|| key[start.len()..].to_owned()).filter(|label| !label.is_empty())
@@ -140,6 +188,19 @@ impl ConditionKey {
             "s3:versionid" => ConditionKey::VersionId,
             "s3:authtype" => ConditionKey::AuthType,
             "s3:signatureversion" => ConditionKey::SignatureVersion,
+            "s3:tlsversion" => ConditionKey::TlsVersion,
+            "s3:signatureage" => ConditionKey::SignatureAge,
+            "s3:max-keys" => ConditionKey::MaxKeys,
+            "s3:if-match" => ConditionKey::IfMatch,
+            "s3:if-none-match" => ConditionKey::IfNoneMatch,
+            "s3:objectcreationoperation" => ConditionKey::ObjectCreation,
+            "s3:object-lock-mode" => ConditionKey::LockMode,
+            "s3:object-lock-legal-hold" => ConditionKey::LegalHold,
+            "s3:object-lock-retain-until-date" => ConditionKey::RetainUntil,
+            "s3:object-lock-remaining-retention-days" => ConditionKey::RetentionDays,
+            "sts:externalid" => ConditionKey::ExternalId,
+            "sts:rolesessionname" => ConditionKey::RoleSessionName,
+            "iam:policyarn" => ConditionKey::PolicyArn,
             _ => {
                 let header = lower.strip_prefix("s3:").filter(|name| HEADERS.contains(name));
                 let header = header.map(|name| ConditionKey::Header(name.to_owned()));
@@ -192,78 +253,6 @@ fn wide(address: IpAddr) -> u128 {
         IpAddr::V4(address) => address.to_ipv6_mapped().to_bits(),
         IpAddr::V6(address) => address.to_bits(),
     }
-}
-
-/// How a text is compared.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Compare {
-    Exactly,
-    AnyCase,
-    Pattern,
-    /// A pattern for each of the six parts of an ARN.
-    Arn,
-}
-
-/// What is asked of a fact.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Test {
-    /// One of these texts.
-    Text(Compare, Vec<String>),
-    /// One of these truths.
-    Truth(Vec<bool>),
-    /// Not known, or known.
-    Unknown(bool),
-    /// In one of these blocks.
-    Address(Vec<AddressBlock>),
-}
-
-/// A condition.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Condition {
-    pub(super) fact: ConditionKey,
-    pub(super) test: Test,
-    /// It holds where the test does not.
-    pub(super) negated: bool,
-    /// It holds of what is not known.
-    pub(super) if_exists: bool,
-}
-
-impl Condition {
-    /// Whether it holds of a request.
-    pub(super) fn holds(&self, context: &Context) -> bool {
-        let known = context.facts.get(&self.fact);
-        if let Test::Unknown(unknown) = self.test {
-            return known.is_none() == unknown;
-        }
-        let Some(value) = known else { return self.negated || self.if_exists };
-        self.test.passes(value, &context.steps) != self.negated
-    }
-}
-
-impl Test {
-    fn passes(&self, value: &str, steps: &Steps) -> bool {
-        match self {
-            Test::Text(Compare::Exactly, wanted) => wanted.iter().any(|wanted| wanted == value),
-            Test::Text(Compare::AnyCase, wanted) => {
-                let value = if steps.take(value.len()) { value.to_lowercase() } else { return false };
-                wanted.iter().any(|wanted| wanted.to_lowercase() == value)
-            }
-            Test::Text(Compare::Pattern, wanted) => wanted.iter().any(|wanted| pattern::matches(wanted, value, steps)),
-            Test::Text(Compare::Arn, wanted) => wanted.iter().any(|wanted| is_arn(wanted, value, steps)),
-            Test::Truth(wanted) => wanted.iter().any(|wanted| wanted.to_string() == value),
-            Test::Unknown(_) => false,
-            Test::Address(blocks) => {
-                value.parse().is_ok_and(|address| blocks.iter().any(|block| block.contains(address)))
-            }
-        }
-    }
-}
-
-/// Whether each part of an ARN is as wanted: no `*` matches across two parts.
-fn is_arn(wanted: &str, value: &str, steps: &Steps) -> bool {
-    let parts = |arn: &str| arn.splitn(6, ':').count();
-    let pairs = || wanted.splitn(6, ':').zip(value.splitn(6, ':'));
-    parts(wanted) == 6 && parts(value) == 6 && pairs().all(|(wanted, part)| pattern::matches(wanted, part, steps))
 }
 
 #[cfg(test)]

@@ -1,7 +1,8 @@
 //! Where in its text a policy is wrong. The masters only say what is wrong: that is all that their refusal has room for.
 
-use super::parse::{RawStatement, read};
-use super::{Policy, PolicyError};
+use super::document::RawStatement;
+use super::parse::{Fault, read, statements};
+use super::{Policy, PolicyError, PolicyKind};
 use crate::name::BucketName;
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
@@ -22,8 +23,16 @@ pub struct PolicyFault {
 impl Policy {
     /// The first fault of a text that [`Policy::parse`] refuses; `None`: it is a policy.
     pub fn locate_fault(text: &str, bucket: &BucketName) -> Option<PolicyFault> {
-        let error = Policy::parse(text, bucket).err()?;
-        let at = |part: &str| PolicyFault { line: line_of(text, part), reason: error.to_string() };
+        Policy::locate_fault_as(text, PolicyKind::Bucket(bucket))
+    }
+
+    /// The same for a policy of any kind.
+    pub fn locate_fault_as(text: &str, kind: PolicyKind<'_>) -> Option<PolicyFault> {
+        let Fault { error, reason, .. } = statements(text, kind).err()?;
+        let at = |part: &str| PolicyFault { line: line_of(text, part), reason: reason.clone() };
+        if error == PolicyError::Length {
+            return Some(at(text));
+        }
         let members: Members<'_> = match serde_json::from_str(text) {
             Ok(members) => members,
             Err(syntax) => return Some(of_json(text, text, &syntax)),
@@ -36,29 +45,25 @@ impl Policy {
         if let (PolicyError::Version, Some(version)) = (error, members.get("Version")) {
             return Some(at(version.get()));
         }
-        let Some(all) = members.get("Statement").filter(|_| error != PolicyError::Length) else {
-            return Some(at(text));
+        let Some(all) = members.get("Statement") else {
+            return Some(PolicyFault { reason: "a policy has the element Statement".to_owned(), ..at(text) });
         };
         let statements: Vec<&RawValue> = serde_json::from_str(all.get()).unwrap_or_else(|_| vec![*all]);
-        statements.iter().find_map(|one| of_statement(text, one.get(), bucket)).or_else(|| Some(at(all.get())))
+        statements.iter().find_map(|one| of_statement(text, one.get(), kind)).or_else(|| Some(at(all.get())))
     }
 }
 
-fn of_statement(text: &str, statement: &str, bucket: &BucketName) -> Option<PolicyFault> {
-    let error = match serde_json::from_str::<RawStatement>(statement) {
-        Ok(raw) => read(raw, bucket).err()?,
+fn of_statement(text: &str, statement: &str, kind: PolicyKind<'_>) -> Option<PolicyFault> {
+    let Fault { element, reason, .. } = match serde_json::from_str::<RawStatement>(statement) {
+        Ok(raw) => read(raw, kind).err()?,
         Err(error) => return Some(of_json(text, statement, &error)),
     };
-    let elements: &[&str] = match error {
-        PolicyError::Action | PolicyError::Mismatch => &["Action", "NotAction"],
-        PolicyError::Resource => &["Resource", "NotResource"],
-        PolicyError::Principal => &["Principal"],
-        PolicyError::Condition => &["Condition"],
-        _ => &[],
-    };
     let members: Members<'_> = serde_json::from_str(statement).unwrap_or_default();
-    let part = elements.iter().find_map(|name| members.get(*name)).map_or(statement, |value| value.get());
-    Some(PolicyFault { line: line_of(text, part), reason: error.to_string() })
+    let found = members.get_key_value(element).or_else(|| members.get_key_value(&format!("Not{element}")));
+    Some(match found {
+        Some((name, value)) => PolicyFault { line: line_of(text, value.get()), reason: format!("{name}: {reason}") },
+        None => PolicyFault { line: line_of(text, statement), reason },
+    })
 }
 
 fn of_json(text: &str, part: &str, error: &serde_json::Error) -> PolicyFault {

@@ -8,38 +8,50 @@
 //! principal, a duplicate element) is refused when the policy is given and never ignored, because an ignored word of a
 //! `Deny` opens what it should close. Evaluation takes a bounded number of steps, whatever a request says: see [`Context`].
 //!
-//! The language is that of S3 ("Policies and permissions in Amazon S3", Amazon S3 User Guide), without `NotPrincipal`, policy variables,
-//! and conditions on what does not exist here. docs/rights.md describes it to its users.
+//! The language is that of IAM ("IAM JSON policy reference", AWS IAM User Guide), without conditions on what does not exist here.
+//! docs/rights.md describes it to its users.
 
 mod acl;
 mod action;
 mod authorize;
+mod cache;
 mod canned;
 mod condition;
+mod document;
+mod explain;
+mod fact;
+#[cfg(test)]
+mod identity_tests;
 mod locate;
+pub(crate) mod names;
+mod operator;
 mod parse;
 mod pattern;
 mod principal;
+mod statement;
+mod template;
 #[cfg(test)]
 mod tests;
 
 pub use crate::old_names::policy::*;
 pub use acl::{AccessLists, Acl, AclGrant, AclPermission, Grantee, ObjectOwnership, ParseAclError};
 pub use action::{Action, Level};
-pub use authorize::{Decision, Resource, Rules, Scope, authorize};
+pub use authorize::{Decision, Resource, Rules, Scope, authorize, authorize_other, authorize_role};
+pub use cache::{IdentityPolicies, Recent};
 pub use canned::{CANNED_ACL_HEADER, CannedAcl, GRANT_HEADERS, GROUP_URIS, grant_header};
 pub use condition::{AddressBlock, ConditionKey, Context, HEADERS};
+pub use explain::{Finding, Question};
 pub use locate::PolicyFault;
-pub use principal::Principal;
+pub use names::{ADMINISTER_BUCKET, Bindings, LIST_ALL_BUCKETS, PrincipalName, is_other_action};
+pub use parse::PolicyKind;
+pub use principal::{Holder, Identity, Principal, Who};
 
-use crate::ids::TenantId;
-use crate::limits::POLICY_STEPS_MAX;
 use crate::name::BucketName;
 use crate::wire::command::{Grant, Rights};
-use crate::wire::master::{Caller, Right};
-use condition::{Condition, Test};
-use pattern::Steps;
+use fact::Facts;
+use operator::Condition;
 use serde::{Deserialize, Serialize};
+use statement::{Actions, Named, OtherActions, Principals, Reach, Resources, Statement};
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
@@ -66,14 +78,14 @@ pub enum PolicyError {
     Empty,
     /// The principal is not understood.
     #[error(
-        "invalid principal in policy: *, the accounts and keys of this cluster, and the service {} can be named",
+        "invalid principal in policy: *, the accounts, users, roles and keys of this cluster, and the service {} can be named",
         crate::logging::SERVICE
     )]
     Principal,
     /// No such action.
     #[error("policy has invalid action")]
     Action,
-    /// A resource that is not in the bucket, or has a variable.
+    /// A resource that is not in the bucket, or has an unknown variable.
     #[error("policy has invalid resource")]
     Resource,
     /// An action of buckets without a bucket, or one of objects without objects.
@@ -87,58 +99,44 @@ pub enum PolicyError {
     Public,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-struct Statement {
-    denies: bool,
-    principals: Principals,
-    actions: Actions,
-    resources: Resources,
-    conditions: Vec<Condition>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-enum Principals {
-    Everybody,
-    /// Any holder of an access key, but for one that only monitors, which is of no tenant.
-    Authenticated,
-    These(BTreeSet<Named>),
-}
-
-/// A principal that a statement names.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Named {
-    Tenant(TenantId),
-    Key(TenantId, String),
-    /// The service that stores access logs.
-    LogDelivery,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-enum Actions {
-    These(BTreeSet<Action>),
-    /// Those that a grant of these rights allows.
-    Granted(Rights),
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-enum Resources {
-    /// Patterns, without `arn:aws:s3:::`.
-    These(Vec<String>),
-    AllBut(Vec<String>),
-    /// All that is under a prefix by component, and a bucket itself if all of it is; `None`: in every bucket.
-    Below(Option<BucketName>, String),
-}
-
 impl Policy {
     /// Reads the policy of a bucket.
     pub fn parse(text: &str, bucket: &BucketName) -> Result<Policy, PolicyError> {
-        Ok(Policy { statements: parse::statements(text, bucket)? })
+        Policy::parse_as(text, PolicyKind::Bucket(bucket))
+    }
+
+    /// Reads a policy of any kind. [`Policy::locate_fault_as`] says more about an error.
+    pub fn parse_as(text: &str, kind: PolicyKind<'_>) -> Result<Policy, PolicyError> {
+        Ok(Policy { statements: parse::statements(text, kind).map_err(|fault| fault.error)? })
     }
 
     /// One that denies everything: stands in for a policy that can no longer be parsed.
     pub fn closed() -> Policy {
         let everything = Statement::allow(Actions::Granted(Rights::ALL), Resources::Below(None, String::new()));
-        Policy { statements: vec![Statement { denies: true, ..everything }] }
+        let other_actions = OtherActions { patterns: Vec::new(), negated: true };
+        Policy { statements: vec![Statement { denies: true, other_actions, ..everything }] }
+    }
+
+    /// The users and roles that it names.
+    pub fn principal_names(&self) -> BTreeSet<&PrincipalName> {
+        let named = self.statements.iter().flat_map(|statement| match &statement.principals {
+            Principals::These(named) | Principals::AllBut(named) => &named[..],
+            Principals::Everybody | Principals::Authenticated => &[],
+        });
+        named.filter_map(|named| if let Named::Entity(name, _) = named { Some(name) } else { None }).collect()
+    }
+
+    /// The same policy, in which names mean those users and roles that had them when it was set.
+    pub fn bound(mut self, bindings: &Bindings) -> Policy {
+        for statement in &mut self.statements {
+            let (Principals::These(named) | Principals::AllBut(named)) = &mut statement.principals else { continue };
+            for named in named {
+                if let Named::Entity(name, id) = named {
+                    *id = bindings.iter().find(|(bound, _)| bound == name).map(|(_, id)| *id);
+                }
+            }
+        }
+        self
     }
 
     /// The policy that makes the files under these prefixes public.
@@ -158,44 +156,56 @@ impl Policy {
 
     /// Its decision for an action on a resource. A request that costs too much to evaluate is denied.
     fn evaluate(&self, principal: &Principal, action: Action, resource: &Resource<'_>, context: &Context) -> Decision {
+        let owner = resource.rules.map(|rules| rules.owner);
+        let facts = Facts { principal, context, owner: owner.or(principal.tenant) };
         let name = LazyCell::new(|| resource.name(action));
-        let mut decision = Decision::NoMatch;
-        for statement in self.statements.iter().filter(|statement| statement.is_about(principal, action, resource)) {
-            let below = principal.delivers_logs;
-            let Some(reached) = statement.resources.reach(action, resource, (&name, below), &context.steps) else {
-                // Which object it will be is asked again when it is known.
-                decision = if statement.denies { decision } else { Decision::Allow };
-                continue;
-            };
-            if reached == Decision::NoMatch || !statement.conditions.iter().all(|one| one.may_hold(statement, context))
-            {
-                continue;
-            }
-            if statement.denies {
-                return Decision::Deny;
-            }
-            decision = decision.max(reached);
-        }
-        if context.is_spent() { Decision::Deny } else { decision }
+        let each = self.statements.iter().map(|statement| decide(statement, action, resource, &name, facts));
+        Decision::of_all(each).within_budget(context)
+    }
+
+    /// The same for an action that is not on a bucket. `by_account`: whether to name the caller's account is to name the caller.
+    fn evaluate_other(&self, action: &str, arn: &str, facts: Facts<'_>, by_account: bool) -> Decision {
+        let each = self.statements.iter().map(|statement| decide_other(statement, action, arn, facts, by_account));
+        Decision::of_all(each).within_budget(facts.context)
     }
 
     /// Whether there may be something to which it denies this, asked for as it is: on some resource, and with whatever else is said.
     pub fn may_deny(&self, principal: &Principal, action: Action, context: &Context) -> bool {
-        let holds = |condition: &Condition| !condition.fact.is_of_asker() || condition.holds(context);
-        let denies = |statement: &Statement| {
-            let about = statement.principals.hold(principal) && statement.actions.hold(action, Scope::Bucket);
-            statement.denies && about && statement.conditions.iter().all(holds)
-        };
-        self.statements.iter().any(denies) || context.is_spent()
+        let facts = Facts { principal, context, owner: None };
+        self.about(action, facts).any(|statement| statement.denies && statement.can_apply(facts)) || context.is_spent()
     }
 
-    /// Whether it is public: it allows `*` something without restricting the source addresses. ("The meaning of public",
+    /// Its decision for an action on everything in a bucket: `Deny` if it may deny any of it.
+    fn evaluate_whole(&self, action: Action, bucket: &BucketName, facts: Facts<'_>) -> Decision {
+        Decision::of_all(self.about(action, facts).map(|statement| {
+            match statement.reach(bucket, action.level(), facts) {
+                Reach::Some | Reach::All if statement.denies && statement.can_apply(facts) => Decision::Deny,
+                Reach::All if !statement.denies && statement.always_applies(facts) => Decision::Allow,
+                _ => Decision::NoMatch,
+            }
+        }))
+    }
+
+    /// Whether it denies an action on every object of a bucket.
+    fn denies_whole(&self, action: Action, bucket: &BucketName, facts: Facts<'_>) -> bool {
+        let is_whole = |statement: &Statement| statement.reach(bucket, Level::Object, facts) == Reach::All;
+        self.about(action, facts)
+            .any(|statement| statement.denies && statement.always_applies(facts) && is_whole(statement))
+    }
+
+    fn about<'a>(&'a self, action: Action, facts: Facts<'a>) -> impl Iterator<Item = &'a Statement> {
+        self.statements.iter().filter(move |statement| {
+            statement.has_action(action, Scope::Bucket, &facts.context.steps) && statement.names(facts.principal, true)
+        })
+    }
+
+    /// Whether it is public: it allows `*` something without restricting the source addresses or the callers. ("The meaning of public",
     /// Amazon S3 User Guide.)
     pub fn is_public(&self) -> bool {
         self.statements.iter().any(|statement| {
             !statement.denies
                 && statement.principals == Principals::Everybody
-                && !statement.conditions.iter().any(Condition::names_addresses)
+                && !statement.conditions.iter().any(Condition::names_callers)
         })
     }
 
@@ -210,105 +220,46 @@ impl Policy {
     /// Whether it has conditions on object tags.
     pub fn asks_for_tags(&self) -> bool {
         let all = self.statements.iter().flat_map(|statement| &statement.conditions);
-        all.into_iter().any(|condition| matches!(condition.fact, ConditionKey::ExistingTag(_)))
+        all.into_iter().any(|condition| matches!(condition.fact, fact::Fact::Request(ConditionKey::ExistingTag(_))))
     }
 }
 
-impl Statement {
-    fn allow(actions: Actions, resources: Resources) -> Statement {
-        Statement { denies: false, principals: Principals::Everybody, actions, resources, conditions: Vec::new() }
+/// What one statement says of an action on a resource. `name`: the ARN of the resource.
+fn decide(
+    statement: &Statement,
+    action: Action,
+    resource: &Resource<'_>,
+    name: &LazyCell<String, impl FnOnce() -> String>,
+    facts: Facts<'_>,
+) -> Decision {
+    let principal = facts.principal;
+    // To name its own account leaves it to the account's policies which users and roles may.
+    let by_account = !principal.is_entity() || facts.owner != principal.tenant;
+    if !statement.has_action(action, resource.scope, &facts.context.steps) || !statement.names(principal, by_account) {
+        return Decision::NoMatch;
     }
-
-    fn is_about(&self, principal: &Principal, action: Action, resource: &Resource<'_>) -> bool {
-        self.actions.hold(action, resource.scope) && self.principals.hold(principal)
+    let is_unnamed = action.level() == Level::Object && !matches!(resource.scope, Scope::Key(_));
+    if is_unnamed && !matches!(statement.resources, Resources::Below(..)) {
+        // Which object it will be is asked again when it is known.
+        let may_be = !statement.denies && statement.reach(resource.bucket, Level::Object, facts) != Reach::None;
+        return if may_be { Decision::Allow } else { Decision::NoMatch };
     }
-}
-
-impl Principals {
-    fn hold(&self, principal: &Principal) -> bool {
-        let these = match self {
-            Principals::Everybody => return true,
-            Principals::Authenticated => return principal.access().is_some() && principal.tenant.is_some(),
-            Principals::These(these) => these,
-        };
-        match (principal.tenant, &principal.user) {
-            _ if principal.delivers_logs => these.contains(&Named::LogDelivery),
-            (Some(tenant), Caller::Key(access)) => {
-                these.contains(&Named::Tenant(tenant)) || these.contains(&Named::Key(tenant, access.clone()))
-            }
-            _ => false,
-        }
-    }
-}
-
-impl Actions {
-    fn hold(&self, action: Action, scope: Scope<'_>) -> bool {
-        match self {
-            Actions::These(these) => these.contains(&action),
-            // The names of snapshots are for those who could read or list something in one.
-            Actions::Granted(rights) if action == Action::ListBucketVersions && scope == Scope::Any => {
-                rights.read || rights.list || rights.admin
-            }
-            // A principal that may do anything with a bucket, or in it, may see it.
-            Actions::Granted(rights)
-                if action.right() == Right::List && matches!(scope, Scope::Bucket | Scope::Any) =>
-            {
-                *rights != Rights::default()
-            }
-            Actions::Granted(rights) => action.right().of(rights),
-        }
+    match statement.has_resource(resource, name, facts) {
+        reached if reached == Decision::NoMatch || !statement.applies(facts) => Decision::NoMatch,
+        _ if statement.denies => Decision::Deny,
+        reached => reached,
     }
 }
 
-impl Resources {
-    /// How much of a resource is among them; `None`: that is not known before the object is. `below`: an object that is named stands for all that begin
-    /// so. That is how Ceph has the prefix of an access log, whose keys cannot be known.
-    fn reach(
-        &self,
-        action: Action,
-        resource: &Resource<'_>,
-        (name, below): (&LazyCell<String, impl FnOnce() -> String>, bool),
-        steps: &Steps,
-    ) -> Option<Decision> {
-        let begins =
-            |wanted: &str| below && wanted.contains('/') && pattern::matches(&format!("{wanted}*"), name, steps);
-        let any =
-            |patterns: &[String]| patterns.iter().any(|wanted| pattern::matches(wanted, name, steps) || begins(wanted));
-        let holds = match self {
-            Resources::Below(bucket, prefix) => {
-                let is_in = bucket.as_ref().is_none_or(|bucket| bucket == resource.bucket);
-                return Some(if is_in { resource.scope.below(prefix) } else { Decision::NoMatch });
-            }
-            _ if action.level() == Level::Object && !matches!(resource.scope, Scope::Key(_)) => return None,
-            Resources::These(patterns) => any(patterns),
-            Resources::AllBut(patterns) => !any(patterns),
-        };
-        Some(if holds { Decision::Allow } else { Decision::NoMatch })
-    }
-
-    /// Whether something of a level can be meant, in a bucket.
-    fn can_mean(&self, bucket: &BucketName, level: Level) -> bool {
-        let Resources::These(patterns) = self else { return true };
-        let (steps, objects) = (Steps::new(POLICY_STEPS_MAX), format!("{bucket}/"));
-        patterns.iter().any(|wanted| match level {
-            Level::Bucket => pattern::matches(wanted, bucket.as_str(), &steps),
-            Level::Object => pattern::reaches(wanted, &objects),
-        })
-    }
-}
-
-impl Condition {
-    /// Whether it may hold, so that its statement counts: an object of which not all is known yet is denied nothing.
-    fn may_hold(&self, statement: &Statement, context: &Context) -> bool {
-        if context.tags_unknown && matches!(self.fact, ConditionKey::ExistingTag(_)) {
-            return statement.denies;
-        }
-        if context.is_early && self.fact.is_of_object() { !statement.denies } else { self.holds(context) }
-    }
-
-    /// Whether it holds only of requests from few addresses.
-    fn names_addresses(&self) -> bool {
-        let narrow = |blocks: &[AddressBlock]| blocks.iter().all(|block| !block.is_broad());
-        !self.negated && !self.if_exists && matches!(&self.test, Test::Address(blocks) if narrow(blocks))
+/// The same for an action that is not on a bucket.
+fn decide_other(statement: &Statement, action: &str, arn: &str, facts: Facts<'_>, by_account: bool) -> Decision {
+    let is_named = statement.names(facts.principal, by_account)
+        && (by_account || statement.denies || statement.principals != Principals::Everybody);
+    let is_about =
+        is_named && statement.has_other_action(action, &facts.context.steps) && statement.has_arn(arn, facts);
+    match is_about && statement.applies(facts) {
+        true if statement.denies => Decision::Deny,
+        true => Decision::Allow,
+        false => Decision::NoMatch,
     }
 }

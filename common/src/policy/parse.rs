@@ -1,320 +1,310 @@
 //! Policies as text: read whole, or refused.
 
-use super::condition::{AddressBlock, Compare, Condition, ConditionKey, Test};
-use super::pattern::{self, Steps};
-use super::{Action, Actions, Level, Named, PolicyError, Principals, Resources, Statement};
-use crate::ids::TenantId;
+use super::authorize::S3_ARN;
+use super::document::{Effect, Many, RawPolicy, RawPrincipal, RawStatement, Scalar};
+use super::fact::{CallerFact, Fact};
+use super::names::{PrincipalName, canonical_arn, is_other_action, owner, tenant};
+use super::operator::Condition;
+use super::pattern::{Pattern, Steps};
+use super::statement::{Actions, Named, OtherActions, Principals, Resources, Statement};
+use super::template::Template;
+use super::{Action, Level, PolicyError};
+use crate::iam::{EntityKind, is_kept_claim};
 use crate::limits::{POLICY_MAX_BYTES, POLICY_STEPS_MAX};
 use crate::logging;
 use crate::name::BucketName;
-use serde::Deserialize;
-use serde::de::{Deserializer, Error as _, MapAccess, Visitor};
 use std::collections::BTreeSet;
-use std::marker::PhantomData;
 
-/// What resources begin with.
-const ARN: &str = "arn:aws:s3:::";
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields, rename_all = "PascalCase")]
-struct RawPolicy {
-    version: Option<String>,
-    #[serde(rename = "Id")]
-    _id: Option<String>,
-    statement: Many<RawStatement>,
+/// What a policy is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PolicyKind<'a> {
+    /// A bucket.
+    Bucket(&'a BucketName),
+    /// A bucket, in the language of release 0.2.0. Until an upgrade is finished, masters must refuse what that refuses, with its error.
+    ReleasedBucket(&'a BucketName),
+    /// A user, group or role, or a key that it limits. It names no principals.
+    Identity,
+    /// Who may assume a role. It names no resources.
+    Trust,
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields, rename_all = "PascalCase")]
-pub(super) struct RawStatement {
-    #[serde(rename = "Sid")]
-    _sid: Option<String>,
-    effect: Effect,
-    principal: RawPrincipal,
-    action: Option<Many<String>>,
-    not_action: Option<Many<String>>,
-    resource: Option<Many<String>>,
-    not_resource: Option<Many<String>>,
-    condition: Option<Pairs<Pairs<Many<Scalar>>>>,
+/// Why a text is no policy.
+#[derive(Debug)]
+pub(super) struct Fault {
+    pub(super) error: PolicyError,
+    /// The element of the statement that is wrong, or empty.
+    pub(super) element: &'static str,
+    pub(super) reason: String,
 }
 
-#[derive(Deserialize, PartialEq)]
-enum Effect {
-    Allow,
-    Deny,
+fn fault<T>(error: PolicyError, element: &'static str, reason: impl Into<String>) -> Result<T, Fault> {
+    Err(Fault { error, element, reason: reason.into() })
 }
 
-#[derive(Deserialize)]
-#[serde(untagged)]
-enum RawPrincipal {
-    Text(String),
-    Named(RawNames),
+fn plain<T>(error: PolicyError) -> Result<T, Fault> {
+    fault(error, "", error.to_string())
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct RawNames {
-    #[serde(rename = "AWS")]
-    aws: Option<Many<String>>,
-    #[serde(rename = "CanonicalUser")]
-    canonical: Option<Many<String>>,
-    #[serde(rename = "Service")]
-    service: Option<Many<String>>,
-}
-
-/// One, or a list.
-#[derive(Deserialize)]
-#[serde(untagged)]
-enum Many<T> {
-    One(T),
-    List(Vec<T>),
-}
-
-impl<T> Many<T> {
-    fn list(self) -> Vec<T> {
-        match self {
-            Many::One(one) => vec![one],
-            Many::List(list) => list,
-        }
-    }
-}
-
-/// A value, which users also write without quotes.
-#[derive(Deserialize)]
-#[serde(untagged)]
-enum Scalar {
-    Text(String),
-    Truth(bool),
-    Number(i64),
-}
-
-impl Scalar {
-    fn text(self) -> String {
-        match self {
-            Scalar::Text(text) => text,
-            Scalar::Truth(truth) => truth.to_string(),
-            Scalar::Number(number) => number.to_string(),
-        }
-    }
-}
-
-/// An object with arbitrary names, each of which occurs once.
-struct Pairs<T>(Vec<(String, T)>);
-
-impl<'de, T: Deserialize<'de>> Deserialize<'de> for Pairs<T> {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Pairs<T>, D::Error> {
-        struct Reader<T>(PhantomData<T>);
-        impl<'de, T: Deserialize<'de>> Visitor<'de> for Reader<T> {
-            type Value = Pairs<T>;
-
-            fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                f.write_str("an object")
-            }
-
-            fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Pairs<T>, A::Error> {
-                let mut pairs: Vec<(String, T)> = Vec::new();
-                while let Some((name, value)) = map.next_entry::<String, T>()? {
-                    if pairs.iter().any(|(known, _)| *known == name) {
-                        return Err(A::Error::custom("a name is there twice"));
-                    }
-                    pairs.push((name, value));
-                }
-                Ok(Pairs(pairs))
-            }
-        }
-        deserializer.deserialize_map(Reader(PhantomData))
-    }
-}
-
-pub(super) fn statements(text: &str, bucket: &BucketName) -> Result<Vec<Statement>, PolicyError> {
+pub(super) fn statements(text: &str, kind: PolicyKind<'_>) -> Result<Vec<Statement>, Fault> {
     if text.len() > POLICY_MAX_BYTES {
-        return Err(PolicyError::Length);
+        return plain(PolicyError::Length);
     }
-    let raw: RawPolicy = serde_json::from_str(text).map_err(|_| PolicyError::Form)?;
-    if raw.version.is_some_and(|version| version != "2012-10-17" && version != "2008-10-17") {
-        return Err(PolicyError::Version);
-    }
+    let Ok(raw) = serde_json::from_str::<RawPolicy>(text) else { return plain(PolicyError::Form) };
     let statements = raw.statement.list();
-    if statements.is_empty() {
-        return Err(PolicyError::Empty);
+    if kind.is_released() && !statements.iter().all(RawStatement::is_released) {
+        return plain(PolicyError::Form);
     }
-    statements.into_iter().map(|statement| read(statement, bucket)).collect()
+    if raw.version.is_some_and(|version| version != "2012-10-17" && version != "2008-10-17") {
+        return plain(PolicyError::Version);
+    }
+    if statements.is_empty() {
+        return plain(PolicyError::Empty);
+    }
+    let (mut seen, mut sids) = (BTreeSet::new(), statements.iter().filter_map(|statement| statement.sid.as_deref()));
+    if let Some(sid) = sids.find(|sid| kind == PolicyKind::Identity && !sid.is_empty() && !seen.insert(*sid)) {
+        return fault(PolicyError::Form, "", format!("two statements have the Sid {sid:?}"));
+    }
+    statements.into_iter().map(|statement| read(statement, kind)).collect()
 }
 
-pub(super) fn read(raw: RawStatement, bucket: &BucketName) -> Result<Statement, PolicyError> {
-    let resources = match (raw.resource, raw.not_resource) {
-        (Some(these), None) => Resources::These(resources(these)?),
-        (None, Some(others)) => Resources::AllBut(resources(others)?),
-        _ => return Err(PolicyError::Form),
+/// The order of its checks decides which error is stored for a policy with several.
+pub(super) fn read(raw: RawStatement, kind: PolicyKind<'_>) -> Result<Statement, Fault> {
+    let resources = match (raw.resource, raw.not_resource, kind) {
+        (None, None, PolicyKind::Trust) => Resources::AllBut(Vec::new()),
+        (_, _, PolicyKind::Trust) => return fault(PolicyError::Form, "Resource", "a trust policy has no Resource"),
+        (Some(these), None, _) => Resources::These(resources(these, kind)?),
+        (None, Some(others), _) => Resources::AllBut(resources(others, kind)?),
+        _ => return fault(PolicyError::Form, "", "a statement has either Resource or NotResource"),
     };
-    let (in_bucket, in_objects) =
-        (resources.can_mean(bucket, Level::Bucket), resources.can_mean(bucket, Level::Object));
-    if !in_bucket && !in_objects {
-        return Err(PolicyError::Resource);
-    }
-    let reaches = |level| if level == Level::Bucket { in_bucket } else { in_objects };
-    let actions = match (raw.action, raw.not_action) {
-        (Some(these), None) => {
-            let lists = these.list().into_iter().map(|name| {
-                let named = actions(&name)?;
-                // What is named must be possible; of what a pattern stands for, something.
-                if named.iter().any(|action| reaches(action.level())) { Ok(named) } else { Err(PolicyError::Mismatch) }
-            });
-            lists.collect::<Result<Vec<_>, _>>()?.into_iter().flatten().collect::<BTreeSet<_>>()
-        }
-        (None, Some(others)) => {
-            let mut left: BTreeSet<Action> = Action::ALL.iter().copied().collect();
-            for name in others.list() {
-                actions(&name)?.iter().for_each(|action| {
-                    left.remove(action);
-                });
-            }
-            left
-        }
-        _ => return Err(PolicyError::Form),
+    let levels = match kind.bucket() {
+        Some(bucket) => levels(&resources, bucket)?,
+        None => vec![Level::Bucket, Level::Object],
     };
-    if actions.is_empty() {
-        return Err(PolicyError::Empty);
-    }
+    let (actions, other_actions) = match (raw.action, raw.not_action) {
+        (Some(these), None) => actions(these, false, &levels, kind)?,
+        (None, Some(others)) => actions(others, true, &levels, kind)?,
+        _ => return fault(PolicyError::Form, "", "a statement has either Action or NotAction"),
+    };
     let mut conditions = Vec::new();
     for (operator, keys) in raw.condition.map(|pairs| pairs.0).unwrap_or_default() {
         for (key, values) in keys.0 {
-            let values = values.list().into_iter().map(Scalar::text).collect();
-            conditions.push(condition(&operator, &key, values)?);
+            let values: Vec<String> = values.list().into_iter().map(Scalar::text).collect();
+            let has_variable = values.iter().any(|value| value.contains("${"));
+            match Condition::parse(&operator, &key, &values) {
+                Ok(read) if kind.is_released() && (has_variable || !read.is_released()) => {
+                    return plain(PolicyError::Condition);
+                }
+                Ok(Condition { fact: Fact::Caller(CallerFact::Claim(claim)), .. })
+                    if kind != PolicyKind::Trust && !is_kept_claim(&claim) =>
+                {
+                    return fault(
+                        PolicyError::Condition,
+                        "Condition",
+                        format!("only a trust policy can test {key}; others know sub and aud"),
+                    );
+                }
+                Ok(read) => conditions.push(read),
+                Err(reason) => return fault(PolicyError::Condition, "Condition", reason),
+            }
         }
     }
+    let denies = raw.effect == Effect::Deny;
+    let principals = principals_of(raw.principal, raw.not_principal, denies, kind)?;
+    let is_federated =
+        matches!(&principals, Principals::These(all) if all.iter().any(|it| matches!(it, Named::Federated(..))));
+    if is_federated && !denies && !conditions.iter().any(Condition::restricts_tokens) {
+        let reason = "this would trust everybody who has a token of that issuer: add a condition such as StringEquals on ISSUER:sub";
+        return fault(PolicyError::Condition, "Condition", reason);
+    }
     Ok(Statement {
-        denies: raw.effect == Effect::Deny,
-        principals: principals(raw.principal)?,
+        sid: raw.sid,
+        denies,
+        principals,
         actions: Actions::These(actions),
+        other_actions,
         resources,
         conditions,
     })
 }
 
-/// The actions of a name or pattern. Case does not matter.
-fn actions(name: &str) -> Result<Vec<Action>, PolicyError> {
-    let name = name.to_ascii_lowercase();
-    let wanted = match name.as_str() {
-        "*" => "*",
-        _ => name.strip_prefix("s3:").ok_or(PolicyError::Action)?,
-    };
-    let steps = Steps::new(POLICY_STEPS_MAX);
-    let named = |action: &&Action| pattern::matches(wanted, &action.name().to_ascii_lowercase(), &steps);
-    let found: Vec<Action> = Action::ALL.iter().filter(named).copied().collect();
-    if found.is_empty() { Err(PolicyError::Action) } else { Ok(found) }
+impl<'a> PolicyKind<'a> {
+    fn bucket(self) -> Option<&'a BucketName> {
+        if let PolicyKind::Bucket(bucket) | PolicyKind::ReleasedBucket(bucket) = self { Some(bucket) } else { None }
+    }
+
+    fn is_released(self) -> bool {
+        matches!(self, PolicyKind::ReleasedBucket(_))
+    }
 }
 
-fn resources(names: Many<String>) -> Result<Vec<String>, PolicyError> {
+/// What of its bucket a statement can mean.
+fn levels(resources: &Resources, bucket: &BucketName) -> Result<Vec<Level>, Fault> {
+    let Resources::These(patterns) = resources else { return Ok(vec![Level::Bucket, Level::Object]) };
+    let (steps, arn) = (Steps::new(POLICY_STEPS_MAX), format!("{S3_ARN}{bucket}"));
+    let patterns: Vec<Pattern> = patterns.iter().map(Template::widest).collect();
+    let itself = patterns.iter().any(|wanted| wanted.matches(&arn, &steps)).then_some(Level::Bucket);
+    let objects = patterns.iter().any(|wanted| wanted.reaches(&format!("{arn}/"))).then_some(Level::Object);
+    if itself.or(objects).is_none() {
+        return fault(
+            PolicyError::Resource,
+            "Resource",
+            format!("no resource is in this bucket: write {arn} or {arn}/*"),
+        );
+    }
+    Ok(itself.into_iter().chain(objects).collect())
+}
+
+/// The actions of names and patterns, or all others. Case does not matter.
+fn actions(
+    names: Many<String>,
+    negated: bool,
+    levels: &[Level],
+    kind: PolicyKind<'_>,
+) -> Result<(BTreeSet<Action>, OtherActions), Fault> {
+    let (mut named, mut others) = (BTreeSet::new(), OtherActions::default());
+    for name in names.list() {
+        let wanted = name.to_ascii_lowercase();
+        let (pattern, steps) = (Pattern::new(&wanted), Steps::new(POLICY_STEPS_MAX));
+        let is_of_s3 = kind != PolicyKind::Trust && (wanted == "*" || wanted.starts_with("s3:"));
+        let is_it = |action: &Action| {
+            is_of_s3 && pattern.matches(&format!("s3:{}", action.name()).to_ascii_lowercase(), &steps)
+        };
+        let found: Vec<Action> = Action::ALL.iter().copied().filter(is_it).collect();
+        let may_be_other = kind == PolicyKind::Identity || (kind == PolicyKind::Trust && wanted.starts_with("sts:"));
+        let is_other = may_be_other && is_other_action(&wanted);
+        if found.is_empty() && !is_other {
+            return fault(PolicyError::Action, "Action", format!("there is no action {name:?} for such a policy"));
+        }
+        // What is named must be possible; of what a pattern stands for, something.
+        if !negated && !is_other && !found.iter().any(|action| levels.contains(&action.level())) {
+            let wanted = if levels == [Level::Bucket] {
+                "objects: add BUCKET/*"
+            } else {
+                "the bucket itself: add it without /*"
+            };
+            return fault(
+                PolicyError::Mismatch,
+                "Action",
+                format!("{}: {name} is done to {wanted}", PolicyError::Mismatch),
+            );
+        }
+        named.extend(found);
+        others.patterns.extend(is_other.then_some(pattern));
+    }
+    if negated {
+        named =
+            Action::ALL.iter().copied().filter(|action| kind != PolicyKind::Trust && !named.contains(action)).collect();
+        others.negated = kind.bucket().is_none();
+    }
+    if named.is_empty() && others == OtherActions::default() {
+        return fault(PolicyError::Empty, "Action", "the statement is about no action");
+    }
+    Ok((named, others))
+}
+
+fn resources(names: Many<String>, kind: PolicyKind<'_>) -> Result<Vec<Template>, Fault> {
     let names = names.list();
     if names.is_empty() {
-        return Err(PolicyError::Empty);
+        return fault(PolicyError::Empty, "Resource", "the statement is about no resource");
     }
-    let resource = |name: String| match name.strip_prefix(ARN) {
-        // Variables are not known here, and must not be taken for text.
-        Some(resource) if !resource.is_empty() && !resource.contains("${") => Ok(resource.to_owned()),
-        None if name == "*" => Ok(name),
-        _ => Err(PolicyError::Resource),
+    let resource = |name: String| {
+        let is_of_s3 = name.strip_prefix(S3_ARN).is_some_and(|rest| !rest.is_empty());
+        let service = name.strip_prefix("arn:aws:").and_then(|rest| rest.split_once(':')).map(|(service, _)| service);
+        let is_other = kind == PolicyKind::Identity && service.is_some_and(|service| service != "s3");
+        if !(is_of_s3 || is_other || name == "*") || (kind.is_released() && name.contains("${")) {
+            return fault(
+                PolicyError::Resource,
+                "Resource",
+                format!("{name:?} is no resource: write {S3_ARN}BUCKET/KEY"),
+            );
+        }
+        Template::parse(&canonical_arn(&name), Pattern::new)
+            .or_else(|reason| fault(PolicyError::Resource, "Resource", reason))
     };
     names.into_iter().map(resource).collect()
 }
 
-fn principals(raw: RawPrincipal) -> Result<Principals, PolicyError> {
+fn principals_of(
+    these: Option<RawPrincipal>,
+    others: Option<RawPrincipal>,
+    denies: bool,
+    kind: PolicyKind<'_>,
+) -> Result<Principals, Fault> {
+    match (these, others, kind) {
+        (None, None, PolicyKind::Identity) => Ok(Principals::Everybody),
+        (_, _, PolicyKind::Identity) => fault(
+            PolicyError::Form,
+            "Principal",
+            "a policy of a user, group or role has no Principal: it is for whoever has it",
+        ),
+        (Some(these), None, _) => Ok(principals(these, kind)?.map_or(Principals::Everybody, Principals::These)),
+        (None, Some(others), PolicyKind::Bucket(_)) if denies => match principals(others, kind)? {
+            Some(others) => Ok(Principals::AllBut(others)),
+            None => fault(PolicyError::Principal, "Principal", "NotPrincipal * is about nobody"),
+        },
+        (None, Some(_), _) => {
+            fault(PolicyError::Principal, "Principal", "NotPrincipal is only for a Deny in the policy of a bucket")
+        }
+        _ => fault(
+            PolicyError::Form,
+            "",
+            "a statement has either Principal or NotPrincipal; only policies of users, groups and roles have none",
+        ),
+    }
+}
+
+/// `None`: everybody.
+fn principals(raw: RawPrincipal, kind: PolicyKind<'_>) -> Result<Option<Vec<Named>>, Fault> {
+    let wrong = |name: &str| Fault {
+        error: PolicyError::Principal,
+        element: "Principal",
+        reason: format!(
+            "{name:?} is no principal for such a policy: write {{\"AWS\": \"arn:aws:iam::ACCOUNT:user/NAME\"}}"
+        ),
+    };
     let names = match raw {
-        RawPrincipal::Text(text) if text == "*" => return Ok(Principals::Everybody),
-        RawPrincipal::Text(_) => return Err(PolicyError::Principal),
+        RawPrincipal::Text(text) if text == "*" => return Ok(None),
+        RawPrincipal::Text(text) => return Err(wrong(&text)),
         RawPrincipal::Named(names) => names,
     };
     let list = |names: Option<Many<String>>| names.map(Many::list).unwrap_or_default();
-    let (aws, canonical, services) = (list(names.aws), list(names.canonical), list(names.service));
-    if aws.is_empty() && canonical.is_empty() && services.is_empty() {
-        return Err(PolicyError::Principal);
+    let (aws, mut these) = (list(names.aws), Vec::new());
+    for name in aws.iter().filter(|name| *name != "*") {
+        these.push(named(name, kind).ok_or_else(|| wrong(name))?);
     }
-    let mut these = BTreeSet::new();
-    let mut everybody = false;
-    for name in aws {
-        match name.as_str() {
-            "*" => everybody = true,
-            name => {
-                these.insert(named(name).ok_or(PolicyError::Principal)?);
-            }
-        }
+    for name in list(names.canonical) {
+        these.push(Named::Tenant(owner(&name).ok_or_else(|| wrong(&name))?));
     }
-    for name in canonical {
-        these.insert(Named::Tenant(owner(&name).ok_or(PolicyError::Principal)?));
+    for name in list(names.service) {
+        let is_known = name == logging::SERVICE && kind.bucket().is_some();
+        these.push(is_known.then_some(Named::LogDelivery).ok_or_else(|| wrong(&name))?);
     }
-    for name in services {
-        if name != logging::SERVICE {
-            return Err(PolicyError::Principal);
-        }
-        these.insert(Named::LogDelivery);
+    for name in list(names.federated) {
+        these.push(federated(&name).filter(|_| kind == PolicyKind::Trust).ok_or_else(|| wrong(&name))?);
     }
-    Ok(if everybody { Principals::Everybody } else { Principals::These(these) })
+    match aws.iter().any(|name| name == "*") {
+        true => Ok(None),
+        false if these.is_empty() => Err(wrong("")),
+        false => Ok(Some(these)),
+    }
 }
 
-/// The tenant that the id of an owner stands for: 64 hex digits.
-fn owner(id: &str) -> Option<TenantId> {
-    Some(id).filter(|id| id.len() == 64).and_then(|id| u32::from_str_radix(id, 16).ok()).map(TenantId)
-}
-
-/// The tenant that the number of an account stands for.
-fn tenant(number: &str) -> Option<TenantId> {
-    let digits = !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit());
-    digits.then(|| number.parse().ok()).flatten().map(TenantId)
-}
-
-/// An account (`7`, `000000000007`, `arn:aws:iam::7:root`: a tenant) or a user of one (`arn:aws:iam::7:user/CK…`: a key).
-fn named(name: &str) -> Option<Named> {
+/// An account (`7`, `000000000007`, `arn:aws:iam::7:root`: a tenant), or a user, key or role of one (`arn:aws:iam::7:user/NAME`).
+fn named(name: &str, policy: PolicyKind<'_>) -> Option<Named> {
     let Some(rest) = name.strip_prefix("arn:aws:iam::") else { return tenant(name).map(Named::Tenant) };
     let (number, who) = rest.split_once(':')?;
-    match who.strip_prefix("user/") {
-        None if who == "root" => tenant(number).map(Named::Tenant),
-        Some(access) if !access.is_empty() && !access.contains(['*', '?', '$']) => {
-            Some(Named::Key(tenant(number)?, access.to_owned()))
-        }
-        _ => None,
-    }
+    let (kind, written) = match who.split_once('/') {
+        None if who == "root" => return tenant(number).map(Named::Tenant),
+        Some(("user", written)) => (EntityKind::User, written),
+        Some(("role", written)) if !policy.is_released() => (EntityKind::Role, written),
+        _ => return None,
+    };
+    let name = PrincipalName { tenant: tenant(number)?, kind, written: written.to_owned() };
+    (!written.is_empty() && !written.contains(['*', '?', '$'])).then_some(Named::Entity(name, None))
 }
 
-fn condition(operator: &str, key: &str, values: Vec<String>) -> Result<Condition, PolicyError> {
-    let wrong = PolicyError::Condition;
-    let fact = ConditionKey::parse(key).ok_or(wrong)?;
-    let (operator, if_exists) = match operator.strip_suffix("IfExists") {
-        Some(operator) if operator != "Null" => (operator, true),
-        Some(_) => return Err(wrong),
-        None => (operator, false),
-    };
-    if values.is_empty() || values.iter().any(|value| value.contains("${")) {
-        return Err(wrong);
-    }
-    // However an account is written, it is the same.
-    let same = |value: String| owner(&value).or_else(|| tenant(&value)).map_or(value, logging::account);
-    let values: Vec<String> = match fact {
-        ConditionKey::SourceAccount => values.into_iter().map(same).collect(),
-        _ => values,
-    };
-    let truths =
-        || -> Option<Vec<bool>> { values.iter().map(|value| value.to_ascii_lowercase().parse().ok()).collect() };
-    let is_text = !matches!(fact, ConditionKey::SourceIp | ConditionKey::SecureTransport);
-    let (test, negated) = match operator {
-        "Null" => match truths().ok_or(wrong)?.as_slice() {
-            [truth] => (Test::Unknown(*truth), false),
-            _ => return Err(wrong),
-        },
-        "Bool" if fact == ConditionKey::SecureTransport => (Test::Truth(truths().ok_or(wrong)?), false),
-        "IpAddress" | "NotIpAddress" if fact == ConditionKey::SourceIp => {
-            let blocks: Option<Vec<AddressBlock>> = values.iter().map(|value| AddressBlock::parse(value)).collect();
-            (Test::Address(blocks.ok_or(wrong)?), operator == "NotIpAddress")
-        }
-        "ArnEquals" | "ArnLike" if fact == ConditionKey::SourceArn => (Test::Text(Compare::Arn, values), false),
-        "ArnNotEquals" | "ArnNotLike" if fact == ConditionKey::SourceArn => (Test::Text(Compare::Arn, values), true),
-        "StringEquals" if is_text => (Test::Text(Compare::Exactly, values), false),
-        "StringNotEquals" if is_text => (Test::Text(Compare::Exactly, values), true),
-        "StringEqualsIgnoreCase" if is_text => (Test::Text(Compare::AnyCase, values), false),
-        "StringNotEqualsIgnoreCase" if is_text => (Test::Text(Compare::AnyCase, values), true),
-        "StringLike" if is_text => (Test::Text(Compare::Pattern, values), false),
-        "StringNotLike" if is_text => (Test::Text(Compare::Pattern, values), true),
-        _ => return Err(wrong),
-    };
-    Ok(Condition { fact, test, negated, if_exists })
+/// `arn:aws:iam::7:oidc-provider/HOST/PATH`.
+fn federated(name: &str) -> Option<Named> {
+    let (number, issuer) = name.strip_prefix("arn:aws:iam::")?.split_once(":oidc-provider/")?;
+    Some(Named::Federated(tenant(number)?, issuer.trim_end_matches('/').to_ascii_lowercase()))
 }

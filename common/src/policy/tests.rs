@@ -1,7 +1,9 @@
 //! What policies mean, in tables and properties.
 
 use super::*;
+use crate::ids::TenantId;
 use crate::limits::POLICY_MAX_BYTES;
+use crate::wire::master::Caller;
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -313,7 +315,7 @@ fn what_is_not_understood_is_refused() {
     for (rest, problem) in [
         (r#""Resource": []"#, PolicyError::Empty),
         (r#""Resource": "arn:aws:s3:::two/*""#, PolicyError::Resource),
-        (r#""Resource": "arn:aws:s3:::one/${aws:username}/*""#, PolicyError::Resource),
+        (r#""Resource": "arn:aws:s3:::one/${aws:usernam}/*""#, PolicyError::Resource),
         (r#""Resource": "one/*""#, PolicyError::Resource),
         (r#""Resource": "arn:aws:s3:::one""#, PolicyError::Mismatch),
         (r#""Resource": "arn:aws:s3:::one/*", "NotResource": "arn:aws:s3:::one""#, PolicyError::Form),
@@ -327,12 +329,14 @@ fn what_is_not_understood_is_refused() {
     for condition in [
         r#""StringEquals": {"aws:PrincipalOrgID": "o-1"}"#,
         r#""StringSame": {"aws:Referer": "x"}"#,
-        r#""ForAllValues:StringEquals": {"aws:Referer": "x"}"#,
+        r#""ForSomeValues:StringEquals": {"aws:Referer": "x"}"#,
+        r#""NumericLessThan": {"aws:Referer": "1"}"#,
+        r#""DateLessThan": {"aws:CurrentTime": "soon"}"#,
         r#""NullIfExists": {"aws:Referer": "true"}"#,
         r#""Bool": {"aws:SecureTransport": "yes"}"#,
         r#""StringEquals": {"aws:SourceIp": "10.0.0.1"}"#,
         r#""IpAddress": {"aws:SourceIp": "10.0.0.1/40"}"#,
-        r#""StringEquals": {"aws:Referer": "${aws:username}"}"#,
+        r#""StringEquals": {"aws:Referer": "${aws:username"}"#,
         r#""StringEquals": {"s3:ExistingObjectTag/": "x"}"#,
         r#""StringEquals": {"aws:Referer": []}"#,
     ] {
@@ -342,7 +346,7 @@ fn what_is_not_understood_is_refused() {
     let twice = r#""Condition": {"Bool": {"aws:SecureTransport": "true"}, "Bool": {"aws:SecureTransport": "false"}}"#;
     assert_eq!(good(&format!("{ALL}, {twice}")), Err(PolicyError::Form));
     for principal in
-        [r#""7""#, r#"{"AWS": []}"#, r#"{"AWS": "arn:aws:iam::x:root"}"#, r#"{"AWS": "arn:aws:iam::7:role/r"}"#, "{}"]
+        [r#""7""#, r#"{"AWS": []}"#, r#"{"AWS": "arn:aws:iam::x:root"}"#, r#"{"AWS": "arn:aws:iam::7:group/g"}"#, "{}"]
     {
         assert_eq!(with(principal, r#""s3:*""#, ALL), Err(PolicyError::Principal), "{principal}");
     }

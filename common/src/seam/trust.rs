@@ -36,7 +36,8 @@ fn system_verifier(provider: &Arc<CryptoProvider>) -> Result<rustls_platform_ver
     rustls_platform_verifier::Verifier::new(Arc::clone(provider)).map_err(|error| error.to_string())
 }
 
-pub(super) fn tls_config(trust: &TlsTrust) -> Result<ClientConfig, String> {
+/// The settings of a TLS client that trusts these certificates. Fails if they cannot be read.
+pub fn tls_config(trust: &TlsTrust) -> Result<ClientConfig, String> {
     let provider = provider();
     let verifier: Arc<dyn ServerCertVerifier> = match trust {
         TlsTrust::File(path) => {

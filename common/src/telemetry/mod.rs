@@ -146,6 +146,8 @@ pub const METRICS: &[Metric] = {
         row("cairn_gateway_key_bytes_total", COUNTER, &["key"], "Bytes of request and response bodies by access key"),
         row("cairn_converted_bytes_total", COUNTER, &[], "Plain bytes of the chunks that the gateway has converted to the cluster's code"),
         row("cairn_gateway_bucket_log_lines_total", COUNTER, &["outcome"], "Lines of the access logs of buckets: `stored`, or `lost` because their bucket did not take them for too long"),
+        row("cairn_gateway_vault_failures_total", COUNTER, &[], "Attempts to unwrap a named key with Vault that failed"),
+        row("cairn_gateway_vault_missing_keys", GAUGE, &[], "Named keys that Vault has not unwrapped, so that their objects cannot be read or written"),
         row("cairn_client_hedged_reads_total", COUNTER, &[], "Reads that a second node was asked for because the first was slow"),
         row("cairn_client_damaged_reads_total", COUNTER, &[], "Replicas that failed verification when they were read, and were read elsewhere"),
 
@@ -184,6 +186,9 @@ pub const METRICS: &[Metric] = {
         row("cairn_master_webhook_events_total", COUNTER, &["webhook"], "Events delivered to a webhook"),
         row("cairn_master_webhook_failures_total", COUNTER, &["webhook"], "Calls of a webhook that failed and are repeated"),
         row("cairn_master_webhook_losses_total", COUNTER, &["webhook"], "How often events were forgotten before a webhook took them"),
+        row("cairn_master_audit_log_lines_total", COUNTER, &[], "Lines that the sink of the audit log has taken"),
+        row("cairn_master_audit_log_failures_total", COUNTER, &[], "Attempts to write the audit log that failed and are repeated"),
+        row("cairn_master_audit_log_lost_total", COUNTER, &["kind"], "Records that never reached the sink of the audit log: of a `request` or of a `change`"),
     ]
 };
 

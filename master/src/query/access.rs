@@ -6,9 +6,10 @@ use crate::store::key::{
     OldStoreKey, Record, RowKey, WebhookKey, decode_row,
 };
 use crate::store::{KeyRange, MetaView, ScanDirection, StoreError, Table};
+use cairn_common::iam::{KeyKind, SecretText};
 use cairn_common::ids::NodeId;
-use cairn_common::limits::{ACCESS_KEY_MAX_BYTES, LIST_MAX_KEYS};
-use cairn_common::wire::command::{CertificateName, KeyRecord, SecretPlace};
+use cairn_common::limits::{ACCESS_KEY_MAX_BYTES, ACCESS_KEYS_MAX, LIST_MAX_KEYS};
+use cairn_common::wire::command::{CertificateName, KeyRecord, Refusal, SecretPlace};
 use cairn_common::wire::master::KeyInfo;
 
 /// An access key as it is stored, with its sealed secret.
@@ -16,15 +17,33 @@ pub fn key(view: &dyn MetaView, access: &str) -> Result<Option<KeyRecord>, Query
     Ok(view.row(&AccessKeyKey(access))?.map(KeyRow::into_record))
 }
 
-/// All access keys, by id, without secrets. Their number is bounded.
+/// All long-lived access keys, by id, without secrets, if they are no more than release 0.2.0 could have.
 pub fn keys(view: &dyn MetaView) -> Result<Vec<KeyInfo>, QueryError> {
     let (mut keys, mut after) = keys_page(view, None)?;
     while after.is_some() {
+        if keys.len() as u64 > ACCESS_KEYS_MAX {
+            return Err(Refusal::Unsupported(
+                "there are too many keys for one reply: list them with a newer client".to_owned(),
+            )
+            .into());
+        }
         let (page, next) = keys_page(view, after.as_deref())?;
         keys.extend(page);
         after = next;
     }
     Ok(keys)
+}
+
+/// The keys that administer the cluster and are not disabled. It reads all keys.
+pub fn administrators(view: &dyn MetaView) -> Result<Vec<KeyRecord>, QueryError> {
+    let (mut found, all) = (Vec::new(), KeyRange::prefix(AccessKeyKey::all()));
+    let mut cursor = view.scan(Table::System, all, ScanDirection::Forward)?;
+    while let Some((_, value)) = cursor.row() {
+        let administers = |row: &KeyRow| row.record.cluster_admin && row.terms().is_none_or(|terms| !terms.disabled);
+        found.extend(KeyRow::from_slice(value).ok().filter(administers).map(KeyRow::into_record));
+        cursor.advance()?;
+    }
+    Ok(found)
 }
 
 /// Those after an id, as many as a page holds, and the id of the last one if more follow.
@@ -42,7 +61,9 @@ pub fn keys_page(view: &dyn MetaView, after: Option<&str>) -> Result<(Vec<KeyInf
             return Ok((keys, Some(next)));
         }
         let row = KeyRow::from_slice(value).map_err(|reason| StoreError::row(Table::System, key, reason))?;
-        keys.push(without_secret(row.into_record()));
+        if row.terms().is_none_or(|terms| terms.kind == KeyKind::LongLived) {
+            keys.push(without_secret(row.into_record()));
+        }
         cursor.advance()?;
     }
     Ok((keys, None))
@@ -85,6 +106,11 @@ pub fn sealed_secrets(view: &dyn MetaView) -> Result<Vec<(SecretPlace, Vec<u8>)>
     while let Some((OldStoreKey(bucket), store)) = decode_row(cursor.as_ref())? {
         sealed.extend(store.map(|store| (SecretPlace::OldStore(bucket), store.secret)));
         cursor.advance()?;
+    }
+    for entity in super::iam::providers(view, None)? {
+        if let Some(SecretText::Sealed(secret)) = entity.provider().and_then(|provider| provider.secret.clone()) {
+            sealed.push((SecretPlace::Provider(entity.name.tenant, entity.name.name), secret));
+        }
     }
     Ok(sealed)
 }

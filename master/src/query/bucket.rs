@@ -3,8 +3,8 @@
 use super::QueryError;
 use crate::state::MembershipIndex;
 use crate::store::key::{
-    BucketAclKey, BucketKey, BucketOfTenantKey, BucketRow, EncryptionKey, HorizonKey, PolicyKey, PublicKey, QuotaKey,
-    RowKey as _, SettingKey, SharingKey, UsageKey, decode_row,
+    BindingsKey, BucketAclKey, BucketKey, BucketOfTenantKey, BucketRow, EncryptionKey, HorizonKey, PolicyKey,
+    PublicKey, QuotaKey, RowKey as _, SettingKey, SharingKey, UsageKey, decode_row,
 };
 use crate::store::{KeyRange, MetaView, ScanDirection, StoreError, Table};
 use cairn_common::bucket::BucketSettings;
@@ -15,7 +15,7 @@ use cairn_common::limits::{BUCKETS_PAGE_BYTES, BUCKETS_PAGE_MAX};
 use cairn_common::logging::{BucketLogging, LoggedBucket};
 use cairn_common::name::BucketName;
 use cairn_common::policy::{
-    AccessLists, Acl, Action, Context, ObjectOwnership, Policy, Principal, Resource, Rules, Scope, authorize,
+    AccessLists, Acl, Action, Bindings, Context, ObjectOwnership, Policy, Principal, Resource, Rules, Scope, authorize,
 };
 use cairn_common::wire::command::Refusal;
 use cairn_common::wire::master::{BucketAccess, BucketInfo, BucketsPage, Caller};
@@ -122,6 +122,8 @@ pub struct BucketRules {
     pub tenant: TenantId,
     /// Its policy, as it was given.
     pub policy: Option<String>,
+    /// Whom that names.
+    pub bindings: Bindings,
     /// Whether public grants are restricted to the owner.
     pub restricted: bool,
     /// Its access control lists, if they count.
@@ -141,7 +143,8 @@ pub fn rules(view: &dyn MetaView, name: &BucketName) -> Result<Option<BucketRule
     let restricted = block.is_some_and(|block| block.restrict);
     let ignores_public = restricted || block.is_some_and(|block| block.ignore_acls);
     let lists = acl.map(|row| AccessLists { bucket: row.acl.unwrap_or_else(Acl::private), ignores_public });
-    Ok(Some(BucketRules { id: row.id, tenant: row.tenant, policy, restricted, lists }))
+    let bindings = if policy.is_some() { view.row(&BindingsKey(row.id))?.unwrap_or_default().0 } else { Vec::new() };
+    Ok(Some(BucketRules { id: row.id, tenant: row.tenant, policy, bindings, restricted, lists }))
 }
 
 /// A bucket's owner, object ownership and access settings; nothing if it does not exist.
@@ -157,7 +160,7 @@ pub fn bucket_access(view: &dyn MetaView, name: &BucketName) -> Result<Option<Bu
 }
 
 /// A bucket, and its policy as it was given.
-pub(crate) type BucketPolicy = (BucketId, BucketName, String);
+pub(crate) type BucketPolicy = (BucketId, BucketName, String, Bindings);
 
 /// The policies of a tenant's buckets; `None`: it has more buckets than `most`.
 pub fn policies(view: &dyn MetaView, tenant: TenantId, most: usize) -> Result<Option<Vec<BucketPolicy>>, QueryError> {
@@ -170,7 +173,9 @@ pub fn policies(view: &dyn MetaView, tenant: TenantId, most: usize) -> Result<Op
             return Ok(None);
         }
         let id = view.expect_row(&BucketKey(&name))?.id;
-        policies.extend(view.row(&PolicyKey(id))?.map(|policy| (id, name, policy.text)));
+        if let Some(policy) = view.row(&PolicyKey(id))? {
+            policies.push((id, name, policy.text, view.row(&BindingsKey(id))?.unwrap_or_default().0));
+        }
         cursor.advance()?;
     }
     Ok(Some(policies))

@@ -4,6 +4,7 @@
 //! and tickets are not made here; the API makes them from what these functions say.
 
 mod access;
+mod audit_log;
 mod bucket;
 mod changes;
 mod cluster;
@@ -14,6 +15,7 @@ mod delegation;
 mod details;
 mod event;
 mod file;
+pub(crate) mod iam;
 mod lifecycle;
 mod list;
 mod names;
@@ -24,6 +26,7 @@ mod repair;
 mod replica_order;
 mod room;
 mod session;
+pub(crate) mod standing;
 #[cfg(test)]
 mod tests;
 mod upload;
@@ -32,9 +35,10 @@ mod walk;
 mod website;
 
 pub use access::{
-    certificate_names, certificate_names_of, cluster_keys, join_token, key, keys, keys_page, sealed_secrets,
-    without_secret,
+    administrators, certificate_names, certificate_names_of, cluster_keys, join_token, key, keys, keys_page,
+    sealed_secrets, without_secret,
 };
+pub use audit_log::audit_log;
 pub use bucket::{
     BucketRules, bucket, bucket_access, buckets, encrypts, is_any_logged, is_public, logging, policies, policy, rules,
     setting, setting_or_default,

@@ -64,6 +64,7 @@ pub(super) fn is_change(command: &Command) -> bool {
         }
         // Nobody misses a sign-in. A revocation must not be undone.
         Command::ChangeDelegation(change) => change.creates().is_none_or(Purpose::is_share),
+        Command::ChangeIam(command) => !command.is_temporary(),
         Command::CommitFile(commit) => commit.path.bucket.as_str() != pieces::BUCKET,
         Command::DeleteBucket { .. }
         | Command::CopyFile(_)

@@ -200,6 +200,7 @@ pub(super) fn brings(command: &Command) -> bool {
         }
         // An operator must be able to sign in, to see what is full.
         Command::ChangeDelegation(change) => change.creates().is_some_and(Purpose::is_share),
+        Command::ChangeIam(command) => !command.is_urgent(),
         Command::SetBucketSetting(set) => !set.value.is_default(),
         Command::TakeBack(back) => brings(&back.to_command()),
         Command::ImportFile(import) => brings(&import.to_command()),

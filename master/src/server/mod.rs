@@ -139,6 +139,8 @@ pub struct MasterServer {
     pub(crate) session_counts: api::SessionCounts,
     /// Policies of buckets, read.
     pub(crate) policies: Policies,
+    pub(crate) identities: api::Identities,
+    pub(crate) request_log: api::RequestLog,
     /// The names of switched buckets that changes wait for.
     fetches: Mutex<fetches::Fetches>,
     /// Wakes the gateways that wait for such names.
@@ -263,6 +265,8 @@ impl MasterServer {
             owners: Mutex::default(),
             session_counts: api::SessionCounts::default(),
             policies: Policies::default(),
+            identities: api::Identities::default(),
+            request_log: api::RequestLog::default(),
             fetches: Mutex::default(),
             fetch_wanted: tokio::sync::Notify::new(),
             metrics: KeptMetrics::default(),

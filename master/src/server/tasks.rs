@@ -6,9 +6,11 @@ use crate::query;
 use crate::server::lifecycle::LifecycleWalk;
 use crate::server::master_metrics;
 use crate::server::{MasterServer, periodic};
+use cairn_common::iam::IamCommand;
 use cairn_common::ids::Stamp;
 use cairn_common::limits::STAMP_AGE_MAX_MS;
 use cairn_common::membership::{Membership, NodeState, VolumeState};
+use cairn_common::wire::Extensible;
 use cairn_common::wire::command::{Command, CommandOutput};
 use cairn_common::wire::master::MasterError;
 use std::sync::Weak;
@@ -65,6 +67,10 @@ async fn look(server: &MasterServer) -> Result<(), MasterError> {
     // With no session to end, the command only gives the state a newer stamp.
     if !sessions.is_empty() || needs_newer_stamp(server, now)? {
         server.execute(Command::ExpireSessions { sessions }).await?;
+    }
+    if server.read(|view| query::iam::is_any_key_due(view, now))? {
+        let expire = || server.execute(Command::ChangeIam(Box::new(Extensible(IamCommand::ExpireKeys))));
+        while let CommandOutput::Purged { more: true, .. } = expire().await? {}
     }
     while server.read(|view| query::release_due(view, now))? {
         let CommandOutput::Released { more: true, .. } = server.execute(Command::RunReleaseQueue).await? else { break };

@@ -7,7 +7,7 @@
 //! | what | where | compared by |
 //! |---|---|---|
 //! | the policy and the block of public access of a bucket, and its being another bucket of that name | row of the bucket | [`bucket::find`] |
-//! | access keys and nodes that were revoked | a row of their own, one for all of them | [`check`] |
+//! | access keys and nodes that were revoked, and identities that changed | a row of their own, one for all of them | [`check`] |
 //! | tags that a policy checked, and ACLs that allowed something or go along | with the file | [`check`], with those that were seen |
 //!
 //! [`bucket::find`]: super::bucket::find
@@ -46,7 +46,7 @@ fn attributes(tx: &Tx<'_>, path: &FilePath, version: VersionSelector) -> ApplyRe
     }
 }
 
-/// Records that an access key, a node or a master role was removed, so earlier authorizations may be stale.
+/// Records that an access key, a node or a master role was removed, or that an identity changed, so earlier authorizations may be stale.
 pub(super) fn revoke(tx: &mut Tx<'_>) {
     let now = tx.stamp();
     tx.put(&RevokedKey, &now);

@@ -1,20 +1,21 @@
 //! Buckets, and the counters of what is in them.
 
 use super::tx::{ApplyResult, Tx};
-use super::{acl, fork, notify, old_store, past, setting, snapshot};
+use super::{acl, fork, iam, notify, old_store, past, setting, snapshot};
 use crate::store::StoreError;
 use crate::store::key::RowKey;
 use crate::store::key::{
-    BucketKey, BucketOfTenantKey, BucketRow, EncryptionKey, HistoryPolicy, HorizonKey, PolicyKey, PolicyRow, Present,
-    PublicKey, QuotaKey, SharingKey, TenantKey, TenantRow, UsageKey,
+    BindingsKey, BucketKey, BucketOfTenantKey, BucketRow, EncryptionKey, HistoryPolicy, HorizonKey, PolicyKey,
+    PolicyRow, Present, PublicKey, QuotaKey, SharingKey, TenantKey, TenantRow, UsageKey,
 };
 use cairn_common::bucket::{BucketChange, ExpectedSettings, Quota, SettingsError};
 use cairn_common::file::Attributes;
 use cairn_common::ids::{BucketId, TenantId};
 use cairn_common::limits::{BUCKETS_MAX, HISTORY_MS, REPLICAS_MAX};
 use cairn_common::name::BucketName;
-use cairn_common::policy::{Policy, PolicyError};
+use cairn_common::policy::{Bindings, Policy, PolicyError, PolicyKind};
 use cairn_common::version::{ObjectLock, Versioning};
+use cairn_common::wire::Extensible;
 use cairn_common::wire::command::{CommandOutput, Refusal};
 use cairn_common::wire::master::Usage;
 
@@ -76,6 +77,7 @@ pub(super) fn delete(tx: &mut Tx<'_>, name: &BucketName) -> ApplyResult<CommandO
     past::close(tx, row.id)?;
     tx.delete(&UsageKey(row.id));
     setting::delete_all(tx, row.id)?;
+    set_bindings(tx, row.id, Vec::new())?;
     tx.put(&TenantKey(row.tenant), &TenantRow { buckets: owner.buckets.saturating_sub(1) });
     tx.totals(|totals| totals.buckets = totals.buckets.saturating_sub(1))?;
     Ok(CommandOutput::Nothing)
@@ -132,16 +134,30 @@ pub(super) fn set(tx: &mut Tx<'_>, name: &BucketName, change: &BucketChange) -> 
 pub(super) fn set_policy(tx: &mut Tx<'_>, name: &BucketName, policy: Option<&str>) -> ApplyResult<CommandOutput> {
     let row = find(tx, name)?;
     let text = policy.unwrap_or_default().to_owned();
+    let (has_identities, mut bindings) = (tx.all_have_level(cairn_common::iam::LEVEL)?, Vec::new());
     if policy.is_some() {
-        let parsed = Policy::parse(&text, name)?;
+        let kind = if has_identities { PolicyKind::Bucket(name) } else { PolicyKind::ReleasedBucket(name) };
+        let parsed = Policy::parse_as(&text, kind)?;
         let block = tx.get(&SharingKey(row.id))?.unwrap_or_default().block;
         if parsed.is_public() && block.is_some_and(|block| block.block_policy) {
             return Err(PolicyError::Public.into());
         }
+        if has_identities {
+            bindings = iam::bind(tx, &parsed, false)?;
+        }
     }
+    set_bindings(tx, row.id, bindings)?;
     set_row(tx, &PolicyKey(row.id), &PolicyRow { text });
     note_rules(tx, name)?;
     Ok(CommandOutput::Nothing)
+}
+
+/// Only deletes a row that exists: earlier releases wrote no such deletion.
+fn set_bindings(tx: &mut Tx<'_>, bucket: BucketId, bindings: Bindings) -> Result<(), StoreError> {
+    if !bindings.is_empty() || tx.get(&BindingsKey(bucket))?.is_some() {
+        set_row(tx, &BindingsKey(bucket), &Extensible(bindings));
+    }
+    Ok(())
 }
 
 /// Records that a bucket's permissions changed: earlier authorizations become stale.

@@ -2,8 +2,8 @@
 //!
 //! Every change also updates the membership, so that masters notice it as they notice node changes.
 
-use super::membership;
 use super::tx::{ApplyResult, Tx};
+use super::{iam, membership};
 use crate::store::StoreError;
 use crate::store::key::{
     AccessKeyKey, ClusterKeysKey, ClusterKeysRow, JoinSecret, JoinTokenKey, OldStoreKey, WebhookKey,
@@ -61,6 +61,7 @@ pub(super) fn reseal(tx: &mut Tx<'_>, secrets: &[ResealedSecret]) -> ApplyResult
                     tx.put(&key, &Some(store));
                 }
             }
+            SecretPlace::Provider(tenant, name) => iam::reseal(tx, *tenant, name, before, after)?,
             SecretPlace::JoinToken(id) => {
                 let (key, sealed) = (JoinTokenKey(id.clone()), JoinSecret::Sealed(before.clone()));
                 if let Some(mut token) = tx.get(&key)?.filter(|row| row.secret == sealed) {

@@ -54,6 +54,12 @@ pub(super) fn remove_all(tx: &mut Tx<'_>, owner: &str) -> Result<(), StoreError>
     Ok(())
 }
 
+/// Removes the sign-ins and tickets of an access key, which whoever knew its old secret may hold.
+pub(super) fn remove_sign_ins(tx: &mut Tx<'_>, owner: &str) -> Result<(), StoreError> {
+    all(tx, owner, false)?.iter().for_each(|(key, _)| remove(tx, key));
+    Ok(())
+}
+
 fn all(tx: &Tx<'_>, owner: &str, is_share: bool) -> Result<Vec<(DelegationOfKey, Stamp)>, StoreError> {
     tx.list(KeyRange::prefix(DelegationOfKey::all(owner, is_share)), SHARES_MAX.max(SIGN_INS_MAX))
 }

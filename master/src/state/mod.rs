@@ -16,6 +16,7 @@
 mod access;
 mod acl;
 mod atomic_batch;
+mod audit_log;
 mod authorization;
 mod body;
 mod bucket;
@@ -30,6 +31,7 @@ mod file;
 mod fork;
 mod forms;
 mod hold;
+pub(crate) mod iam;
 mod inline_total;
 mod lifecycle;
 mod lock;
@@ -63,6 +65,7 @@ pub(crate) use membership::unused_name;
 
 use crate::store::key::{ClockKey, JoinSecret};
 use crate::store::{MetaView, StoreError, WriteBatch};
+use cairn_common::iam::KeyTerms;
 use cairn_common::ids::Stamp;
 use cairn_common::wire::command::{Command, CommandOutput, CommandResult, Envelope, Refusal, SecretChange};
 use std::sync::Arc;
@@ -153,6 +156,7 @@ fn execute(tx: &mut Tx<'_>, envelope: &Envelope) -> Result<CommandResult, StoreE
     let judged = envelope.judged.as_ref().map_or(Ok(()), |judged| authorization::check(tx, judged));
     let refusal = match judged.and_then(|()| dispatch_noted(tx, &envelope.command)) {
         Ok(done) => {
+            audit_log::record(tx)?;
             tx.savepoint();
             return Ok(Ok(done));
         }
@@ -276,7 +280,8 @@ fn dispatch(tx: &mut Tx<'_>, command: &Command) -> ApplyResult<CommandOutput> {
         Command::SetLost { chunks } => collection::set_lost(tx, chunks),
         Command::SetRebalance { paused, bytes_per_second } => collection::set_rebalance(tx, *paused, *bytes_per_second),
         Command::ChangeDelegation(change) => delegation::change(tx, change),
-        Command::CreateKey(record) => access::create_key(tx, record),
+        Command::ChangeIam(command) => iam::execute(tx, command),
+        Command::CreateKey(record) => access::create_key(tx, record, KeyTerms::default()),
         Command::DeleteKey { access } => access::delete_key(tx, access),
         Command::CreateJoinToken { id, secret_hash, expires } => {
             access::create_join_token(tx, id, JoinSecret::Plain(*secret_hash), *expires, None)

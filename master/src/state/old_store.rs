@@ -226,6 +226,7 @@ pub(crate) fn named(command: &Command) -> Option<(&BucketName, Vec<&Key>)> {
         | Command::TakeIn(_)
         | Command::AdmitDisk(_)
         | Command::ChangeDelegation(_)
+        | Command::ChangeIam(_)
         | Command::RetireVolume { .. }
         | Command::SetNode { .. }
         | Command::RetireEpochs { .. }

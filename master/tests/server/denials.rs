@@ -270,7 +270,7 @@ async fn where_a_connection_comes_from_counts_at_every_door() {
         condition: Condition::default(),
         range: GetRange::All,
     };
-    let peer = |address: &str, tls| Peer { address: address.parse().unwrap(), tls };
+    let peer = |address: &str, tls| Peer { address: address.parse().unwrap(), tls, tls_version: None };
     // On a connection of its own, and through a gateway, whose own connection says nothing.
     let both = async |from: Peer| {
         let mut may = Vec::new();

@@ -11,8 +11,13 @@ use cairn_common::bucket::Tags;
 use cairn_common::bucket_setting::SettingKind;
 use cairn_common::chunk::Chunking;
 use cairn_common::coding::CodeSetting;
+use cairn_common::error::ErrorKind;
 use cairn_common::event::EventPosition;
 use cairn_common::file::{Attributes, Condition};
+use cairn_common::iam::{
+    Assume, EntityKind, Explain, Explained, GatewayRequest, IamChange, IamCommand, IamRequest, KeyFilter, KeyUpdate,
+    NewKey, Page, SessionTerms,
+};
 use cairn_common::ids::{
     BootCount, BucketId, ClusterId, Domain, Epoch, KeyId, ManifestId, NodeId, SessionId, Slot, Stamp, TenantId,
     UploadId, VolumeId, WindowId,
@@ -77,6 +82,8 @@ enum Needs {
     Access,
     /// To be somebody with a right anywhere: names of buckets are one space.
     Buckets,
+    /// To manage identities. Who is somebody is told why it may not.
+    Identities,
     /// Nothing from outside has it.
     Leader,
 }
@@ -91,6 +98,13 @@ fn needs(request: &MasterRequest) -> Needs {
             DelegationRequest::ListShares { owner: Some(_), .. } => Needs::Administrator,
             _ => Needs::Someone,
         },
+        R::Iam(request) => match &***request {
+            IamRequest::Gateway(_) => Needs::Gateway,
+            IamRequest::Accounts | IamRequest::CreateAccount(_) => Needs::Administrator,
+            IamRequest::Caller | IamRequest::Session(_) => Needs::Someone,
+            _ => Needs::Identities,
+        },
+        R::AuditLog(_) => Needs::Backup,
         R::Figures => Needs::Monitor,
         R::Identity | R::Time | R::Abandon(_) | R::Membership { .. } | R::Buckets { .. } => Needs::Someone,
         R::Page { .. } | R::ReadTokens { .. } => Needs::Ticket,
@@ -231,7 +245,7 @@ fn command_needs(command: &Command) -> Needs {
         | C::DrainVolume { .. }
         | C::SetRebalance { .. } => Needs::Administrator,
         C::UpdateImportJob(_) | C::Recode(_) => Needs::Gateway,
-        C::ChangeDelegation(_) => Needs::Leader,
+        C::ChangeDelegation(_) | C::ChangeIam(_) => Needs::Leader,
         C::SetHold { .. } => Needs::Backup,
         C::SetLevel { .. }
         | C::SetLost { .. }
@@ -393,6 +407,7 @@ fn commands(session: SessionId) -> Vec<Command> {
             stripes: vec![],
         })),
         Command::ChangeDelegation(Box::new(Extensible(DelegationChange::Revoke(DELEGATION)))),
+        Command::ChangeIam(Box::new(Extensible(IamCommand::ExpireKeys))),
         Command::CreateKey(Box::new(record)),
         Command::DeleteKey { access: ADMIN.to_owned() },
         Command::CreateJoinToken { id: text(), secret_hash: [0; 32], expires: Stamp::MAX },
@@ -596,10 +611,62 @@ fn requests(session: SessionId) -> Vec<MasterRequest> {
             keys: vec![Key::new("a").unwrap()],
         })),
     ];
+    requests.push(MasterRequest::AuditLog(Extensible::default()));
+    requests.extend(iam_requests().into_iter().map(|request| MasterRequest::Iam(Box::new(Extensible(request)))));
     requests.extend(commands(session).into_iter().map(|command| MasterRequest::Write { session: None, command }));
     let changes = requests.iter().filter(|request| request.has_dry_run());
     let dry_runs: Vec<_> = changes.map(MasterRequest::dry_run).collect();
     requests.extend(dry_runs);
+    requests
+}
+
+fn iam_requests() -> Vec<IamRequest> {
+    let (ann, page, access) = (|| EntityKind::User.named("ann"), Page::default, || ADMIN.to_owned());
+    let assume = Assume {
+        tenant: None,
+        role: "r".to_owned(),
+        session: "s".to_owned(),
+        external_id: None,
+        terms: SessionTerms::default(),
+    };
+    let explain = Explain {
+        who: Explained::Entity(ann()),
+        action: "s3:GetObject".to_owned(),
+        resource: "photos/a".to_owned(),
+        context: Vec::new(),
+    };
+    let changes = [
+        IamChange::Create(ann(), Vec::new()),
+        IamChange::Edit(ann(), Vec::new()),
+        IamChange::Delete(ann()),
+        IamChange::Purge(ann()),
+        IamChange::NameAccount(None),
+    ];
+    let of_keys = [
+        IamChange::UpdateKey(KeyUpdate { access: access(), ..KeyUpdate::default() }),
+        IamChange::DeleteKey { access: access(), user: None },
+    ];
+    let mut requests = Vec::from(changes.map(|change| IamRequest::Change(None, change)));
+    requests.extend(of_keys.map(|change| IamRequest::Change(Some(TenantId::FIRST), change)));
+    requests.extend(
+        [KeyFilter::Own, KeyFilter::Account, KeyFilter::Cluster].map(|filter| IamRequest::Keys(None, filter, page())),
+    );
+    requests.extend([
+        IamRequest::Keys(Some(TenantId::FIRST), KeyFilter::One(access()), page()),
+        IamRequest::CreateKey(None, NewKey::default()),
+        IamRequest::Get(None, ann(), Vec::new()),
+        IamRequest::List(None, EntityKind::User, String::new(), page()),
+        IamRequest::Related(None, ann(), page()),
+        IamRequest::Account(None, false),
+        IamRequest::Accounts,
+        IamRequest::CreateAccount("a".to_owned()),
+        IamRequest::Caller,
+        IamRequest::Session(SessionTerms::default()),
+        IamRequest::Assume(assume),
+        IamRequest::Explain(None, explain),
+        IamRequest::Gateway(GatewayRequest::Credential(access())),
+        IamRequest::Gateway(GatewayRequest::Providers(None)),
+    ]);
     requests
 }
 
@@ -611,13 +678,13 @@ fn forged_write_token() -> WriteToken {
 /// That nothing was forgotten: numbers of variants on the wire have no gaps.
 fn check_complete(requests: &[MasterRequest]) {
     let kinds: BTreeSet<u8> = requests.iter().map(|request| encode(request)[1]).collect();
-    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..91).collect::<Vec<u8>>());
+    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..93).collect::<Vec<u8>>());
     let commands = requests.iter().filter_map(|request| match request {
         MasterRequest::Write { command, .. } => Some(encode(command)[1]),
         _ => None,
     });
     let kinds: BTreeSet<u8> = commands.collect();
-    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..79).collect::<Vec<u8>>());
+    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), (0..80).collect::<Vec<u8>>());
 }
 
 /// Somebody, and what of all this somebody may do.
@@ -722,6 +789,7 @@ async fn everybody(server: &MasterServer) -> Vec<Somebody> {
                 Needs::Files,
                 Needs::Access,
                 Needs::Administrator,
+                Needs::Identities,
                 Needs::Backup,
                 Needs::Monitor,
                 Needs::Group,
@@ -750,6 +818,7 @@ async fn nothing_is_answered_to_those_who_may_not_ask_it() {
             let is_refused = match needs(request) {
                 // Who asks counts for nothing with a ticket, unless it is one that may not speak for the other.
                 Needs::Ticket => matches!(answer, Err(MasterError::BadTicket | MasterError::Denied)),
+                Needs::Identities => answer.as_ref().is_err_and(|error| error.kind() == ErrorKind::Denied),
                 _ => answer == Err(MasterError::Denied),
             };
             assert!(is_refused, "{caller:?} for {actor:?}: {request:?}: {answer:?}");

@@ -1,6 +1,7 @@
 //! Stands between the gateway and the master: counts calls, and makes them fail. It decides nothing itself.
 
 use async_trait::async_trait;
+use cairn_common::iam::IamRequest;
 use cairn_common::wire::master::{Caller, Master, MasterCall, MasterError, MasterReply, MasterRequest};
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -62,6 +63,10 @@ impl Master for MasterSpy {
     async fn call(&self, caller: &Caller, call: MasterCall) -> Result<MasterReply, MasterError> {
         let name = match &call.request {
             MasterRequest::Write { command, .. } => variant(command),
+            MasterRequest::Iam(request) => match &request.0 {
+                IamRequest::Gateway(request) => variant(request),
+                request => variant(request),
+            },
             request => variant(request),
         };
         let (failure, alter) = {

@@ -5,12 +5,14 @@
 
 use super::{Parameter, Route};
 use crate::AdminError;
+use cairn_common::iam::Page;
 use cairn_common::limits::LIST_MAX_KEYS;
 use schemars::JsonSchema;
 use serde::de::{DeserializeOwned, DeserializeSeed, Error as _, IntoDeserializer as _, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::{Error, Value};
 use std::fmt;
+use std::num::NonZeroUsize;
 
 /// Named values, not yet checked against an operation.
 pub struct Arguments {
@@ -156,6 +158,32 @@ impl PageLimit {
     /// For one call to the masters.
     pub(crate) fn of_page(self) -> u32 {
         u32::try_from(self.0).map_or(LIST_MAX_KEYS, |limit| limit.min(LIST_MAX_KEYS))
+    }
+
+    /// Fills a page from those of the masters, which may be short, and returns it with its cursor.
+    pub(crate) async fn collect<T, E, F>(
+        self,
+        mut cursor: Option<String>,
+        fetch: impl Fn(Page) -> F,
+    ) -> Result<(Vec<T>, Option<String>), E>
+    where
+        F: Future<Output = Result<(Vec<T>, Option<String>), E>>,
+    {
+        let mut items = Vec::new();
+        loop {
+            let (more, next) = fetch(Page { after: cursor, limit: PageLimit(self.0 - items.len()).of_page() }).await?;
+            items.extend(more);
+            if next.is_none() || items.len() >= self.0 {
+                return Ok((items, next));
+            }
+            cursor = next;
+        }
+    }
+}
+
+impl From<NonZeroUsize> for PageLimit {
+    fn from(limit: NonZeroUsize) -> PageLimit {
+        PageLimit(limit.get())
     }
 }
 

@@ -20,6 +20,8 @@ pub struct Route {
     pub needs: Needs,
     /// Whether it takes `?dry_run`.
     pub has_dry_run: bool,
+    /// What OpenAPI groups it under.
+    pub tag: &'static str,
 }
 
 /// An argument in the query, by its name.
@@ -73,6 +75,7 @@ impl Route {
             body: BodyUse::None,
             needs: Needs::ClusterAdmin,
             has_dry_run: true,
+            tag: "administration",
         }
     }
 
@@ -102,7 +105,12 @@ impl Route {
 
     /// Directly below `/v1/`, for any key.
     pub(crate) const fn for_users(self) -> Route {
-        Route { base: "/v1/", needs: Needs::AnyKey, ..self }
+        Route { base: "/v1/", needs: Needs::AnyKey, tag: "files", ..self }
+    }
+
+    /// As [`Route::for_users`], among the operations on identities.
+    pub(crate) const fn about_identities(self) -> Route {
+        Route { tag: "identities", ..self.for_users() }
     }
 
     pub(crate) const fn query(self, query: &'static [Parameter]) -> Route {

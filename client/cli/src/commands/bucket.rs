@@ -1,6 +1,7 @@
 //! `bucket`: how buckets are configured. What is in them is the business of the other verbs.
 
 use super::bucket_rules::{self, RulesArgs};
+use super::policy_file::read_policy;
 use super::records::{ActionRecord, count_cell, explain_hidden};
 use crate::address::Remote;
 use crate::context::{CommandContext, DryRun};
@@ -12,7 +13,7 @@ use crate::units::{moment, parse_age, parse_size, size, visible_json};
 use cairn_common::bucket::{BucketChange, Tags};
 use cairn_common::encryption::GatewayKey;
 use cairn_common::logging::LoggedBucket;
-use cairn_common::policy::{Acl, ObjectOwnership, Policy};
+use cairn_common::policy::{Acl, ObjectOwnership, Policy, PolicyKind};
 use cairn_common::text::{curly_quotes, read_text, read_text_from};
 use cairn_common::version::Versioning;
 use cairn_common::wire::command::AclChange;
@@ -470,7 +471,7 @@ async fn policy(session: &CommandContext, args: PolicyArgs) -> Result<Tally, Fai
     let at = |error: cairn_client::Error| Failure::from(error).at(&remote);
     let client = session.clients.of(&remote).await?;
     let wanted = match (&args.set, args.remove) {
-        (Some(path), _) => Some(Some(read_json(session, path, "read the policy").await?)),
+        (Some(path), _) => Some(read_policy(session, Some(path), PolicyKind::Bucket(&remote.bucket)).await?),
         (None, true) => Some(None),
         (None, false) => None,
     };
@@ -486,14 +487,19 @@ async fn policy(session: &CommandContext, args: PolicyArgs) -> Result<Tally, Fai
     Ok(Tally::one(0))
 }
 
-/// The text of a JSON file, or of standard input. `what`: to be done, for errors.
-pub(super) async fn read_json(session: &CommandContext, path: &Path, what: &str) -> Result<String, Failure> {
+/// The text of a file, or of standard input. `what`: to be done, for errors.
+pub(super) async fn read_file(session: &CommandContext, path: &Path, what: &str) -> Result<String, Failure> {
     let from = (path != Path::new("-")).then(|| path.to_owned());
     if from.is_none() {
         stdin::check()?;
     }
     let text = session.pool.run(move || from.map_or_else(|| read_text_from(std::io::stdin()), |from| read_text(&from)));
-    let text = text.await.map_err(|error| Failure::local(path, what, &error))?;
+    text.await.map_err(|error| Failure::local(path, what, &error))
+}
+
+/// The same for JSON.
+pub(super) async fn read_json(session: &CommandContext, path: &Path, what: &str) -> Result<String, Failure> {
+    let text = read_file(session, path, what).await?;
     match curly_quotes(&text).filter(|_| serde_json::from_str::<serde_json::Value>(&text).is_err()) {
         Some(cause) => Err(Failure::new(Exit::Usage, cause).at(path.display())),
         None => Ok(text),

@@ -61,7 +61,7 @@ pub(crate) async fn run(session: &CommandContext, args: &ConsoleArgs) -> Result<
 }
 
 /// Returns whether a program was started for that. No shell sees the address.
-fn open_browser(url: &str) -> bool {
+pub(super) fn open_browser(url: &str) -> bool {
     let has_display = ["DISPLAY", "WAYLAND_DISPLAY"].iter().any(|name| std::env::var_os(name).is_some());
     let (program, before): (&str, &[&str]) = match std::env::consts::OS {
         "macos" => ("open", &[]),

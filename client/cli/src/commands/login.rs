@@ -1,5 +1,7 @@
-//! `login`: checks an access key at the one address of a cluster, and saves both as the current profile.
+//! `login`: checks an access key at the one address of a cluster, and saves both as the current profile. The key is the
+//! user's own, or comes from an [identity provider](super::login_provider).
 
+use super::login_provider::{self, ProviderArgs};
 use super::profile::{check_name, config_path, whole_path};
 use super::records::ActionRecord;
 use crate::clients::connect;
@@ -29,6 +31,8 @@ pub(crate) struct LoginArgs {
     #[arg(short, long)]
     force: bool,
     #[command(flatten)]
+    provider: ProviderArgs,
+    #[command(flatten)]
     dry: DryRun,
 }
 
@@ -49,17 +53,24 @@ pub(crate) async fn run(session: &CommandContext, args: LoginArgs) -> Result<Tal
     let ca_file = flags.ca_file.clone().or_else(|| variable("CAIRN_CA_FILE").map(PathBuf::from));
     let ca_file = ca_file.or_else(|| earlier.as_ref()?.ca_file.clone());
     let s3_endpoint = flags.s3_endpoint.clone().or_else(|| earlier?.s3_endpoint);
-    let key_file = flags.key_file.clone();
-    let (access, secret) = session.pool.run(move || read_key(key_file)).await?;
-    let settings = ConnectionSettings {
+    let mut settings = ConnectionSettings {
         masters: Vec::new(),
         endpoint: Some(url.clone()),
         s3_endpoint: s3_endpoint.clone(),
-        credential: Credential::Known { access: access.clone(), secret: secret.clone() },
+        credential: Credential::None,
         key_source: KeySource::Told,
         ca_file: ca_file.clone(),
     };
+    let key_file = flags.key_file.clone();
+    let (access, secret) = match login_provider::sign_in(session, &settings, &args.provider).await? {
+        Some(key) => key,
+        None => session.pool.run(move || read_key(key_file)).await?,
+    };
+    settings.credential = Credential::Known { access: access.clone(), secret: secret.clone() };
     let connected = connect(&settings, flags.direct).await.map_err(|failure| match failure.exit {
+        Exit::Denied if args.provider.is_named() => {
+            Failure::new(Exit::Denied, "the code is wrong, or has expired").advise("nothing was saved; log in again")
+        }
         Exit::Denied => Failure::new(Exit::Denied, "the access key or its secret is wrong, or the key has expired")
             .advise("nothing was saved; an administrator makes keys with cairn admin key create"),
         _ => failure,

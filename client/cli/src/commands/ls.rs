@@ -112,7 +112,12 @@ async fn itself(session: &CommandContext, client: &Client, remote: &Remote) -> R
     let key = remote.key.clone();
     let mut pages = std::pin::pin!(listing::pages(client.clone(), remote.bucket.clone(), key, Some("/".to_owned())));
     // In order of keys the file itself comes first of all that start with its key.
-    let Some(mut page) = pages.try_next().await? else { return Ok(Tally::default()) };
+    let mut page = match pages.try_next().await {
+        Ok(Some(page)) => page,
+        // To whoever has only the folder of this name, there is no such file.
+        Err(failure) if failure.exit != Exit::Denied => return Err(failure),
+        Ok(None) | Err(_) => return Ok(Tally::default()),
+    };
     page.prefixes.clear();
     page.files.retain(|file| file.key.as_str() == remote.key);
     show(session, remote, page)

@@ -1,6 +1,7 @@
 //! The verbs, a file each.
 
 pub(crate) mod admin;
+pub(crate) mod assume;
 pub(crate) mod bench;
 pub(crate) mod bucket;
 mod bucket_rules;
@@ -21,10 +22,13 @@ pub(crate) mod import;
 pub(crate) mod locate;
 pub(crate) mod log;
 pub(crate) mod login;
+mod login_provider;
 pub(crate) mod ls;
 pub(crate) mod mb;
 pub(crate) mod mv;
+mod new_key;
 mod outgoing;
+mod policy_file;
 pub(crate) mod presign;
 pub(crate) mod profile;
 pub(crate) mod put;

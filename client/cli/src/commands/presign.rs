@@ -92,7 +92,7 @@ pub(crate) async fn run(session: &CommandContext, args: &PresignArgs) -> Result<
         session.out.line(&LinkRecord { url, method, path: remote.to_string(), expires })?;
         return Ok(Tally::one(0));
     }
-    let (endpoint, signer) = (endpoint(&settings)?, signer(&settings, &args.region.region)?);
+    let (endpoint, signer) = (endpoint(&settings)?, signer(&settings, &args.region.region).await?);
     let now_ms = SystemClock::new().wall_ms();
     let (method, path) = (args.method.name(), format!("/{path}"));
     let disposition = args.filename.as_deref().map(attachment);

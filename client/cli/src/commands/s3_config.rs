@@ -80,6 +80,8 @@ struct Values<'a> {
     host: &'a str,
     access: &'a str,
     secret: &'a str,
+    /// Of a temporary key.
+    token: Option<&'a str>,
     region: &'a str,
     bucket: &'a str,
     ca_file: Option<&'a str>,
@@ -88,7 +90,7 @@ struct Values<'a> {
 /// Runs `s3-config`.
 pub(crate) async fn run(session: &CommandContext, args: &S3ConfigArgs) -> Result<Tally, Failure> {
     let settings = session.clients.with_s3(None).await?;
-    let (endpoint, signer) = (endpoint(&settings)?, signer(&settings, &args.region.region)?);
+    let (endpoint, signer) = (endpoint(&settings)?, signer(&settings, &args.region.region).await?);
     // The settings may be used from another directory.
     let absolute = |path: &PathBuf| std::path::absolute(path).unwrap_or_else(|_| path.clone()).display().to_string();
     let ca_file = settings.ca_file.as_ref().map(absolute);
@@ -97,6 +99,7 @@ pub(crate) async fn run(session: &CommandContext, args: &S3ConfigArgs) -> Result
         host: &endpoint.host,
         access: &signer.access,
         secret: if args.with_secret { &signer.secret } else { "SECRET" },
+        token: signer.token.as_deref().map(|token| if args.with_secret { token } else { "TOKEN" }),
         region: &signer.region,
         bucket: &args.bucket,
         ca_file: ca_file.as_deref(),
@@ -123,20 +126,22 @@ impl Values<'_> {
 
     fn aws(&self) -> String {
         let Values { scheme, host, access, secret, region, .. } = self;
+        let token = self.token_line("aws_session_token");
         let ca = self.ca_file.map(|file| format!("ca_bundle = {file}\n")).unwrap_or_default();
         format!(
             "# ~/.aws/config; then: aws --profile cairn s3 ls\n[profile cairn]\nregion = {region}\n\
              endpoint_url = {scheme}://{host}\naws_access_key_id = {access}\naws_secret_access_key = {secret}\n\
-             {ca}s3 =\n  addressing_style = path\n"
+             {token}{ca}s3 =\n  addressing_style = path\n"
         )
     }
 
     fn rclone(&self) -> String {
         let Values { scheme, host, access, secret, region, .. } = self;
+        let token = self.token_line("session_token");
         let ca = self.ca_file.map(|file| format!(" (with --ca-cert {file})")).unwrap_or_default();
         format!(
             "# ~/.config/rclone/rclone.conf; then: rclone ls cairn:BUCKET{ca}\n[cairn]\ntype = s3\nprovider = Other\n\
-             access_key_id = {access}\nsecret_access_key = {secret}\nregion = {region}\n\
+             access_key_id = {access}\nsecret_access_key = {secret}\n{token}region = {region}\n\
              endpoint = {scheme}://{host}\nforce_path_style = true\n"
         )
     }
@@ -145,11 +150,12 @@ impl Values<'_> {
         let Values { scheme, host, access, region, .. } = self;
         // It takes off quotes around a value, also those that belong to it.
         let secret = if self.secret.starts_with('"') { format!("\"{}\"", self.secret) } else { self.secret.to_owned() };
+        let token = self.token_line("access_token");
         let https = if *scheme == "https" { "True" } else { "False" };
         let ca = self.ca_file.map(|file| format!("ca_certs_file = {file}\n")).unwrap_or_default();
         format!(
             "# ~/.s3cfg; then: s3cmd ls\n[default]\naccess_key = {access}\nsecret_key = {secret}\n\
-             bucket_location = {region}\nhost_base = {host}\nhost_bucket = {host}\nuse_https = {https}\n\
+             {token}bucket_location = {region}\nhost_base = {host}\nhost_bucket = {host}\nuse_https = {https}\n\
              signature_v2 = False\n{ca}"
         )
     }
@@ -159,10 +165,11 @@ impl Values<'_> {
         let ca = self.ca_file.map(|file| format!("    verify={},\n", python(file))).unwrap_or_default();
         let (url, region) = (python(&format!("{scheme}://{host}")), python(self.region));
         let (access, secret) = (python(self.access), python(self.secret));
+        let token = self.token.map(|token| format!("    aws_session_token={},\n", python(token))).unwrap_or_default();
         format!(
             "import boto3\nfrom botocore.config import Config\n\ns3 = boto3.client(\n    \"s3\",\n    \
              endpoint_url={url},\n    region_name={region},\n    \
-             aws_access_key_id={access},\n    aws_secret_access_key={secret},\n{ca}    \
+             aws_access_key_id={access},\n    aws_secret_access_key={secret},\n{token}{ca}    \
              config=Config(s3={{\"addressing_style\": \"path\"}}),\n)\n"
         )
     }
@@ -184,7 +191,8 @@ impl Values<'_> {
         let ca = self
             .ca_file
             .map(|file| format!("# once: mkdir -p ~/.mc/certs/CAs && cp {} ~/.mc/certs/CAs/\n", shell_word(file)));
-        let (ca, url) = (ca.unwrap_or_default(), format!("{scheme}://{access}:{secret}@{host}"));
+        let token = self.token.map(|token| format!(":{token}")).unwrap_or_default();
+        let (ca, url) = (ca.unwrap_or_default(), format!("{scheme}://{access}:{secret}{token}@{host}"));
         format!("{ca}export MC_HOST_cairn={}\n# then: mc ls cairn\n", shell_word(&url))
     }
 
@@ -200,12 +208,18 @@ impl Values<'_> {
         format!("{}# then: s5cmd ls\n", self.exports(&settings))
     }
 
-    /// Lines for a shell that set variables, and the one for certificates.
+    /// The line of an INI file for the session token, if there is one.
+    fn token_line(&self, name: &str) -> String {
+        self.token.map(|token| format!("{name} = {token}\n")).unwrap_or_default()
+    }
+
+    /// Lines for a shell that set variables, and those for the session token and for certificates.
     fn exports(&self, settings: &[(&str, &str)]) -> String {
         let ca = self.ca_file.map(|file| ("SSL_CERT_FILE", file));
         settings
             .iter()
             .copied()
+            .chain(self.token.map(|token| ("AWS_SESSION_TOKEN", token)))
             .chain(ca)
             .map(|(name, value)| format!("export {name}={}\n", shell_word(value)))
             .collect()
@@ -228,6 +242,7 @@ mod tests {
             host: "s3.example.org:9000",
             access: "AK1",
             secret: "hunter2",
+            token: Some("70c3e2"),
             region: "eu-1",
             bucket: "photos",
             ca_file: Some("/etc/ca.pem"),
@@ -235,7 +250,7 @@ mod tests {
         let programs = Program::value_variants();
         for program in programs {
             let text = values.text(*program);
-            for word in ["s3.example.org:9000", "AK1", "hunter2", "/etc/ca.pem"] {
+            for word in ["s3.example.org:9000", "AK1", "hunter2", "70c3e2", "/etc/ca.pem"] {
                 assert!(text.contains(word), "{word} is not in {text}");
             }
         }

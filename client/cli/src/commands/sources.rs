@@ -183,8 +183,15 @@ async fn itself(client: Client, source: Remote) -> Result<Option<SourceFile>, Fa
     match current(&client, &path).await {
         Ok(info) => Ok(Some(SourceFile { path, name: None, length: Some(info.length), stamp: Some(info.stamp) })),
         Err(failure) if failure.exit == Exit::NotFound => Ok(None),
+        // To whoever has only the folder of this name, there is no such file.
+        Err(failure) if failure.exit == Exit::Denied && !may_list(client, &path).await => Ok(None),
         Err(failure) => Err(failure),
     }
+}
+
+async fn may_list(client: Client, path: &FilePath) -> bool {
+    let pages = listing::pages(client, path.bucket.clone(), path.key.as_str().to_owned(), Some("/".to_owned()));
+    !std::pin::pin!(pages).try_next().await.is_err_and(|failure| failure.exit == Exit::Denied)
 }
 
 fn not_nothing(files: SourceFiles, source: Remote) -> impl futures::Stream<Item = Result<SourceFile, Failure>> {

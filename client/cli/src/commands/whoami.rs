@@ -1,5 +1,6 @@
 //! `whoami`: the access key that is in use, and whether it may do something.
 
+use super::admin::rights_in_words;
 use crate::address::Remote;
 use crate::context::CommandContext;
 use crate::failure::{AtPath as _, Exit, Failure};
@@ -24,12 +25,15 @@ impl OutputRecord for Identity {
 
     fn cells(&self, _exact: bool) -> Vec<String> {
         let key = &self.key;
+        let mut words = Vec::from_iter(self.role.iter().map(|role| format!("role:{role}")));
+        words.extend(rights_in_words(key));
+        words.extend(self.temporary.then(|| "temporary".to_owned()));
         vec![
             key.access_key.clone(),
             printable(&key.name),
             key.tenant.to_string(),
             if key.cluster_admin { "yes" } else { "no" }.to_owned(),
-            printable(&key.grants.join(" ")),
+            printable(&words.join(" ")),
             key.expires.clone().unwrap_or_else(|| "-".to_owned()),
         ]
     }

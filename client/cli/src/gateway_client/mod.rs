@@ -7,11 +7,13 @@
 mod link;
 mod new_file;
 pub(crate) mod resume_file;
+mod sign_in;
 mod stream;
 mod unbounded;
 mod verified;
 
 pub(crate) use new_file::NewFile;
+pub(crate) use sign_in::Provider;
 pub(crate) use verified::verified;
 
 use crate::failure::{Exit, Failure};
@@ -40,7 +42,7 @@ pub(super) const PATIENCE: Duration = Duration::from_secs(120);
 /// Slowest that a body is sent, in bytes a second.
 const PACE_BYTES: u64 = 64 << 10;
 /// Bytes that are read of an answer that is no file.
-const ANSWER_MAX_BYTES: usize = 16 << 10;
+const ANSWER_MAX_BYTES: usize = 1 << 20;
 
 /// A gateway's HTTP API.
 pub(crate) struct GatewayClient {

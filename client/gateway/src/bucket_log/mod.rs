@@ -10,10 +10,12 @@
 mod collect;
 mod key;
 mod line;
+mod object;
 mod request;
 mod store;
 
 use key::key;
+pub use object::StoreAuditLogError;
 pub(crate) use request::{FinishedRequest, OtherObject, RequestNotes};
 pub(crate) use store::finish;
 
@@ -26,14 +28,17 @@ use cairn_client::Client;
 use cairn_common::error::ErrorKind;
 use cairn_common::ids::TenantId;
 use cairn_common::logging::{self, LoggedBucket};
-use cairn_common::name::BucketName;
-use cairn_common::policy::Action;
+use cairn_common::name::{BucketName, FilePath};
+use cairn_common::policy::{Action, ConditionKey};
 use cairn_common::wire::master::{RequestContext, Subject};
 use collect::{Noted, Waiting};
 use http::Method;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
+
+/// The `aws:SourceArn` of the audit log. No bucket has it, so a policy can take this log and no access log.
+const AUDIT_LOG_ARN: &str = "arn:aws:cairn:::audit-log";
 
 /// What a log calls an operation. The names come from the table of S3 operations, which is a layer above.
 pub(crate) type OperationNamer = fn(Api, &str, &Method) -> String;
@@ -95,9 +100,24 @@ impl BucketLogs {
 
     /// The client, acting as the service that delivers a bucket's access log. It writes only to buckets of the owner.
     fn log_client(&self, source: &BucketName, owner: TenantId) -> Client {
-        let facts = logging::facts(source, owner);
+        self.delivery_client(owner, logging::facts(source, owner))
+    }
+
+    fn delivery_client(&self, owner: TenantId, facts: Vec<(ConditionKey, String)>) -> Client {
         let context = RequestContext { access: None, action: Some(Action::PutObject), owner: Some(owner), facts };
         self.context.acting_for(Subject::LogDelivery(Arc::new(context.into())))
+    }
+
+    /// Stores lines of the audit log in a bucket of `owner`, as the service that delivers access logs.
+    pub(crate) async fn store_audit_log(
+        &self,
+        path: &FilePath,
+        owner: TenantId,
+        lines: &[u8],
+    ) -> Result<(), StoreAuditLogError> {
+        let source = (ConditionKey::SourceArn, AUDIT_LOG_ARN.to_owned());
+        let client = self.delivery_client(owner, vec![source, (ConditionKey::SourceAccount, logging::account(owner))]);
+        object::put(&self.keyring, &client, path, "application/x-ndjson", lines).await.map_err(StoreAuditLogError)
     }
 
     /// Drops the cached logging setting of a bucket.

@@ -2,37 +2,19 @@
 //!
 //! A log that its bucket rejects is retried with backoff until it is accepted. Meanwhile lines wait, and no request does.
 
+use super::object::{self, StoreError};
 use super::{BucketLogs, key, lose};
 use crate::bucket_log::collect::Batch;
 use crate::context::GatewayContext;
 use crate::limits::{LOG_DELAY_MS, LOG_FINISH_MS, LOG_RETRY_MAX_MS, LOG_RETRY_MS};
-use crate::sse::{EncryptionRequest, KeyError, NewObjectKey, must_encrypt};
-use cairn_client::{PutError, PutOptions};
-use cairn_common::chunk::Chunking;
-use cairn_common::file::{Attributes, Condition, ETagCondition};
 use cairn_common::logging::LoggedBucket;
-use cairn_common::name::{BucketName, FilePath, NameError};
-use cairn_common::wire::command::Refusal;
-use cairn_common::wire::master::MasterError;
+use cairn_common::name::{BucketName, FilePath};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::sync::Notify;
 
 const DAY_MS: u64 = 86_400_000;
-
-/// Why a log was not stored.
-#[derive(Debug, thiserror::Error)]
-enum StoreError {
-    #[error("where it belongs cannot be asked: {0}")]
-    Ask(#[from] cairn_client::Error),
-    #[error(transparent)]
-    Key(#[from] KeyError),
-    #[error(transparent)]
-    Name(#[from] NameError),
-    #[error(transparent)]
-    Put(#[from] PutError),
-}
 
 /// Has the lines of a bucket stored from now on, until none waits.
 pub(super) fn begin(logs: &Arc<BucketLogs>, source: &BucketName, hurry: Arc<Notify>) {
@@ -166,29 +148,7 @@ impl<'a> LogTask<'a> {
         let BucketLogs { context, keyring, .. } = self.logs;
         let key = key(logged, (self.source, context.options.region()), (batch.day * DAY_MS, now_ms), unique);
         let path = FilePath::new(logged.logging.target.as_str(), key)?;
-        let sealing = NewObjectKey::of(keyring, &path.bucket, &EncryptionRequest::BucketDefault).await?;
-        let log = batch.log(logged.owner);
-        let options = PutOptions {
-            attributes: Attributes {
-                content_type: Some("text/plain".to_owned()),
-                encryption: sealing.as_ref().map(|sealing| sealing.encryption.clone()),
-                ..Attributes::default()
-            },
-            condition: Condition { if_none_match: Some(ETagCondition::Any), ..Condition::default() },
-            chunking: Some(Chunking::FIXED),
-            length: Some(log.len() as u64),
-            md5: true,
-            sealer: sealing.map(|sealing| sealing.sealer()),
-            ..PutOptions::default()
-        };
-        match self.logs.log_client(self.source, logged.owner).put(&path, log.as_slice(), options).await {
-            Ok(_) => Ok(()),
-            // An earlier try was stored, and its answer was lost.
-            Err(PutError::Master(MasterError::Refused(Refusal::ConditionFailed { .. }))) => Ok(()),
-            Err(problem) => {
-                must_encrypt(keyring, &path, &problem);
-                Err(problem.into())
-            }
-        }
+        let client = self.logs.log_client(self.source, logged.owner);
+        object::put(keyring, &client, &path, "text/plain", &batch.log(logged.owner)).await
     }
 }

@@ -3,6 +3,7 @@
 use crate::context::GatewayContext;
 use axum::body::Body;
 use axum::{Extension, Router};
+use cairn_common::iam::session_token;
 use cairn_common::name::BucketName;
 use cairn_common::old_store::OldStore;
 use cairn_common::seam::{BodyStream, CallError, TlsTrust};
@@ -49,7 +50,8 @@ impl OwnS3 {
         let key = self.context.credentials.find(writer).await;
         let key = key.map_err(|problem| NotStored(format!("the access key {writer}: {problem}")))?;
         let region = self.context.options.region().to_owned();
-        let signer = Signer { access: writer.clone(), secret: key.secret.clone(), region, token: None };
+        let token = key.check_token(None).is_err().then(|| session_token(&key.secret));
+        let signer = Signer { access: writer.clone(), secret: key.secret.clone(), region, token };
         let router = self.router().ok_or_else(|| NotStored("the gateway is shutting down".to_owned()))?;
         let router = if store.is_switched() { router.layer(Extension(Fetched)) } else { router };
         let client =

@@ -5,7 +5,7 @@
 
 use super::link::Link;
 use super::problem::{Outcome, Problem, forbidden, not_an_administrator, unauthorized};
-use super::resource::{self, Query, Resource};
+use super::resource::{self, Query, Resource, SignInPath};
 use super::routes::{Needs, Operation};
 use super::sign_in;
 use crate::access_log::RequestLog;
@@ -39,7 +39,7 @@ pub(crate) async fn authenticate(
         let credential = link.check(context).await?;
         return Ok((identity(Some(credential), parts), Some(link)));
     }
-    if [resource::SIGN_IN, SHARED_PATH].contains(&parts.uri.path()) {
+    if parts.uri.path() == SHARED_PATH || SignInPath::read(parts.uri.path()).is_some() {
         return Ok((identity(None, parts), None));
     }
     let Some(value) = first else {
@@ -155,7 +155,7 @@ pub(crate) async fn authorize(
         | Resource::Status
         | Resource::Presign
         | Resource::OpenApi
-        | Resource::SignIn
+        | Resource::SignIn(_)
         | Resource::Shared
         | Resource::Admin(_) => {
             return Err(forbidden());

@@ -8,7 +8,6 @@ use crate::bucket_log::OtherObject;
 use crate::context::content_length;
 use crate::limits::{CHANGES_JSON_MAX_BYTES, JSON_MAX_BYTES};
 use crate::made_private::MadePrivate;
-use crate::shares::Sharer;
 use crate::upload::IncomingBody;
 use axum::response::Response;
 use cairn_client::{Error, ErrorKind};
@@ -157,7 +156,7 @@ pub(crate) async fn commit(call: Call, body: IncomingBody, bucket: BucketName) -
     if !is_short {
         may_change_something(&call, &bucket).await?;
     }
-    let sharer = Sharer::Key(call.identity.access().unwrap_or_default().to_owned());
+    let sharer = call.identity.sharer();
     let _place = if is_short { None } else { Some(call.features.uploads.long_documents.acquire(sharer).await) };
     let missing =
         || bad_request("The body must be JSON: {\"changes\": [{\"rename\": {\"from\": \"KEY\", \"to\": \"KEY\"}}]}.");

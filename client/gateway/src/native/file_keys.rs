@@ -50,6 +50,7 @@ pub(super) async fn answer(
     }
     Ok(found.await.map_err(|error| match error {
         KeyError::Client(cairn_client::Error::Master(error)) => error,
+        error @ KeyError::Unavailable(..) => MasterError::Unavailable(error.to_string()),
         error => MasterError::BadRequest(format!("the gateway cannot give the file's key: {error}")),
     }))
 }

@@ -91,7 +91,9 @@ impl Link {
         let wrong = || bad_link("The link was altered, its key no longer exists, or it has expired.");
         let credential = match context.credentials.find(&self.access).await {
             Ok(credential) => credential,
-            Err(CredentialError::Unknown | CredentialError::WrongSecret) => return Err(wrong()),
+            Err(CredentialError::Unknown | CredentialError::WrongSecret | CredentialError::WrongToken) => {
+                return Err(wrong());
+            }
             Err(problem) => return Err(problem.into()),
         };
         let right = hmac::verify(&key_of(&credential.secret), &self.text(), &self.mac).is_ok();

@@ -4,7 +4,7 @@
 //! ([`auth`]) or the request is such as a link allows ([`link`]), and a function of [`files`], [`copy_move`], [`commit`], [`uploads`],
 //! [`list`], [`buckets`], [`events`], [`snapshots`], [`status`] or [`admin`] answers it. [`metrics`] are the process's own. Errors are documents ([`problem`]). All of it happens before a byte of the body
 //! is asked for. [`openapi`] describes it to programs. [`website`] reads files as this API does, on another port.
-//! [`console`] is a page that uses this API, after a [`sign_in`]. [`shared`] serves the links of shares, and [`archive`] folders.
+//! [`console`] is a page that uses this API, after a [`sign_in`] with a key or through [`providers`]. [`shared`] serves the links of shares, and [`archive`] folders.
 
 mod admin;
 mod archive;
@@ -13,6 +13,7 @@ mod buckets;
 mod chunk_locations;
 mod commit;
 mod console;
+mod cookie;
 mod copy_move;
 mod cors;
 mod digest;
@@ -26,6 +27,7 @@ mod list;
 mod metrics;
 mod openapi;
 mod problem;
+mod providers;
 mod relay;
 mod remedy;
 mod representation;
@@ -51,7 +53,6 @@ use crate::bucket_log::RequestNotes;
 use crate::context::RequestIdentity;
 use crate::features::Features;
 use crate::limits::URI_MAX_BYTES;
-use crate::shares::Sharer;
 use crate::upload::IncomingBody;
 use axum::Router;
 use axum::body::Body;
@@ -173,7 +174,7 @@ async fn answer(
     if let Some(notes) = log.notes() {
         notes.set_requester(identity.key.principal.tenant);
     }
-    if identity.access().is_some_and(|access| !features.access_log.admit(log, access)) {
+    if !identity.is_nobody() && !features.access_log.admit(log, &identity.key) {
         return Err(problem::busy());
     }
     // A sign-in must not reach the masters: it could make itself a successor.
@@ -184,10 +185,10 @@ async fn answer(
     if by_sign_in {
         query.take(sign_in::FLAG);
     }
-    if target == Resource::SignIn {
+    if matches!(target, Resource::SignIn(_)) {
         let operation = routes::resolve(&parts.method, &target, &query)?;
         log.set_operation(operation.name());
-        return Box::pin(sign_in::answer(&features.context, operation, (&parts, body), log)).await;
+        return Box::pin(sign_in::answer(&features, (operation, &query), (&parts, body), log)).await;
     }
     let mut method = parts.method;
     if matches!(target, Resource::Upload(..)) {
@@ -201,7 +202,7 @@ async fn answer(
     log.set_operation(operation.name());
     auth::authorize(&features.context, &identity, operation, (&target, &query)).await?;
     if has_key && operation.takes_file() {
-        let key = Sharer::Key(identity.access().unwrap_or_default().to_owned());
+        let key = identity.sharer();
         body.allow_pauses(Arc::clone(&features.uploads.pauses), key);
     }
     let client = features.context.client_of(&identity);

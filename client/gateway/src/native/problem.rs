@@ -8,6 +8,7 @@ use crate::access_log::RequestLog;
 use crate::conditions::MalformedTags;
 use crate::copy::CopyError;
 use crate::credentials::CredentialError;
+use crate::federation::FederationError;
 use crate::limits::RETRY_AFTER_S;
 use crate::old_store::OldStoreError;
 use crate::sse::{KeyError, OpenError};
@@ -18,6 +19,7 @@ use cairn_admin::AdminError;
 use cairn_client::{Error, GetError, PutError};
 use cairn_common::error::ErrorKind;
 use cairn_common::file::AttributesError;
+use cairn_common::iam::IamFault;
 use cairn_common::name::NameError;
 use cairn_common::remedy::explain;
 use cairn_common::wire::command::Refusal;
@@ -65,6 +67,11 @@ impl Problem {
     /// The status of its answer.
     pub(crate) fn status(&self) -> StatusCode {
         self.0.status
+    }
+
+    /// What happened, and what to do next.
+    pub(crate) fn detail(&self) -> &str {
+        &self.0.detail
     }
 
     /// Headers of its answer, beside those of all.
@@ -169,6 +176,24 @@ impl From<OldStoreError> for Problem {
     }
 }
 
+impl From<FederationError> for Problem {
+    fn from(problem: FederationError) -> Problem {
+        let detail = format!("The sign-in failed: {problem}.");
+        match problem {
+            FederationError::Invalid(_) | FederationError::Expired(_) => bad_request(detail),
+            FederationError::Unreachable(_) => unavailable(detail),
+            FederationError::WrongPassword => {
+                Problem::new(StatusCode::UNAUTHORIZED, "wrong-password", "The name or the password is wrong", detail)
+                    .with(header::WWW_AUTHENTICATE, "Bearer realm=\"cairn\"")
+            }
+            FederationError::Throttled => {
+                Problem::new(StatusCode::TOO_MANY_REQUESTS, "too-many-attempts", "Too many attempts to sign in", detail)
+            }
+            FederationError::Master(problem) => problem.into(),
+        }
+    }
+}
+
 impl From<MalformedTags> for Problem {
     fn from(problem: MalformedTags) -> Problem {
         bad_request(problem.to_string())
@@ -205,6 +230,10 @@ pub(crate) fn unavailable(detail: impl Into<String>) -> Problem {
     Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", "The cluster cannot do this now", detail)
 }
 
+fn unknown_key(detail: String) -> Problem {
+    Problem::new(StatusCode::BAD_REQUEST, "unknown-key", "The file is encrypted under a key that is not here", detail)
+}
+
 /// Something is wrong inside.
 pub(crate) fn internal() -> Problem {
     let detail = "Something is wrong inside. It was logged under the id of this request; please report it.";
@@ -228,7 +257,7 @@ impl From<CredentialError> for Problem {
     fn from(problem: CredentialError) -> Problem {
         match problem {
             // One answer for both, so as not to reveal which keys exist.
-            CredentialError::Unknown | CredentialError::WrongSecret => {
+            CredentialError::Unknown | CredentialError::WrongSecret | CredentialError::WrongToken => {
                 unauthorized("The access key or its secret is wrong, or the key has expired.")
             }
             CredentialError::Master(problem) => problem.into(),
@@ -367,6 +396,22 @@ impl From<Refusal> for Problem {
                 "The snapshot does not exist",
                 format!("{refusal}."),
             ),
+            Refusal::Iam(fault, _) => {
+                let (status, name, title) = match fault {
+                    IamFault::NoSuchEntity => (StatusCode::NOT_FOUND, "no-such-identity", "That does not exist"),
+                    IamFault::EntityAlreadyExists => (StatusCode::CONFLICT, "identity-exists", "The name is taken"),
+                    IamFault::DeleteConflict => (StatusCode::CONFLICT, "identity-in-use", "It is still in use"),
+                    IamFault::LimitExceeded => (StatusCode::CONFLICT, "limit-exceeded", "There are too many"),
+                    IamFault::AccessDenied => (StatusCode::FORBIDDEN, "forbidden", "You may not do this"),
+                    IamFault::Throttling => (StatusCode::TOO_MANY_REQUESTS, "throttled", "Too many keys are asked for"),
+                    IamFault::MalformedPolicyDocument | IamFault::ValidationError => {
+                        return bad_request(format!("{refusal}."));
+                    }
+                };
+                let force =
+                    if fault == IamFault::DeleteConflict { " To remove it all the same, send ?force." } else { "" };
+                Problem::new(status, name, title, format!("{refusal}.{force}"))
+            }
             Refusal::BadJoinToken => forbidden(),
             Refusal::ShortOfQuorum { .. }
             | Refusal::WindowEnded
@@ -506,15 +551,14 @@ impl From<KeyError> for Problem {
                     detail,
                 )
             }
-            KeyError::Unknown(name) => {
-                let detail =
-                    format!("This gateway was not given the key {name}; it belongs into the file of --kms-keys.");
-                Problem::new(
-                    StatusCode::BAD_REQUEST,
-                    "unknown-key",
-                    "The file is encrypted under a key that is not here",
-                    detail,
-                )
+            KeyError::Unknown(name) => unknown_key(format!(
+                "This gateway was not given the key {name}; it belongs into the file of --kms-keys."
+            )),
+            KeyError::Unavailable(name, reason) => {
+                unavailable(format!("The key {name} is wrapped by Vault, and {reason}; try again later."))
+            }
+            KeyError::Withdrawn(name) => {
+                unknown_key(format!("Vault refuses to unwrap the key {name}; the log of the gateway says why."))
             }
             KeyError::Damaged => {
                 tracing::error!("the sealed key of a file does not open, or its parts are not known");

@@ -6,6 +6,7 @@
 
 use super::admin::AdminPath;
 use super::problem::{Outcome, bad_request, not_found};
+use crate::federation::Callback;
 use cairn_admin::shares::SHARED_PATH;
 use cairn_common::ids::UploadId;
 use cairn_common::name::{BucketName, FilePath, Key, SnapshotName};
@@ -20,8 +21,34 @@ const PLAIN: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.'
 pub(super) const OBJECTS: &str = "/v1/objects/";
 /// What the addresses of resumable uploads start with.
 pub(crate) const UPLOADS: &str = "/v1/uploads/";
-/// Where browsers sign in and out.
-pub(super) const SIGN_IN: &str = "/v1/sign-in";
+
+/// What is at and below `/v1/sign-in`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum SignInPath {
+    /// The sign-in of a browser.
+    Itself,
+    /// The identity providers.
+    Providers,
+    /// The way to an issuer.
+    Start,
+    /// The way back.
+    Callback,
+    /// A temporary key for a password.
+    Key,
+}
+
+impl SignInPath {
+    pub(super) fn read(path: &str) -> Option<SignInPath> {
+        match path {
+            "/v1/sign-in" => Some(SignInPath::Itself),
+            "/v1/sign-in/providers" => Some(SignInPath::Providers),
+            "/v1/sign-in/start" => Some(SignInPath::Start),
+            Callback::PATH => Some(SignInPath::Callback),
+            "/v1/sign-in/key" => Some(SignInPath::Key),
+            _ => None,
+        }
+    }
+}
 
 /// A resource.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,8 +83,8 @@ pub(crate) enum Resource {
     OpenApi,
     /// The files of a folder, as one.
     Archive(BucketName),
-    /// The sign-in of a browser.
-    SignIn,
+    /// A way to sign in.
+    SignIn(SignInPath),
     /// What a share gives.
     Shared,
     /// What an operation of [`cairn_admin`] is about.
@@ -84,7 +111,7 @@ impl Resource {
             | Resource::Status
             | Resource::Presign
             | Resource::OpenApi
-            | Resource::SignIn
+            | Resource::SignIn(_)
             | Resource::Shared => None,
         }
     }
@@ -145,7 +172,6 @@ pub(crate) fn read(uri: &Uri) -> Outcome<(Resource, Query)> {
     let target = match uri.path() {
         "/v1/status" => Resource::Status,
         "/v1/presign" => Resource::Presign,
-        SIGN_IN => Resource::SignIn,
         SHARED_PATH => Resource::Shared,
         "/v1/openapi.json" => Resource::OpenApi,
         "/v1/buckets" | "/v1/buckets/" => Resource::Buckets,
@@ -154,6 +180,8 @@ pub(crate) fn read(uri: &Uri) -> Outcome<(Resource, Query)> {
                 objects(rest, &mut query)?
             } else if let Some(rest) = path.strip_prefix(UPLOADS) {
                 uploads(rest, &mut query)?
+            } else if let Some(path) = SignInPath::read(path) {
+                Resource::SignIn(path)
             } else if let Some(path) = AdminPath::read(path)? {
                 Resource::Admin(path)
             } else if let Some(name) = path.strip_prefix("/v1/buckets/") {

@@ -2,7 +2,8 @@
 
 use super::link;
 use super::problem::{Outcome, Problem, bad_request};
-use super::resource::{self, Query, Resource};
+use super::resource::{self, Query, Resource, SignInPath};
+use crate::federation::Callback;
 use cairn_admin::operation::{self as admin, Endpoint};
 use cairn_admin::shares::SHARED_PATH;
 use cairn_common::policy::Action;
@@ -40,6 +41,7 @@ operations! {
     PutFile PostFile GetFile HeadFile DeleteFile CopyFile MoveFile WhereFile ListFiles ListBuckets GetBucket PutBucket
     PatchBucket DeleteBucket ListEvents Commit ListSnapshots MakeSnapshot RemoveSnapshot Status
     UploadOptions CreateUpload HeadUpload AppendUpload DeleteUpload Presign OpenApi GetArchive GetShared SignIn SignOut
+    ListSignInProviders StartSignIn FinishSignIn SignInForKey
 }
 
 /// What an operation needs.
@@ -87,7 +89,13 @@ impl Operation {
             Operation::PutFile | Operation::PostFile | Operation::CopyFile | Operation::MoveFile => Needs::Write,
             Operation::DeleteFile => Needs::Delete,
             Operation::ListFiles | Operation::ListEvents | Operation::GetArchive => Needs::List,
-            Operation::GetShared | Operation::SignIn | Operation::SignOut => Needs::Nothing,
+            Operation::GetShared
+            | Operation::SignIn
+            | Operation::SignOut
+            | Operation::ListSignInProviders
+            | Operation::StartSignIn
+            | Operation::FinishSignIn
+            | Operation::SignInForKey => Needs::Nothing,
             Operation::CreateUpload | Operation::HeadUpload | Operation::AppendUpload | Operation::DeleteUpload => {
                 Needs::Write
             }
@@ -124,6 +132,8 @@ impl Operation {
             Operation::ListFiles => &["list", "prefix", "delimiter", "after", "limit", "cursor", "at"],
             Operation::GetArchive => &["prefix", "at"],
             Operation::GetShared => &["token"],
+            Operation::StartSignIn => &["provider", "return", "login"],
+            Operation::FinishSignIn => &["state", "code", "iss", "error", "error_description"],
             Operation::ListEvents => &["after", "prefix", "limit"],
             Operation::HeadUpload | Operation::AppendUpload | Operation::DeleteUpload => &["metadata"],
             Operation::Admin(endpoint) => return endpoint.route.query_parameters().collect(),
@@ -186,11 +196,7 @@ pub(crate) fn resolve(method: &Method, target: &Resource, query: &Query) -> Outc
         Resource::Status if method == Method::GET => Operation::Status,
         Resource::Archive(_) if method == Method::GET => Operation::GetArchive,
         Resource::Shared if method == Method::GET => Operation::GetShared,
-        Resource::SignIn => match *method {
-            Method::POST => Operation::SignIn,
-            Method::DELETE => Operation::SignOut,
-            _ => return Err(not_allowed("POST, DELETE")),
-        },
+        Resource::SignIn(path) => sign_in(method, *path)?,
         Resource::Status | Resource::OpenApi | Resource::Archive(_) | Resource::Shared => {
             return Err(not_allowed("GET"));
         }
@@ -205,6 +211,8 @@ pub(crate) fn resolve(method: &Method, target: &Resource, query: &Query) -> Outc
 pub(super) fn drop_foreign_parameters(uri: &mut Uri) {
     let operations: &[Operation] = match uri.path() {
         SHARED_PATH => &[Operation::GetShared],
+        // Issuers add their own: `session_state`, `scope`, `authuser`.
+        Callback::PATH => &[Operation::FinishSignIn],
         path if path.starts_with(resource::OBJECTS) => &[Operation::GetFile, Operation::WhereFile],
         _ => return,
     };
@@ -220,6 +228,20 @@ pub(super) fn drop_foreign_parameters(uri: &mut Uri) {
     if let Ok(shorter) = format!("{}?{}", uri.path(), ours.join("&")).parse() {
         *uri = shorter;
     }
+}
+
+fn sign_in(method: &Method, path: SignInPath) -> Outcome<Operation> {
+    Ok(match (path, method) {
+        (SignInPath::Itself, &Method::POST) => Operation::SignIn,
+        (SignInPath::Itself, &Method::DELETE) => Operation::SignOut,
+        (SignInPath::Itself, _) => return Err(not_allowed("POST, DELETE")),
+        (SignInPath::Key, &Method::POST) => Operation::SignInForKey,
+        (SignInPath::Key, _) => return Err(not_allowed("POST")),
+        (SignInPath::Providers, &Method::GET) => Operation::ListSignInProviders,
+        (SignInPath::Start, &Method::GET) => Operation::StartSignIn,
+        (SignInPath::Callback, &Method::GET) => Operation::FinishSignIn,
+        (SignInPath::Providers | SignInPath::Start | SignInPath::Callback, _) => return Err(not_allowed("GET")),
+    })
 }
 
 fn file(method: &Method, query: &Query) -> Outcome<Operation> {
@@ -289,6 +311,10 @@ mod tests {
             ("GET", "/v1/shared?token=a", Operation::GetShared),
             ("POST", "/v1/sign-in", Operation::SignIn),
             ("DELETE", "/v1/sign-in", Operation::SignOut),
+            ("GET", "/v1/sign-in/providers", Operation::ListSignInProviders),
+            ("GET", "/v1/sign-in/start?provider=a&return=/files", Operation::StartSignIn),
+            ("GET", "/v1/sign-in/callback?state=a&code=b", Operation::FinishSignIn),
+            ("POST", "/v1/sign-in/key", Operation::SignInForKey),
         ];
         for (method, uri, operation) in requests {
             assert_eq!(of(method, uri).unwrap(), operation, "{method} {uri}");

@@ -5,17 +5,21 @@
 //! without either are what they are without a cookie.
 
 use super::auth::from_other_site;
+use super::cookie::Cookie;
 use super::json;
 use super::problem::{Outcome, Problem, bad_request, unauthorized};
+use super::providers::{self, PasswordDocument};
+use super::resource::Query;
 use super::routes::Operation;
 use crate::access_log::RequestLog;
 use crate::context::GatewayContext;
 use crate::credentials::{AccessKey, CredentialError};
+use crate::features::Features;
 use crate::upload::IncomingBody;
 use axum::response::{IntoResponse as _, Response};
 use cairn_client::Client;
+use cairn_common::iam::SignInFor;
 use cairn_common::limits::SIGN_IN_MS;
-use cairn_common::listen::Peer;
 use cairn_common::wire::delegation::{Delegation, DelegationToken, Purpose};
 use cairn_common::wire::master::Subject;
 use http::request::Parts;
@@ -27,17 +31,19 @@ use std::sync::Arc;
 const HEADER: &str = "x-signed-in";
 /// The parameter that does so for GET and HEAD.
 pub(super) const FLAG: &str = "signed-in";
-/// Browsers take a cookie of such a name only from its very host, over TLS.
-const SECURE_PREFIX: &str = "__Host-";
 
 /// What a browser signs in with.
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct SignInDocument {
     access_key: Option<String>,
     secret_key: Option<String>,
     /// From `cairn console`.
     ticket: Option<String>,
+    /// The id of a directory.
+    provider: Option<String>,
+    username: Option<String>,
+    password: Option<String>,
 }
 
 /// Whether a request asks to be served by its sign-in.
@@ -81,9 +87,24 @@ pub(super) async fn owner_of(context: &GatewayContext, delegation: &Delegation) 
     }
 }
 
-/// Signs in or out. Either ends the sign-in that the browser had.
+/// Answers what is below `/v1/sign-in`.
 pub(super) async fn answer(
-    context: &GatewayContext,
+    features: &Features,
+    (operation, query): (Operation, &Query),
+    (parts, body): (&Parts, IncomingBody),
+    log: &RequestLog,
+) -> Outcome<Response> {
+    match operation {
+        Operation::ListSignInProviders => providers::list(features).await,
+        Operation::StartSignIn => Ok(providers::start(features, parts, query).await),
+        Operation::FinishSignIn => Ok(providers::callback(features, parts, query, log).await),
+        Operation::SignInForKey => providers::issue_key(features, (parts, body), log).await,
+        _ => sign_in_or_out(features, operation, (parts, body), log).await,
+    }
+}
+
+async fn sign_in_or_out(
+    features: &Features,
     operation: Operation,
     (parts, body): (&Parts, IncomingBody),
     log: &RequestLog,
@@ -92,13 +113,26 @@ pub(super) async fn answer(
         return Err(bad_request("Send the header X-Signed-In: 1, which the page of another site cannot."));
     }
     check_site(parts)?;
-    let token = match operation {
-        Operation::SignIn => {
-            let access = authenticate(context, body).await?;
-            log.set_access(&access, "sign-in");
-            Some(client_of(context, access).delegate(Purpose::SignIn, SIGN_IN_MS).await?.0)
+    let access = if operation == Operation::SignIn { Some(authenticate(features, parts, body).await?) } else { None };
+    access.iter().for_each(|access| log.set_access(access, "sign-in"));
+    // Behind a proxy that is not trusted only the browser knows.
+    let is_secure = parts.headers.get(header::ORIGIN).is_some_and(|it| it.as_bytes().starts_with(b"https:"));
+    let cookie = replace(&features.context, access, parts, is_secure).await?;
+    Ok((StatusCode::NO_CONTENT, [(header::SET_COOKIE, cookie)]).into_response())
+}
+
+/// Ends the sign-in that a browser had, and makes one for `access`, if there is one. Returns the `Set-Cookie` that says so.
+pub(super) async fn replace(
+    context: &GatewayContext,
+    access: Option<String>,
+    parts: &Parts,
+    is_secure: bool,
+) -> Outcome<HeaderValue> {
+    let (token, lifetime_ms) = match access {
+        Some(access) => {
+            (client_of(context, access).delegate(Purpose::SignIn, SIGN_IN_MS).await?.0.reveal(), SIGN_IN_MS)
         }
-        _ => None,
+        None => (String::new(), 0),
     };
     if let Some(Delegation { id, owner, .. }) = of_cookie(context, parts).await? {
         match client_of(context, owner).revoke_delegation(id).await.map_err(Problem::from) {
@@ -107,31 +141,33 @@ pub(super) async fn answer(
             revoked => drop(revoked?),
         }
     }
-    // Behind a proxy that is not trusted only the browser knows.
-    let is_secure =
-        is_tls(parts) || parts.headers.get(header::ORIGIN).is_some_and(|it| it.as_bytes().starts_with(b"https:"));
-    let (prefix, secure) = if is_secure { (SECURE_PREFIX, "; Secure") } else { ("", "") };
-    let (name, (value, seconds)) =
-        (cookie_name(context), token.map_or((String::new(), 0), |it| (it.reveal(), SIGN_IN_MS / 1000)));
-    let cookie = format!("{prefix}{name}={value}; Path=/; Max-Age={seconds}; HttpOnly; SameSite=Lax{secure}");
-    Ok((StatusCode::NO_CONTENT, [(header::SET_COOKIE, cookie)]).into_response())
+    Ok(Cookie::of_sign_in(context).set(&token, lifetime_ms, parts, is_secure))
 }
 
 /// The access key that a document proves.
-async fn authenticate(context: &GatewayContext, body: IncomingBody) -> Outcome<String> {
-    match json::read(body).await? {
-        Some(SignInDocument { access_key: Some(access), secret_key: Some(secret), ticket: None }) => {
+async fn authenticate(features: &Features, parts: &Parts, body: IncomingBody) -> Outcome<String> {
+    let context = &features.context;
+    let SignInDocument { access_key, secret_key, ticket, provider, username, password } =
+        json::read(body).await?.unwrap_or_default();
+    match ((access_key, secret_key), ticket, (provider, username, password)) {
+        ((Some(access), Some(secret)), None, (None, None, None)) => {
             context.credentials.check(&access, &secret).await?;
             Ok(access)
         }
-        Some(SignInDocument { access_key: None, secret_key: None, ticket: Some(ticket) }) => {
+        ((None, None), Some(ticket), (None, None, None)) => {
             let used =
                 || unauthorized("This link was used already, or is older than two minutes. Run `cairn console` again.");
             let found = find(context, &ticket).await?.filter(|found| found.purpose == Purpose::Ticket);
             let Delegation { id, owner, .. } = found.ok_or_else(used)?;
             if client_of(context, owner.clone()).revoke_delegation(id).await? { Ok(owner) } else { Err(used()) }
         }
-        _ => Err(bad_request("The body must be JSON with access_key and secret_key, or with ticket.")),
+        ((None, None), None, (Some(provider), Some(username), Some(password))) => {
+            let document = PasswordDocument { provider, username, password };
+            Ok(providers::with_password(features, document, SignInFor::Console, parts).await?.access)
+        }
+        _ => Err(bad_request(
+            "The body must be JSON with access_key and secret_key, or with ticket, or with provider, username and password.",
+        )),
     }
 }
 
@@ -146,25 +182,7 @@ fn check_site(parts: &Parts) -> Outcome<()> {
     }
 }
 
-fn is_tls(parts: &Parts) -> bool {
-    parts.extensions.get::<Peer>().is_some_and(|peer| peer.tls)
-}
-
-/// Clusters on two ports of one host must not sign each other out.
-fn cookie_name(context: &GatewayContext) -> String {
-    format!("cairn-{}", hex::encode(&context.own_client().view().membership().cluster.0[..4]))
-}
-
 async fn of_cookie(context: &GatewayContext, parts: &Parts) -> Outcome<Option<Delegation>> {
-    let name = cookie_name(context);
-    let value = |prefix: &str| {
-        // Cookies of other applications on the host need not be ASCII.
-        let lines = parts.headers.get_all(header::COOKIE).iter();
-        let pairs = lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
-        let mut pairs = pairs.filter_map(|pair| std::str::from_utf8(pair).ok());
-        pairs.find_map(|pair| pair.trim().strip_prefix(prefix)?.strip_prefix(name.as_str())?.strip_prefix('='))
-    };
-    // A neighbour in the domain can set one without the prefix.
-    let Some(token) = value(SECURE_PREFIX).or_else(|| value("").filter(|_| !is_tls(parts))) else { return Ok(None) };
+    let Some(token) = Cookie::of_sign_in(context).read(parts) else { return Ok(None) };
     Ok(find(context, token).await?.filter(|found| found.purpose == Purpose::SignIn))
 }

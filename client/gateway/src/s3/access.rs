@@ -54,13 +54,11 @@ impl S3Access for Access {
             None => None,
         };
         let access = credential.as_ref().and_then(|key| key.principal.access());
-        if let (Some(key), Some(access), Some(log)) =
-            (&credential, access, context.extensions_mut().get::<Arc<RequestLog>>())
-        {
+        if let (Some(key), Some(log)) = (&credential, context.extensions_mut().get::<Arc<RequestLog>>()) {
             if let Some(notes) = log.notes() {
                 notes.set_requester(key.principal.tenant);
             }
-            if !self.0.access_log.admit(log, access) {
+            if !self.0.access_log.admit(log, key) {
                 return Err(error::busy());
             }
         }

@@ -12,6 +12,7 @@ use cairn_client::{Error, GetError, PutError};
 use cairn_common::bucket::SettingsError;
 use cairn_common::error::ErrorKind;
 use cairn_common::file::AttributesError;
+use cairn_common::iam::IamFault;
 use cairn_common::limits::PART_MAX_BYTES;
 use cairn_common::name::NameError;
 use cairn_common::policy::PolicyError;
@@ -93,9 +94,11 @@ pub(crate) fn name(name: &NameError) -> S3Error {
 /// What no credential is answered with.
 pub(crate) fn credential(problem: CredentialError) -> S3Error {
     match problem {
-        CredentialError::Unknown => {
-            error(S3ErrorCode::InvalidAccessKeyId, "The access key id you provided does not exist, or has expired")
-        }
+        CredentialError::Unknown => error(
+            S3ErrorCode::InvalidAccessKeyId,
+            "The access key id you provided does not exist, has expired or is disabled",
+        ),
+        CredentialError::WrongToken => error(S3ErrorCode::InvalidToken, sentence(&problem.to_string())),
         CredentialError::WrongSecret => error(S3ErrorCode::SignatureDoesNotMatch, MISMATCH),
         CredentialError::Master(problem) => master(problem),
     }
@@ -197,7 +200,10 @@ fn refused(refusal: Refusal) -> S3Error {
         Refusal::BadSettings(SettingsError::PublicBlocked) | Refusal::BadPolicy(PolicyError::Public) => {
             return denied();
         }
-        Refusal::BadPolicy(_) => S3ErrorCode::MalformedPolicy,
+        Refusal::BadPolicy(_) | Refusal::Iam(IamFault::MalformedPolicyDocument, _) => S3ErrorCode::MalformedPolicy,
+        Refusal::Iam(IamFault::AccessDenied, _) => S3ErrorCode::AccessDenied,
+        Refusal::Iam(IamFault::Throttling, _) => S3ErrorCode::SlowDown,
+        Refusal::Iam(..) => S3ErrorCode::InvalidRequest,
         Refusal::BadSettings(_) => S3ErrorCode::InvalidTag,
         Refusal::Unsupported(_) => S3ErrorCode::NotImplemented,
         Refusal::BadJoinToken => return denied(),
@@ -401,6 +407,13 @@ pub(crate) fn key(problem: KeyError) -> S3Error {
         KeyError::Wrong => denied(),
         KeyError::Unknown(name) => {
             custom("KMS.NotFoundException", StatusCode::BAD_REQUEST, format!("Key '{name}' does not exist"))
+        }
+        KeyError::Unavailable(name, reason) => {
+            unavailable(format!("Key '{name}' is wrapped by Vault, and {reason}; try again later"))
+        }
+        KeyError::Withdrawn(name) => {
+            let message = format!("Key '{name}' is wrapped by Vault, which refuses to unwrap it");
+            custom("KMS.DisabledException", StatusCode::BAD_REQUEST, message)
         }
         KeyError::Damaged => {
             tracing::error!("the sealed key of an object does not open, or its parts are not known");

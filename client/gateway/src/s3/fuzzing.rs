@@ -5,7 +5,9 @@ use super::{cors, dto, form, head, lifecycle, logging, notify, website};
 use crate::options::{GatewayOptions, SignatureVersion2};
 use cairn_common::ids::TenantId;
 use cairn_common::name::BucketName;
-use cairn_common::policy::{Action, ConditionKey, Context, Policy, Principal, Resource, Rules, Scope, authorize};
+use cairn_common::policy::{
+    Action, ConditionKey, Context, Policy, PolicyKind, Principal, Resource, Rules, Scope, authorize,
+};
 use cairn_common::wire::master::Caller;
 use s3s::dto::{
     AccessControlPolicy, BucketLifecycleConfiguration, BucketLoggingStatus, CORSConfiguration,
@@ -79,6 +81,12 @@ pub(crate) fn fields(fields: BTreeMap<String, String>, file_name: &str) {
 pub(crate) fn policy(data: &[u8]) {
     form::fuzz_policy(data);
     let (Ok(text), Ok(bucket)) = (std::str::from_utf8(data), BucketName::new("one")) else { return };
+    for kind in [PolicyKind::Bucket(&bucket), PolicyKind::Identity, PolicyKind::Trust] {
+        assert_eq!(Policy::locate_fault_as(text, kind).is_some(), Policy::parse_as(text, kind).is_err());
+    }
+    if Policy::parse_as(text, PolicyKind::ReleasedBucket(&bucket)).is_ok() {
+        assert!(Policy::parse(text, &bucket).is_ok(), "a stored policy can no longer be read");
+    }
     if let Ok(policy) = Policy::parse(text, &bucket) {
         let rules = Rules {
             owner: TenantId::FIRST,

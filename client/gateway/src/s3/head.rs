@@ -122,10 +122,6 @@ pub(crate) fn read(
     if only(&parts.headers, header::HOST.as_str())?.is_none() {
         return Err(error(S3ErrorCode::InvalidRequest, "The Host header is missing"));
     }
-    let is_token = |(name, value): &(String, String)| name.eq_ignore_ascii_case(TOKEN) && !value.is_empty();
-    if parts.headers.get_all(TOKEN).iter().any(|value| !value.is_empty()) || query.iter().any(is_token) {
-        return Err(error(S3ErrorCode::InvalidToken, "There are no session tokens here; use an access key alone"));
-    }
     let stated = only(&parts.headers, "x-amz-content-sha256")?;
     let stated = stated.or_else(|| hash_in_query(query).filter(|_| queried));
     let payload = stated.map(|text| Payload::parse(text).ok_or_else(bad_payload)).transpose()?;
@@ -140,14 +136,14 @@ pub(crate) fn read(
             Signer::Version2(Box::new(text))
         }
         Some(authorization) => {
-            let signer = read_authorization(&parts.headers, authorization, options)?;
+            let signer = read_authorization(&parts.headers, authorization, Addressee::S3(options))?;
             let missing = || error(S3ErrorCode::InvalidRequest, "The x-amz-content-sha256 header is missing");
             return Ok(RequestAuth { signer, payload: payload.ok_or_else(missing)? });
         }
         None if (queried || queried_by_2) && is_chunked => {
             return Err(unsupported("A chunked body behind a presigned URL"));
         }
-        None if queried => read_query(&parts.headers, query, options)?,
+        None if queried => read_query(&parts.headers, query, Addressee::S3(options))?,
         None if queried_by_2 => {
             must_take(options, SignatureVersion2::Presigned)?;
             Signer::Version2(Box::new(SignedText::of_query(parts, query, domains)?))
@@ -159,7 +155,6 @@ pub(crate) fn read(
     Ok(RequestAuth { signer, payload: payload.unwrap_or(Payload::Unsigned) })
 }
 
-/// What a session would come with.
 /// The SHA-256 of its body that a URL states. Not that of no bytes, which a signer puts there that does not have the body.
 pub(super) fn hash_in_query(query: Query<'_>) -> Option<&str> {
     let (_, hash) = query.iter().find(|(name, _)| name.eq_ignore_ascii_case("x-amz-content-sha256"))?;
@@ -167,7 +162,12 @@ pub(super) fn hash_in_query(query: Query<'_>) -> Option<&str> {
     Some(hash.as_str()).filter(|hash| hash.len() == 64 && !is_of_nothing())
 }
 
-const TOKEN: &str = "x-amz-security-token";
+/// The session token of a request, in a header or in its URL. An empty one is none.
+pub(super) fn session_token<'a>(headers: &'a HeaderMap, query: Query<'a>) -> S3Result<Option<&'a str>> {
+    const TOKEN: &str = "x-amz-security-token";
+    let in_query = query.iter().find(|(name, _)| name.eq_ignore_ascii_case(TOKEN)).map(|(_, token)| token.as_str());
+    Ok(only(headers, TOKEN)?.into_iter().chain(in_query).find(|token| !token.is_empty()))
+}
 
 /// Refuses Signature Version 2 where it is not taken.
 pub(super) fn must_take(options: &GatewayOptions, wanted: SignatureVersion2) -> S3Result<()> {
@@ -185,7 +185,12 @@ pub(super) fn must_take(options: &GatewayOptions, wanted: SignatureVersion2) -> 
     Err(error(S3ErrorCode::InvalidRequest, message))
 }
 
-fn read_authorization(headers: &HeaderMap, authorization: &str, options: &GatewayOptions) -> S3Result<Signer> {
+/// Reads an `Authorization` header of Version 4.
+pub(super) fn read_authorization(
+    headers: &HeaderMap,
+    authorization: &str,
+    addressee: Addressee<'_>,
+) -> S3Result<Signer> {
     let malformed = |what: &str| {
         let message = format!("The authorization header is malformed: {what}");
         error(S3ErrorCode::AuthorizationHeaderMalformed, message)
@@ -201,7 +206,7 @@ fn read_authorization(headers: &HeaderMap, authorization: &str, options: &Gatewa
             .filter(|_| values.next().is_none())
             .ok_or_else(|| malformed(&format!("{name} must appear exactly once")))
     };
-    let scope = CredentialScope::parse(field("Credential")?, options).map_err(|what| malformed(&what))?;
+    let scope = CredentialScope::parse(field("Credential")?, addressee).map_err(|what| malformed(&what))?;
     let signature = field("Signature")?;
     check_form(signature)?;
     let signed = field("SignedHeaders")?;
@@ -242,7 +247,8 @@ pub(super) fn parse_date(date: &str) -> Option<SystemTime> {
     std::iter::once(date.clone()).chain(days).find_map(|date| httpdate::parse_http_date(&date).ok())
 }
 
-fn read_query(headers: &HeaderMap, query: &[(String, String)], options: &GatewayOptions) -> S3Result<Signer> {
+/// Reads the signature of Version 4 in a URL.
+pub(super) fn read_query(headers: &HeaderMap, query: Query<'_>, addressee: Addressee<'_>) -> S3Result<Signer> {
     let wrong = |what: &str| error(S3ErrorCode::AuthorizationQueryParametersError, what.to_owned());
     let field = |name: &str| {
         let mut values = query.iter().filter(|(other, _)| other == name).map(|(_, value)| value.as_str());
@@ -252,7 +258,7 @@ fn read_query(headers: &HeaderMap, query: &[(String, String)], options: &Gateway
     if field("X-Amz-Algorithm")? != "AWS4-HMAC-SHA256" {
         return Err(wrong("X-Amz-Algorithm only supports \"AWS4-HMAC-SHA256\""));
     }
-    let scope = CredentialScope::parse(field("X-Amz-Credential")?, options).map_err(|what| wrong(&what))?;
+    let scope = CredentialScope::parse(field("X-Amz-Credential")?, addressee).map_err(|what| wrong(&what))?;
     let time = field("X-Amz-Date")?;
     if !is_time(time) || !time.starts_with(&scope.date) {
         return Err(wrong("X-Amz-Date must be a time of the credential's date, in the form \"yyyyMMdd'T'HHmmss'Z'\""));
@@ -272,7 +278,16 @@ fn read_query(headers: &HeaderMap, query: &[(String, String)], options: &Gateway
     Ok(Signer::Version4(Signature { access: scope.access, head, headers: signed.to_owned(), expires: seconds }))
 }
 
-/// `ACCESS/DATE/REGION/s3/aws4_request`.
+/// For whom a request must be signed.
+#[derive(Clone, Copy)]
+pub(super) enum Addressee<'a> {
+    /// S3, in a region that these options take.
+    S3(&'a GatewayOptions),
+    /// The service of this name, in any region.
+    Global(&'static str),
+}
+
+/// `ACCESS/DATE/REGION/SERVICE/aws4_request`.
 pub(super) struct CredentialScope {
     /// The access key.
     pub(super) access: String,
@@ -284,7 +299,7 @@ pub(super) struct CredentialScope {
 
 impl CredentialScope {
     /// Reads one.
-    pub(super) fn parse(text: &str, options: &GatewayOptions) -> Result<CredentialScope, String> {
+    pub(super) fn parse(text: &str, addressee: Addressee<'_>) -> Result<CredentialScope, String> {
         // From the end: an access key may have slashes in it.
         let mut fields = text.rsplitn(5, '/');
         let (end, service, given) = (fields.next(), fields.next(), fields.next());
@@ -294,11 +309,14 @@ impl CredentialScope {
         if end != Some("aws4_request") {
             return Err("the credential does not end with aws4_request".to_owned());
         }
-        if service != Some("s3") {
-            return Err("the service of the credential is not s3".to_owned());
+        let wanted = if let Addressee::Global(name) = addressee { name } else { "s3" };
+        if service != Some(wanted) {
+            return Err(format!("the service of the credential is not {wanted}"));
         }
         let region = given.unwrap_or_default();
-        if !options.takes_region(region) {
+        if let Addressee::S3(options) = addressee
+            && !options.takes_region(region)
+        {
             return Err(format!("the region '{region}' is wrong; expecting '{}'", options.region()));
         }
         if date.len() != 8 || !date.bytes().all(|byte| byte.is_ascii_digit()) {
@@ -520,7 +538,6 @@ mod tests {
     #[test]
     fn other_ways_of_signing_and_two_at_once_are_refused() {
         assert_eq!(code(with(set("authorization", "AWS AK:sig"))), "InvalidRequest", "only URLs are taken by default");
-        assert_eq!(code(with(set("x-amz-security-token", "t"))), "InvalidToken");
         let twice = |headers: &mut HeaderMap| {
             headers.append("authorization", HeaderValue::from_static("AWS4-HMAC-SHA256 x"));
         };

@@ -3,7 +3,7 @@
 //! A request goes through [`head`] (who signed what) and [`route`] (which [`operation`] it asks for), then its signature is verified ([`signed`]). `s3s`
 //! asks [`access`] whether the key may do this, and calls an operation of
 //! [`service`]. Bodies of uploads go around `s3s` ([`upload_body`]); all others are bounded and checked on their way in
-//! ([`xml_body`]). Errors get their request id, and their code from [`error`].
+//! ([`xml_body`]). Errors get their request id, and their code from [`error`]. Requests for IAM and STS leave this way at its start ([`iam`]).
 
 mod access;
 mod acl;
@@ -22,11 +22,13 @@ pub(crate) mod fuzzing;
 mod get;
 mod head;
 mod host;
+mod iam;
 mod lifecycle;
 mod list;
 mod list_entries;
 mod lock;
 mod logging;
+mod minio;
 mod multipart;
 mod notify;
 mod object_body;
@@ -95,6 +97,7 @@ struct S3State {
     domains: BaseDomains,
     /// Places for large documents.
     large: Arc<Shares>,
+    minio: minio::MinioAdmin,
 }
 
 /// All of S3, on a port of its own.
@@ -106,7 +109,8 @@ pub(crate) fn router(features: Arc<Features>) -> Router {
     builder.set_validation(OurNames);
     builder.set_config(Arc::new(StaticConfigProvider::new(Arc::new(config()))));
     let domains = BaseDomains::new(&features.context.options.base_domains);
-    let door = S3State { features, service: builder.build(), domains, large: Shares::new(LARGE_XML_MAX) };
+    let minio = minio::MinioAdmin::new(&features.context.options);
+    let door = S3State { features, service: builder.build(), domains, large: Shares::new(LARGE_XML_MAX), minio };
     probe::routes().fallback(serve).with_state(Arc::new(door))
 }
 
@@ -139,6 +143,9 @@ async fn serve(State(door): State<Arc<S3State>>, request: Request) -> Response {
 /// Answers CORS preflights; for other requests, tells scripts whether they may see the response.
 async fn receive(door: &S3State, request: Request, log: Arc<RequestLog>) -> Response {
     let (parts, body) = request.into_parts();
+    if iam::is_asked(&parts, &door.domains) {
+        return Box::pin(iam::serve(&door.features, parts, body, &log)).await;
+    }
     let (script, asked) = (cors::cross_origin(&parts, &door.domains), ErrorContext::of(&parts, &door.domains));
     if let Some(notes) = log.notes()
         && let Some(Ok(bucket)) = asked.bucket.as_deref().map(BucketName::new)

@@ -59,6 +59,7 @@ const ALWAYS: &[&str] = &[
     "x-amz-expected-bucket-owner",
     "x-amz-request-payer",
     "x-amz-sdk-checksum-algorithm",
+    "x-amz-security-token",
     "x-amz-trailer",
     "x-amz-user-agent",
 ];

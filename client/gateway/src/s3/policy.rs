@@ -29,7 +29,14 @@ pub(crate) async fn status(caller: &Caller, input: GetBucketPolicyStatusInput) -
 /// Gives the bucket a policy in place of any other.
 pub(crate) async fn put(caller: &Caller, input: PutBucketPolicyInput) -> Answer<PutBucketPolicyOutput> {
     let bucket = dto::bucket(&input.bucket)?;
-    caller.client.set_policy(&bucket, Some(input.policy)).await.map_err(error::operation)?;
+    // The masters first: a caller who may not set one is told that, whatever is wrong with it.
+    let stored = caller.client.set_policy(&bucket, Some(input.policy.clone())).await.map_err(error::operation);
+    if stored.as_ref().is_err_and(|refusal| *refusal.code() == S3ErrorCode::MalformedPolicy)
+        && let Some(fault) = Policy::locate_fault(&input.policy, &bucket)
+    {
+        return Err(error(S3ErrorCode::MalformedPolicy, fault.to_string()));
+    }
+    stored?;
     Ok(S3Response::new(PutBucketPolicyOutput::default()))
 }
 

@@ -9,12 +9,14 @@ use crate::credentials::AccessKey;
 use crate::upload::SignedHead;
 use cairn_common::limits::CLOCK_SKEW_MS;
 use cairn_import::s3_client::{UNRESERVED, UNRESERVED_IN_PATH};
+use cairn_import::signing::service_key;
 use http::request::Parts;
 use percent_encoding::{percent_decode_str, percent_encode, utf8_percent_encode};
-use ring::digest::{Context, SHA256};
+use ring::digest::{Context, SHA256, digest};
 use ring::hmac;
 use s3s::{S3ErrorCode, S3Result};
 use std::borrow::Cow;
+use std::sync::Arc;
 use time::{Date, Month};
 
 /// A head that says it was signed.
@@ -72,6 +74,27 @@ impl Signature {
         self.made_by(&key, parts, query).ok_or_else(|| error(S3ErrorCode::SignatureDoesNotMatch, MISMATCH))
     }
 
+    /// The same for another service than S3, where the hash of the body is signed without being stated. Returns the key.
+    pub(super) async fn verify_with_body(
+        &self,
+        context: &GatewayContext,
+        service: &str,
+        parts: &Parts,
+        query: Query<'_>,
+        body: &[u8],
+    ) -> S3Result<Arc<AccessKey>> {
+        self.check_time(context.clock.wall_ms())?;
+        let key = context.credentials.find(&self.access).await.map_err(error::credential)?;
+        let signing = service_key(&key.secret, self.day(), &self.head.region, service);
+        let hash = hex::encode(digest(&SHA256, body));
+        let matched = self.made_with((&signing, service), parts, query, [hash.as_bytes()].into_iter());
+        matched.map(|_| key).ok_or_else(|| error(S3ErrorCode::SignatureDoesNotMatch, MISMATCH))
+    }
+
+    fn day(&self) -> &str {
+        self.head.time.get(..8).unwrap_or_default()
+    }
+
     fn check_time(&self, now_ms: u64) -> S3Result<()> {
         let invalid = || error(S3ErrorCode::InvalidRequest, "The time of the signature is none of the calendar");
         let signed_ms = time_ms(&self.head.time).ok_or_else(invalid)?;
@@ -89,17 +112,28 @@ impl Signature {
 
     /// `None`: it was not. Takes as long for every wrong signature.
     fn made_by(&self, key: &AccessKey, parts: &Parts, query: Query<'_>) -> Option<SignedPlus> {
+        let key = key.signing_key(self.day(), &self.head.region);
+        self.made_with((&key, "s3"), parts, query, self.payloads(parts, query))
+    }
+
+    /// The same of the signing key for a service, where one of `payloads` stands for the body.
+    fn made_with<'a>(
+        &self,
+        (key, service): (&hmac::Key, &str),
+        parts: &Parts,
+        query: Query<'_>,
+        payloads: impl Iterator<Item = &'a [u8]> + Clone,
+    ) -> Option<SignedPlus> {
         let SignedHead { time, region, signature } = &self.head;
-        let (day, mut given) = (time.get(..8)?, [0; 32]);
+        let (day, mut given) = (self.day(), [0; 32]);
         hex::decode_to_slice(signature, &mut given).ok()?;
-        let key = key.signing_key(day, region);
         let is_of = |canonical: &[&[u8]]| {
             let mut hasher = Context::new(&SHA256);
             canonical.iter().for_each(|piece| hasher.update(piece));
             let mut hash = [0; 64];
             hex::encode_to_slice(hasher.finish(), &mut hash).expect("two digits a byte");
-            let scope = ["AWS4-HMAC-SHA256\n", time, "\n", day, "/", region, "/s3/aws4_request\n"].concat();
-            hmac::verify(&key, &[scope.as_bytes(), &hash].concat(), &given).is_ok()
+            let scope = ["AWS4-HMAC-SHA256\n", time, "\n", day, "/", region, "/", service, "/aws4_request\n"].concat();
+            hmac::verify(key, &[scope.as_bytes(), &hash].concat(), &given).is_ok()
         };
         let (paths, mut tried) = (paths(parts.uri.path()), Vec::new());
         for dialect in Dialect::ALL {
@@ -107,7 +141,7 @@ impl Signature {
             if tried.contains(&middle) {
                 continue;
             }
-            for payload in self.payloads(parts, query) {
+            for payload in payloads.clone() {
                 let method = parts.method.as_str().as_bytes();
                 let found = paths.iter().find(|(path, _)| is_of(&[method, b"\n", path.as_bytes(), &middle, payload]));
                 if let Some((_, plus)) = found {
@@ -120,7 +154,7 @@ impl Signature {
     }
 
     /// What may stand for the body at the end of what is signed. A URL need not sign the hash that it states there.
-    fn payloads<'a>(&self, parts: &'a Parts, query: Query<'a>) -> impl Iterator<Item = &'a [u8]> + use<'a> {
+    fn payloads<'a>(&self, parts: &'a Parts, query: Query<'a>) -> impl Iterator<Item = &'a [u8]> + Clone + use<'a> {
         let stated = parts.headers.get("x-amz-content-sha256").map(http::HeaderValue::as_bytes);
         let unsigned = self.expires.map(|_| &b"UNSIGNED-PAYLOAD"[..]);
         unsigned.into_iter().chain(stated.or_else(|| self.expires.and(hash_in_query(query)).map(str::as_bytes)))
@@ -188,7 +222,7 @@ fn with_single_spaces(value: &[u8], dialect: Dialect) -> Cow<'_, [u8]> {
 }
 
 /// `YYYYMMDDTHHMMSSZ` in milliseconds since 1970; 0 if it is earlier.
-fn time_ms(time: &str) -> Option<u64> {
+pub(super) fn time_ms(time: &str) -> Option<u64> {
     let two = |at: usize| time.get(at..at + 2)?.parse::<u8>().ok();
     let date = Date::from_calendar_date(time.get(..4)?.parse().ok()?, Month::try_from(two(4)?).ok()?, two(6)?).ok()?;
     let seconds = date.with_hms(two(9)?, two(11)?, two(13)?).ok()?.assume_utc().unix_timestamp();
@@ -241,7 +275,7 @@ mod tests {
         let (parts, ()) = request.body(()).unwrap().into_parts();
         let made = |names: &str, path: &str, middle: &str| {
             let canonical = format!("GET\n{path}\n{middle}\n\n{names}\nUNSIGNED-PAYLOAD");
-            let hash = hex::encode(ring::digest::digest(&SHA256, canonical.as_bytes()));
+            let hash = hex::encode(digest(&SHA256, canonical.as_bytes()));
             let text = format!("AWS4-HMAC-SHA256\n20130524T000000Z\n20130524/us-east-1/s3/aws4_request\n{hash}");
             let mut signed = Signature { headers: names.to_owned(), ..signature(Some(1)) };
             signed.head.signature = cairn_import::signing::signature_of(text.as_bytes(), "", "20130524", "us-east-1");

@@ -5,14 +5,18 @@
 
 use super::error;
 use super::head::Signer;
+use super::head::session_token;
 use super::operation::Query;
 use super::signature_v2;
-use super::signature_v4::SignedPlus;
+use super::signature_v4::{SignedPlus, time_ms};
 use super::xml_body::XmlBody;
 use crate::context::GatewayContext;
+use crate::credentials::CredentialError;
+use cairn_common::iam::TEMPORARY_KEY_PREFIX;
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use percent_encoding::percent_decode_str;
+use s3s::S3ErrorCode;
 use s3s::access::S3AccessContext;
 use s3s::service::S3Service;
 use s3s::{HttpError, HttpResponse, S3Result};
@@ -49,6 +53,8 @@ pub(crate) struct SignedRequest {
     pub(crate) access: Option<String>,
     /// How it was signed by Signature Version 2, if it was.
     pub(crate) version_2: Option<&'static str>,
+    /// How long ago its URL was signed by Signature Version 4, in milliseconds.
+    pub(crate) age_ms: Option<u64>,
     /// All headers, as they were signed.
     pub(crate) headers: HeaderMap,
 }
@@ -61,7 +67,8 @@ impl SignedRequest {
         query: Query<'_>,
         signer: &Signer,
     ) -> S3Result<SignedRequest> {
-        let mut version_2 = None;
+        let (mut version_2, mut age_ms) = (None, None);
+        check_token(context, signer.access().map(|(access, _)| access), session_token(&parts.headers, query)?).await?;
         match signer {
             Signer::Nobody => {}
             Signer::Version4(signature) => {
@@ -71,6 +78,8 @@ impl SignedRequest {
                     SignedPlus::Space => with_plus_as(&parts.uri, "%20"),
                     SignedPlus::Either => None,
                 };
+                let signed_ms = signature.expires.and_then(|_| time_ms(&signature.head.time));
+                age_ms = signed_ms.map(|signed_ms| context.clock.wall_ms().saturating_sub(signed_ms));
                 parts.uri = without_signature(spelt.as_ref().unwrap_or(&parts.uri));
             }
             Signer::Version2(text) => {
@@ -80,7 +89,7 @@ impl SignedRequest {
             }
         }
         let access = signer.access().map(|(access, _)| access.to_owned());
-        Ok(SignedRequest { access, version_2, headers: joined(std::mem::take(&mut parts.headers)) })
+        Ok(SignedRequest { access, version_2, age_ms, headers: joined(std::mem::take(&mut parts.headers)) })
     }
 
     /// The request that is to be authorized.
@@ -108,6 +117,26 @@ impl SignedRequest {
         let body = document.map(XmlBody::take).unwrap_or_default();
         parts.extensions.insert(Arc::new(self));
         http::Request::from_parts(parts, body)
+    }
+}
+
+/// Refuses a request whose session token is not that of its key. SDKs get a new key when they hear that theirs has expired.
+pub(super) async fn check_token(context: &GatewayContext, access: Option<&str>, token: Option<&str>) -> S3Result<()> {
+    let token = token.filter(|token| !token.is_empty());
+    let found = match access {
+        // Temporary keys have no other ids.
+        Some(access) if token.is_some() || access.starts_with(TEMPORARY_KEY_PREFIX) => {
+            context.credentials.find(access).await
+        }
+        None if token.is_some() => Err(CredentialError::WrongToken),
+        _ => return Ok(()),
+    };
+    match found.and_then(|key| key.check_token(token)) {
+        Err(CredentialError::Unknown) if token.is_some() => Err(error::error(
+            S3ErrorCode::ExpiredToken,
+            "The temporary key has expired, or what it was got with has ended",
+        )),
+        checked => checked.map_err(error::credential),
     }
 }
 

@@ -3,6 +3,7 @@
 use super::KeyError;
 use crate::bucket_cache::BucketCache;
 use crate::context::GatewayContext;
+use crate::named_keys::UnwrapError;
 use cairn_common::auth::Secret;
 use cairn_common::encryption::GatewayKey;
 use cairn_common::name::BucketName;
@@ -38,7 +39,11 @@ impl Keyring {
         match key {
             GatewayKey::Cluster => Ok(self.sealing_key().await?),
             GatewayKey::Named(name) => {
-                self.context.options.named_keys.find(name).cloned().ok_or_else(|| KeyError::Unknown(name.clone()))
+                let key = self.context.options.named_keys.find(name).ok_or_else(|| KeyError::Unknown(name.clone()))?;
+                key.map_err(|reason| match reason {
+                    UnwrapError::Refused => KeyError::Withdrawn(name.clone()),
+                    reason => KeyError::Unavailable(name.clone(), reason),
+                })
             }
         }
     }

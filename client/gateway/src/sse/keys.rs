@@ -4,6 +4,7 @@
 //! cluster's, a named or the customer's: so it never matters how many objects there are, and a customer's key that is wrong does not open it.
 
 use super::Keyring;
+use crate::named_keys::UnwrapError;
 use cairn_client::DataKey;
 use cairn_common::auth::Secret;
 use cairn_common::encryption::{Encryption, KeyHolder, KeyName, SEALED_BYTES, StreamSalt};
@@ -55,6 +56,12 @@ pub(crate) enum KeyError {
     /// It is to be sealed, or is, under a key that this gateway was not given.
     #[error("there is no key named {0} here")]
     Unknown(KeyName),
+    /// That key is in the gateway's file, and Vault has not unwrapped it yet.
+    #[error("the key {0} is wrapped by Vault, and {1}")]
+    Unavailable(KeyName, UnwrapError),
+    /// That key is in the gateway's file, and Vault will not unwrap it.
+    #[error("the key {0} is wrapped by Vault, which refuses to unwrap it")]
+    Withdrawn(KeyName),
     /// What is kept of the encryption cannot be true.
     #[error("the sealed key of the file is damaged")]
     Damaged,

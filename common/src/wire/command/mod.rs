@@ -580,6 +580,8 @@ pub enum Command {
     AdmitDisk(Extensible<super::disks::AdmitDisk>),
     /// Leader: makes or ends a sign-in or a share.
     ChangeDelegation(Box<Extensible<super::delegation::DelegationChange>>),
+    /// By a master, for a caller: changes users, groups, roles, policies, providers or their keys.
+    ChangeIam(Box<Extensible<crate::iam::IamCommand>>),
 }
 
 impl Command {
@@ -594,6 +596,7 @@ impl Command {
                 coding::LEVEL
             }
             Command::ChangeDelegation(_) => super::delegation::LEVEL,
+            Command::ChangeIam(_) => crate::iam::LEVEL,
             Command::CommitFile(commit) => commit.content.level(),
             Command::CommitPart(part) => part.content.level(),
             Command::ImportFile(import) => match &import.change {

@@ -464,6 +464,9 @@ pub enum Refusal {
         /// Why it cannot be; `None`: it is being fetched.
         failure: Option<String>,
     },
+    /// Of a request about identities, with its reason.
+    #[error("{1}")]
+    Iam(crate::iam::IamFault, String),
 }
 
 impl Refusal {

@@ -4,6 +4,7 @@
 //! that the system attributes which it was based on are still the same.
 
 use super::{AuthorizationSnapshot, Command, Envelope, ImportedChange, TagsDigest};
+use crate::audit_log::AuditNote;
 use crate::file::Attributes;
 use crate::ids::Stamp;
 use crate::name::{FilePath, Key};
@@ -28,6 +29,9 @@ pub struct Ruling {
     /// System attributes of other versions that the decision was based on.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub seen: Vec<SystemDigest>,
+    /// What the audit log says of the command, if it succeeds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub audit: Option<Box<AuditNote>>,
 }
 
 impl Ruling {
@@ -36,7 +40,7 @@ impl Ruling {
 
     /// Whether the command is applied as it would be without one.
     pub fn is_empty(&self) -> bool {
-        self.system.is_none() && self.made_private.is_empty() && self.seen.is_empty()
+        self.system.is_none() && self.made_private.is_empty() && self.seen.is_empty() && self.audit.is_none()
     }
 }
 

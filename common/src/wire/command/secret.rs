@@ -83,6 +83,8 @@ pub enum SecretPlace {
     JoinToken(String),
     /// That for the old store of a bucket.
     OldStore(BucketId),
+    /// That for an identity provider: its account, and its name.
+    Provider(crate::ids::TenantId, String),
 }
 
 /// A secret that is sealed under another key from here on.

@@ -11,12 +11,14 @@ use super::{
     ManifestPage, MasterError, MasterReply, MasterReply as R, MastersStatus, Opened, PartsPage, ReadOutcome, Right,
     Snapshot, StatePosition, UndoHistoryPage, UpgradeOrder, UpgradeStatus, UploadsPage, VersionsPage, WebhookInfo,
 };
+use crate::audit_log::{AuditLogPage, SearchAuditLog};
 use crate::auth::{OpenTicket, ReadToken, WriteToken};
 use crate::bucket_setting::SettingValue;
 use crate::chunk::ChunkAddress;
 use crate::cors::CorsRule;
 use crate::event::EventPosition;
 use crate::file::{Condition, FileInfo};
+use crate::iam::{IamReply, IamRequest};
 use crate::ids::{NodeId, Slot, Stamp, TenantId, UploadId, WindowId};
 use crate::lifecycle::LifecycleRule;
 use crate::logging::LoggedBucket;
@@ -655,4 +657,9 @@ requests! {
     Identity -> Option<KeyInfo> { R::Keys(keys) => keys.into_iter().next() }
     /// The figures of the last hour.
     Figures -> figures::Figures { R::Figures(figures) => figures.0 }
+
+    /// About users, groups, roles, policies, providers and their keys. Masters of 0.2.0 refuse it, and the next, as one that they cannot read.
+    Iam(Box<Extensible<IamRequest>>) -> IamReply { R::Iam(reply) => reply.0 }
+    /// Records of administrative changes.
+    AuditLog(Extensible<SearchAuditLog>) -> AuditLogPage { R::AuditLog(page) => page.0 }
 }

@@ -72,6 +72,9 @@ pub struct CallOptions {
     /// The gateway that relays a command has checked what that says of encryption. It counts for no call that is not relayed.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub encryption_checked: bool,
+    /// An access check is not on the way to doing anything, so its refusal is nothing for the audit log.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub only_asks: bool,
 }
 
 impl CallContext {

@@ -52,7 +52,10 @@ impl MasterRequest {
                 DelegationRequest::Create(_) | DelegationRequest::Revoke(_) => Effect::IdempotentChange,
                 DelegationRequest::Find(_) | DelegationRequest::ListShares { .. } => Effect::None,
             },
+            MasterRequest::Iam(request) if !request.is_change() => Effect::None,
+            MasterRequest::Iam(request) if request.is_idempotent() => Effect::IdempotentChange,
             MasterRequest::Write { .. }
+            | MasterRequest::Iam(_)
             | MasterRequest::CreateKey { .. }
             | MasterRequest::DeleteKey { .. }
             | MasterRequest::CreateJoinToken
@@ -134,6 +137,7 @@ impl MasterRequest {
             | MasterRequest::Time
             | MasterRequest::Identity
             | MasterRequest::Figures
+            | MasterRequest::AuditLog(_)
             | MasterRequest::Appended(_)
             | MasterRequest::Damage(_)
             | MasterRequest::Unattested(_)

@@ -76,6 +76,7 @@ impl Refusal {
     pub fn kind(&self) -> ErrorKind {
         match self {
             Refusal::OneOfSeveral { reason, .. } => reason.kind(),
+            Refusal::Iam(fault, _) => fault.kind(),
             Refusal::SessionEnded => ErrorKind::Unknown,
             Refusal::SessionCrowded
             | Refusal::TooManySessions

@@ -217,6 +217,10 @@ pub enum MasterReply {
     Delegations(Extensible<crate::wire::delegation::Delegations>),
     /// To `Figures`.
     Figures(Extensible<crate::wire::figures::Figures>),
+    /// To `Iam`.
+    Iam(Box<Extensible<crate::iam::IamReply>>),
+    /// To `AuditLog`.
+    AuditLog(Extensible<crate::audit_log::AuditLogPage>),
 }
 
 /// How far the history of a bucket goes back.

@@ -7,6 +7,7 @@
 
 use super::{MasterError, MasterReply};
 use crate::auth::Secret;
+use crate::iam::IamReply;
 use crate::seam::Random;
 use crate::wire::{decode, encode};
 use serde::{Deserialize, Serialize};
@@ -35,6 +36,8 @@ impl MasterReply {
             | MasterReply::Encryption(_)
             | MasterReply::NodeKeys(_) => true,
             MasterReply::OldStore { store, .. } => store.is_some(),
+            // The answer to a change must also reach a caller whose own key it has ended.
+            MasterReply::Iam(reply) => !matches!(reply.0, IamReply::Done | IamReply::Entity(_)),
             MasterReply::Done(_)
             | MasterReply::Membership(_)
             | MasterReply::WriteTokens { .. }
@@ -72,6 +75,7 @@ impl MasterReply {
             | MasterReply::Unreferenced(_)
             | MasterReply::Delegations(_)
             | MasterReply::Figures(_)
+            | MasterReply::AuditLog(_)
             | MasterReply::References(_)
             | MasterReply::Placement(_)
             | MasterReply::Audited(_)

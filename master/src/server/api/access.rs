@@ -5,7 +5,7 @@
 //! that is not in the table does not compile.
 
 use super::policy_actions::{looks_at_object, of_attributes, of_change, with_bypass};
-use super::{delegations, settings};
+use super::{delegations, iam, settings};
 use cairn_common::file::{Attributes, Condition};
 use cairn_common::ids::NodeId;
 use cairn_common::limits::CHANGES_MAX;
@@ -53,6 +53,8 @@ pub(super) enum Instead<'a> {
     Uploader,
     /// To be allowed to store something in the bucket: a client asks how, before it sends chunks.
     Writer,
+    /// That a policy of the caller's user or role allows this in the bucket: keys need admin rights for it, which policies of S3 do not know.
+    OwnPolicy(Action),
 }
 
 /// What a request needs.
@@ -60,6 +62,8 @@ pub(super) enum Instead<'a> {
 pub(super) enum Requirement<'a> {
     /// Nothing beyond being someone: an access key or a node.
     Someone,
+    /// To hold an access key: the rest depends on what the request names, and is checked with it.
+    AccessKey,
     /// To own the session, which is checked with it.
     Session,
     /// Nothing: the ticket in the request is the right.
@@ -150,6 +154,11 @@ impl<'a> Demand<'a> {
         each.chain([Demand::configure(bucket, ADMIN)]).collect()
     }
 
+    /// To take a lock off by this action.
+    fn unlock(bucket: &'a BucketName, action: Action) -> Demand<'a> {
+        Demand { instead: Instead::OwnPolicy(action), ..Demand::configure(bucket, ADMIN) }
+    }
+
     /// To make a conditional change: its outcome reveals what exists.
     fn test(
         bucket: &'a BucketName,
@@ -228,7 +237,7 @@ impl<'a> Demand<'a> {
     }
 }
 
-/// To do with a bucket what no policy speaks of.
+/// To do with a bucket what S3 has no word for.
 const ADMIN: &[Action] = &[Action::Own(Right::Admin)];
 /// To have everything in a bucket read, stored and removed in one's name.
 const TAKE_OVER: &[Action] =
@@ -308,6 +317,9 @@ pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Requireme
             return Requirement::Someone;
         }
         MasterRequest::Delegation(request) => return delegations::need(request),
+        MasterRequest::Iam(request) => return iam::need(request),
+        // Which records it may see is checked with the request itself.
+        MasterRequest::AuditLog(_) => return Requirement::Someone,
         // Its token is checked with the request itself.
         MasterRequest::Abandon(_) => return Requirement::Someone,
         MasterRequest::Page { .. } | MasterRequest::ReadTokens { .. } => return Requirement::Ticket,
@@ -397,7 +409,7 @@ fn need_of_command(command: &Command, stated: Option<Action>) -> Requirement<'_>
         | Command::EndSession { .. }
         | Command::OpenWindow
         | Command::CloseWindow { .. } => return Requirement::Someone,
-        Command::CreateBucket { name, .. } => vec![Demand::configure(name, ADMIN)],
+        Command::CreateBucket { name, .. } => vec![Demand::configure(name, &[Action::CreateBucket])],
         Command::DeleteBucket { name } => vec![Demand::configure(name, &[Action::DeleteBucket])],
         Command::SetBucket { name, change } => vec![Demand::configure(name, &of_change(change))],
         Command::SetPolicy { bucket, policy } => {
@@ -409,10 +421,10 @@ fn need_of_command(command: &Command, stated: Option<Action>) -> Requirement<'_>
         Command::MakeSnapshot { bucket, .. } | Command::RemoveSnapshot { bucket, .. } => {
             vec![Demand::configure(bucket, ADMIN)]
         }
-        // No policy allows forking a whole bucket.
+        // No policy of a bucket allows forking it.
         Command::ForkBucket { from, name, .. } => vec![
             Demand::configure(from, &[Action::Own(Right::Admin), Action::Own(Right::Read)]),
-            Demand::configure(name, ADMIN),
+            Demand::configure(name, &[Action::CreateBucket]),
         ],
         Command::SetAcl { bucket, change } => vec![match change {
             AclChange::Ownership(_) => Demand::configure(bucket, &[Action::PutBucketOwnershipControls]),
@@ -453,7 +465,7 @@ fn need_of_command(command: &Command, stated: Option<Action>) -> Requirement<'_>
             let tests = versions.iter().filter_map(|(key, version, condition)| {
                 Demand::test(bucket, key, VersionSelector::Version(*version), condition)
             });
-            each.chain(bypass.then(|| Demand::configure(bucket, ADMIN))).chain(tests).collect()
+            each.chain(bypass.then(|| Demand::unlock(bucket, Action::BypassGovernanceRetention))).chain(tests).collect()
         }
         // To take a hold off is to be able to remove what it holds.
         Command::SetLock { path, version, bypass, change } => {
@@ -463,7 +475,8 @@ fn need_of_command(command: &Command, stated: Option<Action>) -> Requirement<'_>
             };
             let frees = *bypass || *change == LockChange::LegalHold(false);
             let lock = Demand::file(path, &actions).of(*version);
-            [lock].into_iter().chain(frees.then(|| Demand::configure(&path.bucket, ADMIN))).collect()
+            let freeing = if *bypass { Action::BypassGovernanceRetention } else { Action::PutObjectLegalHold };
+            [lock].into_iter().chain(frees.then(|| Demand::unlock(&path.bucket, freeing))).collect()
         }
         Command::CopyFile(copy) => {
             let CopyFile { from, from_version, to, attributes, condition, .. } = &**copy;
@@ -552,6 +565,7 @@ fn need_of_command(command: &Command, stated: Option<Action>) -> Requirement<'_>
         | Command::CreateJoinToken { .. }
         | Command::ChangeSecret(_)
         | Command::ChangeDelegation(_)
+        | Command::ChangeIam(_)
         | Command::SetLevel { .. }
         | Command::SetLost { .. }
         | Command::SetOldStore { .. }
@@ -564,7 +578,7 @@ impl Requirement<'_> {
     /// Whether `who` meets the requirement, apart from rights in buckets, which are evaluated with the buckets' rules.
     pub(super) fn is_met_by(&self, who: &Principal) -> bool {
         match (self, &who.user) {
-            (Requirement::Ticket, _) => true,
+            (Requirement::Ticket, _) | (Requirement::AccessKey, Caller::Key(_)) => true,
             (Requirement::Someone | Requirement::Session, Caller::Key(_) | Caller::Node(_)) => true,
             // Any master could read it in its state; one that waits outside of the group has none.
             (Requirement::Gateway, Caller::Node(_)) => who.roles.gateway || who.roles.master,

@@ -62,7 +62,7 @@ impl MasterServer {
         incoming: &Incoming<'_>,
         grounds: &mut Grounds,
     ) -> Result<Decision, MasterError> {
-        let with_policy = rules.filter(|rules| rules.policy.is_some());
+        let with_policy = rules.filter(|rules| rules.policy.is_some() || question.who.has_policies());
         let key = match incoming.way {
             Way::Given(key, _) | Way::Carried(key) | Way::Completed(key) => Some(key),
             Way::Copied | Way::Part | Way::Replaced => None,

@@ -1,7 +1,10 @@
 //! Authenticates the caller: from what a connection proved, and on whose behalf a gateway acts.
 
+use super::iam::KnownCaller;
 use crate::query;
+use crate::query::standing::{self, Stopped};
 use crate::server::MasterServer;
+use crate::store::key::{AccessKeyKey, RevokedKey};
 use async_trait::async_trait;
 use cairn_common::auth::Secret;
 use cairn_common::ids::{ClusterId, Generation, NodeId, Stamp};
@@ -15,7 +18,7 @@ use cairn_common::wire::master::{
 use std::sync::Arc;
 
 impl MasterServer {
-    /// Identifies the caller. A deleted or expired key counts as anonymous, also on a connection opened while it was valid.
+    /// Identifies the caller. A key that does not work any more counts as anonymous, also on a connection opened while it was valid.
     pub(super) fn authenticate(&self, caller: &Caller, subject: &Subject) -> Result<Principal, MasterError> {
         let nobody = || Ok(Principal::new(Caller::Anonymous));
         match (caller, subject) {
@@ -69,15 +72,51 @@ impl MasterServer {
     }
 
     fn holder_of(&self, access: &str) -> Result<Principal, MasterError> {
-        let record = self.live_key(access)?;
-        Ok(record.map_or_else(|| Principal::new(Caller::Anonymous), |record| query::without_secret(record).into()))
+        let now = self.key_time();
+        let is_before = |end: Option<Stamp>| end.is_none_or(|end| now < end);
+        let holder = self.read(|view| {
+            let Some(row) = view.row(&AccessKeyKey(access))?.filter(|row| is_before(row.record.expires)) else {
+                return Ok(None);
+            };
+            if row.terms().is_none() {
+                return Ok(Some(query::without_secret(row.into_record()).into()));
+            }
+            let (revoked, known) = (view.row(&RevokedKey)?.unwrap_or_default(), self.identities.callers.get(access));
+            if let Some(known) = known.filter(|known| known.revoked == revoked && is_before(known.expires)) {
+                return Ok(Some(known.principal));
+            }
+            let Ok(standing) = Stopped::split(standing::of_key(view, row, now))? else { return Ok(None) };
+            let (expires, weight) = (standing.key.expires, standing.weight());
+            let principal = standing.principal(&self.identities.policies);
+            self.identities.callers.insert(
+                access.to_owned(),
+                KnownCaller { principal: principal.clone(), revoked, expires },
+                weight,
+            );
+            Ok(Some(principal))
+        })?;
+        Ok(holder.unwrap_or_else(|| Principal::new(Caller::Anonymous)))
     }
 
-    /// An access key that exists and has not expired.
+    /// The time by which keys expire.
+    pub(super) fn key_time(&self) -> Stamp {
+        Stamp::from_ms(self.clock.wall_ms())
+    }
+
+    /// An access key that works, with the rights that it has in effect.
     pub(super) fn live_key(&self, access: &str) -> Result<Option<KeyRecord>, MasterError> {
-        let now = Stamp::from_ms(self.clock.wall_ms());
-        let record = self.read(|view| query::key(view, access))?;
-        Ok(record.filter(|record| record.expires.is_none_or(|expires| now < expires)))
+        let now = self.key_time();
+        self.read(|view| {
+            let Some(row) = view.row(&AccessKeyKey(access))? else { return Ok(None) };
+            let record = row.record.clone();
+            let key = Stopped::split(standing::of_key(view, row, now))?.ok().map(|standing| standing.key);
+            Ok(key.map(|key| KeyRecord {
+                cluster_admin: key.cluster_admin,
+                grants: key.grants,
+                expires: key.expires,
+                ..record
+            }))
+        })
     }
 
     /// What a node of the cluster does; `None`: it is none, or was removed.
@@ -140,6 +179,13 @@ impl Verifier for MasterServer {
     async fn next_secret_of(&self, identity: &Caller) -> Option<Secret> {
         let Caller::Node(node) = identity else { return None };
         self.keyring.next_node_handshake(*node).filter(|_| !self.was_removed(*node))
+    }
+
+    fn is_replaced(&self, access: &str, proved: &Secret) -> bool {
+        // Without a state no request is answered.
+        let Ok(record) = self.read(|view| query::key(view, access)) else { return false };
+        let secret = record.and_then(|record| self.keyring.open_key_secret(access, &record.sealed_secret));
+        secret.is_none_or(|secret| key_secret(&secret).expose() != proved.expose())
     }
 
     fn server(&self) -> (ClusterId, Generation) {

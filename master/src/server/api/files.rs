@@ -13,7 +13,7 @@ use cairn_common::ids::NodeId;
 use cairn_common::limits::{OPEN_TICKET_TTL_MS, PAGE_ENTRIES_MAX, PAGE_NODES_MAX, READ_TOKEN_TTL_MS};
 use cairn_common::manifest::Extent;
 use cairn_common::name::{BucketName, FilePath};
-use cairn_common::policy::{Action, Context, Resource, Scope, authorize};
+use cairn_common::policy::{Decision, LIST_ALL_BUCKETS, authorize_other};
 use cairn_common::version::{VersionId, VersionSelector};
 use cairn_common::wire::command::Refusal;
 use cairn_common::wire::master::{
@@ -164,7 +164,7 @@ impl MasterServer {
         }))
     }
 
-    /// Buckets of the caller's tenant in which the caller has any right.
+    /// Buckets of the caller's tenant in which the caller has any right, or all if a policy lets it list them.
     pub(super) fn buckets(
         &self,
         request: &Request<'_>,
@@ -177,11 +177,16 @@ impl MasterServer {
         };
         let members = self.members()?;
         let BucketsPage { buckets, next } = self.read(|view| query::buckets(view, &members, tenant, after))?;
-        let nothing = Context::new([]);
-        let reaches = |info: &BucketInfo| {
-            let bucket = Resource { bucket: &info.name, scope: Scope::Any, rules: None, acl: None };
-            authorize(request.principal, Action::ListBucket, &bucket, &nothing).is_allowed()
+        let (principal, context) = (request.principal, self.context_of(request));
+        let sees_all = match authorize_other(principal, LIST_ALL_BUCKETS, "arn:aws:s3:::*", &context) {
+            _ if !principal.has_policies() => false,
+            Decision::Deny => return Err(MasterError::Denied),
+            Decision::NoMatch if principal.is_entity() && !principal.uses_buckets() && !principal.monitors => {
+                return Err(MasterError::Denied);
+            }
+            decision => decision.is_allowed(),
         };
+        let reaches = |info: &BucketInfo| sees_all || principal.uses(&info.name, &context);
         let buckets = buckets.into_iter().filter(reaches).map(|info| self.visible(request, info));
         Ok(MasterReply::Buckets(BucketsPage { buckets: buckets.collect::<Result<_, _>>()?, next }))
     }

@@ -11,7 +11,7 @@ use cairn_common::auth::{
     ClusterKey, NodeKey, OpenTicket, ReadToken, Receipt, Secret, TokenError, TokenKeys, WriteToken,
 };
 use cairn_common::chunk::ChunkAddress;
-use cairn_common::ids::{BucketId, Domain, Generation, KeyId, ManifestId, NodeId, Stamp, WindowId};
+use cairn_common::ids::{BucketId, Domain, Generation, KeyId, ManifestId, NodeId, Stamp, TenantId, WindowId};
 use cairn_common::listen::{CertificateAuthority, IssueError};
 use cairn_common::name::WebhookName;
 use cairn_common::net::handshake::SecretSlot;
@@ -269,6 +269,7 @@ impl Keyring {
             SecretPlace::Webhook(name) => of_webhook(name),
             SecretPlace::JoinToken(id) => of_join_token(id),
             SecretPlace::OldStore(bucket) => of_old_store(*bucket),
+            SecretPlace::Provider(tenant, name) => of_provider(*tenant, name),
         };
         let is_newest = self.keys.load().newest().at_rest.open(context.as_bytes(), sealed).is_ok();
         if is_newest { None } else { Some(self.seal(random, &context, &self.open(&context, sealed)?)) }
@@ -303,6 +304,22 @@ impl Keyring {
     /// Reverse of [`Keyring::seal_old_store_secret`].
     pub(crate) fn open_old_store_secret(&self, bucket: BucketId, sealed: &[u8]) -> Option<Vec<u8>> {
         self.open(&of_old_store(bucket), sealed)
+    }
+
+    /// Seals the secret for an identity provider for the state.
+    pub(crate) fn seal_provider_secret(
+        &self,
+        random: &dyn Random,
+        tenant: TenantId,
+        name: &str,
+        secret: &str,
+    ) -> Vec<u8> {
+        self.seal(random, &of_provider(tenant, name), secret.as_bytes())
+    }
+
+    /// Reverse of [`Keyring::seal_provider_secret`].
+    pub(crate) fn open_provider_secret(&self, tenant: TenantId, name: &str, sealed: &[u8]) -> Option<String> {
+        self.open_key_secret(&of_provider(tenant, name), sealed)
     }
 
     /// Seals what the holder of a join token proves itself with, for the state.
@@ -350,6 +367,10 @@ fn of_old_store(bucket: BucketId) -> String {
 
 fn of_join_token(id: &str) -> String {
     format!("join:{id}")
+}
+
+fn of_provider(tenant: TenantId, name: &str) -> String {
+    format!("provider {} {}", tenant.0, name.to_ascii_lowercase())
 }
 
 #[cfg(test)]

@@ -8,6 +8,8 @@
 mod access;
 mod acl;
 mod audit;
+mod audit_log;
+mod audited;
 mod authenticate;
 mod backup;
 mod certificates;
@@ -20,6 +22,7 @@ mod drain;
 mod files;
 mod frames;
 mod heal;
+mod iam;
 mod incoming;
 mod keyring;
 mod listings;
@@ -42,7 +45,9 @@ mod upgrade;
 mod webhooks;
 mod writes;
 
+pub(crate) use audit_log::RequestLog;
 pub use frames::MasterFrames;
+pub(crate) use iam::Identities;
 pub(crate) use keyring::Keyring;
 pub(crate) use metrics::KeptMetrics;
 pub use nodes::check_key_pair;
@@ -110,17 +115,34 @@ impl MasterServer {
         };
         let direct = RequestContext { access: None, action: None, owner: None, facts };
         let context = call.subject.served().map_or(&direct, |served| &served.context);
-        let Judgement { who, judged, shown, by_acl } =
-            match self.authorize_without_barrier(caller, call, context, &body) {
-                Some(judgement) => judgement,
-                None => {
-                    self.barrier().await?;
-                    self.authorize(caller, call, context, &body)?
-                }
-            };
-        let request = &Request { caller, principal: &who, call, context, authorization: &judged, shown, dry_run };
+        let judgement = match self.authorize_without_barrier(caller, call, context, &body) {
+            Some(judgement) => Ok(judgement),
+            None => {
+                self.barrier().await?;
+                self.authorize(caller, call, context, &body)
+            }
+        };
+        let who = judgement.as_ref().ok().map(|judgement| &judgement.who);
+        let records = if dry_run { None } else { self.pending_records((caller, who), (call, context), &body) };
+        let reply = match judgement {
+            Ok(Judgement { who, judged, shown, by_acl }) => {
+                let request =
+                    Request { caller, principal: &who, call, context, authorization: &judged, shown, dry_run };
+                let reply = self.serve(&request, body).await;
+                if by_acl && call.options.acl_note { reply.map(|reply| reply.with_acl_note()) } else { reply }
+            }
+            Err(error) => Err(error),
+        };
+        if let Some(records) = records {
+            self.log_outcome(records, reply.as_ref().err().map(MasterError::kind));
+        }
+        reply
+    }
+
+    /// Answers an authorized request with no more than its caller may learn.
+    async fn serve(&self, request: &Request<'_>, body: MasterRequest) -> Result<MasterReply, MasterError> {
         self.check_has_passed(&body)?;
-        if dry_run {
+        if request.dry_run {
             // Only the leader knows what it would refuse.
             self.must_lead()?;
         } else {
@@ -135,11 +157,10 @@ impl MasterServer {
             // A caller that may not list a bucket does not learn what is not in it.
             return Err(MasterError::Denied);
         }
-        let reply = match answer? {
+        Ok(match answer? {
             MasterReply::Bucket(info) => MasterReply::Bucket(self.visible(request, info)?),
             reply => reply,
-        };
-        Ok(if by_acl && call.options.acl_note { reply.with_acl_note() } else { reply })
+        })
     }
 
     /// Returns the caller, and what its authorization was based on.
@@ -291,9 +312,15 @@ impl MasterServer {
             MasterRequest::DeleteKey { access } => self.delete_key(request, access).await,
             MasterRequest::Delegation(asked) => self.delegations(request, asked.0).await,
             MasterRequest::Identity => self.identity(request),
+            MasterRequest::Iam(asked) => {
+                Ok(MasterReply::Iam(Box::new(Extensible(Box::pin(self.iam(request, asked.0)).await?))))
+            }
+            MasterRequest::AuditLog(search) => {
+                Ok(MasterReply::AuditLog(Extensible(self.search_audit_log(request, search.0).await?)))
+            }
             MasterRequest::Figures => self.must_lead().map(|()| MasterReply::Figures(Extensible(self.figures.all()))),
-            MasterRequest::Keys => self.keys(),
-            MasterRequest::KeysPage(from) => self.keys_page(&from),
+            MasterRequest::Keys => self.keys().await,
+            MasterRequest::KeysPage(from) => self.keys_page(from.0).await,
             MasterRequest::CreateJoinToken => self.create_join_token(request, None, None).await,
             MasterRequest::CreateJoinTokenFor(roles) => self.create_join_token(request, Some(roles), None).await,
             MasterRequest::Join { name, zone, weight, address, roles } => {

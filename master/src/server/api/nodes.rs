@@ -196,12 +196,12 @@ impl MasterServer {
         self.execute_for(request, Command::DeleteKey { access }).await.map(MasterReply::Done)
     }
 
-    pub(super) fn keys(&self) -> Result<MasterReply, MasterError> {
-        Ok(MasterReply::Keys(self.read(query::keys)?))
+    pub(super) async fn keys(&self) -> Result<MasterReply, MasterError> {
+        Ok(MasterReply::Keys(self.read_on_pool(query::keys).await?))
     }
 
-    pub(super) fn keys_page(&self, from: &KeyCursor) -> Result<MasterReply, MasterError> {
-        let (keys, after) = self.read(|view| query::keys_page(view, from.after.as_deref()))?;
+    pub(super) async fn keys_page(&self, from: KeyCursor) -> Result<MasterReply, MasterError> {
+        let (keys, after) = self.read_on_pool(move |view| query::keys_page(view, from.after.as_deref())).await?;
         Ok(MasterReply::KeysPage(keys, Extensible(KeyCursor { after })))
     }
 

@@ -87,6 +87,7 @@ impl<'a> Payload<'a> {
             | Command::TakeIn(_)
             | Command::AdmitDisk(_)
             | Command::ChangeDelegation(_)
+            | Command::ChangeIam(_)
             | Command::RetireVolume { .. }
             | Command::SetNode { .. }
             | Command::RetireEpochs { .. }

@@ -14,7 +14,8 @@ use cairn_common::file::Condition;
 use cairn_common::ids::{BucketId, Domain};
 use cairn_common::name::{BucketName, FilePath};
 use cairn_common::policy::{
-    Acl, Action, ConditionKey, Context, Decision, Policy, Principal, Resource, Rules, Scope, authorize,
+    Acl, Action, Bindings, ConditionKey, Context, Decision, Policy, Principal, Recent, Resource, Rules, Scope,
+    authorize,
 };
 use cairn_common::system_attributes::SystemAttributes;
 use cairn_common::version::VersionSelector;
@@ -25,18 +26,19 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-/// Policies that are kept read, and keys of which it is kept that they read everything.
-const POLICIES_MAX: usize = 1000;
+/// Bytes of the texts of policies that are kept read.
+const POLICIES_MAX_BYTES: usize = 16 << 20;
+/// Keys of which it is kept whether they read everything.
+const READERS_MAX: usize = 1000;
 /// Buckets of a tenant that are looked at to find out whether a key reads everything.
 const BUCKETS_MAX: usize = 10_000;
 /// How long that is trusted. Tokens that follow from it are valid for longer.
 const BELIEVED: Duration = Duration::from_secs(5);
 
 /// Policies as they were last read, so that not every request reads the text again.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Policies {
-    /// Each with its text.
-    read: Mutex<BTreeMap<BucketId, (String, Arc<Policy>)>>,
+    read: Recent<BucketId, Arc<ReadPolicy>>,
     /// Whether no policy keeps a key from any file, asked as it was, and when that was found out.
     open: Mutex<BTreeMap<Asked, (Duration, bool)>>,
 }
@@ -44,21 +46,26 @@ pub(crate) struct Policies {
 /// A key, and what was known about its request.
 type Asked = (String, Vec<(ConditionKey, String)>);
 
+/// A policy, with the text and the bindings that it was made of.
+type ReadPolicy = (String, Bindings, Arc<Policy>);
+
+impl Default for Policies {
+    fn default() -> Policies {
+        Policies { read: Recent::new(POLICIES_MAX_BYTES), open: Mutex::default() }
+    }
+}
+
 impl Policies {
-    fn read(&self, id: BucketId, text: String, bucket: &BucketName) -> Arc<Policy> {
-        let mut known = self.read.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some((_, policy)) = known.get(&id).filter(|(read, _)| *read == text) {
-            return Arc::clone(policy);
+    fn read(&self, id: BucketId, text: String, bindings: Bindings, bucket: &BucketName) -> Arc<Policy> {
+        if let Some(known) = self.read.get(&id).filter(|known| known.0 == text && known.1 == bindings) {
+            return Arc::clone(&known.2);
         }
         let policy = Policy::parse(&text, bucket).unwrap_or_else(|problem| {
             tracing::error!(%bucket, %problem, "the policy of a bucket cannot be read; it denies everything");
             Policy::closed()
         });
-        if known.len() >= POLICIES_MAX {
-            known.clear();
-        }
-        let policy = Arc::new(policy);
-        known.insert(id, (text, Arc::clone(&policy)));
+        let (policy, weight) = (Arc::new(policy.bound(&bindings)), text.len());
+        self.read.insert(id, Arc::new((text, bindings, Arc::clone(&policy))), weight);
         policy
     }
 }
@@ -85,6 +92,8 @@ impl<'a> AccessQuery<'a> {
 pub(super) struct Grounds {
     /// Once a policy wants to know it.
     context: Option<Context>,
+    /// Whether files count as having no tags.
+    hides_tags: bool,
     /// Labels of files that were looked at, for the log to compare.
     pub(super) seen: Vec<TagsDigest>,
     /// What is decided about the versions that a command makes.
@@ -103,8 +112,8 @@ impl Grounds {
         }
     }
 
-    fn context(&mut self, question: AccessQuery<'_>, listing: Option<Listing<'_>>) -> &mut Context {
-        self.context.get_or_insert_with(|| Context::new(condition_values(listing, question.asking)))
+    fn context(&mut self, question: AccessQuery<'_>, listing: Option<Listing<'_>>, now_ms: u64) -> &mut Context {
+        self.context.get_or_insert_with(|| Context::at(now_ms, condition_values(listing, question.asking)))
     }
 }
 
@@ -157,7 +166,9 @@ impl MasterServer {
                 _ if makes_bucket(question.request) => None,
                 (_, last) => last.insert((demand.bucket, self.rules(demand.bucket)?)).1.as_ref(),
             };
-            if forks(question.request) && !may_fork(question, rules, grounds) {
+            if forks(question.request)
+                && !may_fork(question, rules, grounds.context(question, None, self.clock.wall_ms()))
+            {
                 return Ok(Decision::Deny);
             }
             decision = decision.min(self.decide_one(question, rules, demand, grounds)?);
@@ -221,7 +232,7 @@ impl MasterServer {
         }
         let rules = self.rules(&info.name)?;
         let bucket = Resource { bucket: &info.name, scope: Scope::Bucket, rules: rules.as_ref(), acl: None };
-        let context = Context::new(request.context.facts.iter().cloned());
+        let context = self.context_of(request);
         let may = |action| authorize(request.principal, action, &bucket, &context).is_allowed();
         let settings = info.settings;
         let settings = BucketSettings {
@@ -241,7 +252,7 @@ impl MasterServer {
         let rules = self.rules(bucket)?;
         let is_own = rules.as_ref().is_some_and(|rules| request.principal.tenant == Some(rules.owner));
         let resource = Resource { bucket, scope: Scope::Bucket, rules: rules.as_ref(), acl: None };
-        let context = Context::new(request.context.facts.iter().cloned());
+        let context = self.context_of(request);
         Ok(is_own && authorize(request.principal, Action::ListBucket, &resource, &context).is_allowed())
     }
 
@@ -259,14 +270,14 @@ impl MasterServer {
             return Ok(open);
         }
         let open = self.read(|view| query::policies(view, tenant, BUCKETS_MAX))?.is_some_and(|policies| {
-            let context = Context::new(request.context.facts.iter().cloned());
-            policies.into_iter().all(|(id, bucket, text)| {
-                let policy = self.policies.read(id, text, &bucket);
+            let context = self.context_of(request);
+            policies.into_iter().all(|(id, bucket, text, bindings)| {
+                let policy = self.policies.read(id, text, bindings, &bucket);
                 READ_ALL.iter().all(|action| !policy.may_deny(request.principal, *action, &context))
             })
         });
         let mut known = self.policies.open.lock().unwrap_or_else(PoisonError::into_inner);
-        if known.len() >= POLICIES_MAX {
+        if known.len() >= READERS_MAX {
             known.clear();
         }
         known.insert(asked, (now, open));
@@ -276,7 +287,7 @@ impl MasterServer {
     /// A bucket's rules, if it exists.
     pub(super) fn rules(&self, bucket: &BucketName) -> Result<Option<Rules>, MasterError> {
         let Some(rules) = self.read(|view| query::rules(view, bucket))? else { return Ok(None) };
-        let policy = rules.policy.map(|text| self.policies.read(rules.id, text, bucket));
+        let policy = rules.policy.map(|text| self.policies.read(rules.id, text, rules.bindings, bucket));
         Ok(Some(Rules { owner: rules.tenant, policy, restricted: rules.restricted, lists: rules.lists }))
     }
 
@@ -309,7 +320,20 @@ impl MasterServer {
             Instead::Nothing => false,
             Instead::Public => is_public()?,
             Instead::Listed => is_public()? || self.evaluate(question, rules, &demand.listed(), grounds)?.is_allowed(),
-            Instead::Undenied => decision == Decision::NoMatch,
+            Instead::Undenied => decision == Decision::NoMatch && !question.who.has_policies(),
+            Instead::OwnPolicy(action) => {
+                let own = Resource { bucket: demand.bucket, scope: Scope::Any, rules: None, acl: None };
+                let is_own =
+                    rules.is_some_and(|rules| question.who.tenant == Some(rules.owner)) && question.who.is_entity();
+                is_own
+                    && authorize(question.who, action, &own, grounds.context(question, None, self.clock.wall_ms()))
+                        .is_allowed()
+            }
+            Instead::Writer
+                if decision != Decision::Deny && self.is_used_by(question, rules, demand.bucket, grounds) =>
+            {
+                true
+            }
             Instead::Uploader if question.call.subject.served().is_none() => false,
             Instead::Writer if decision == Decision::Deny => false,
             Instead::Uploader | Instead::Writer => {
@@ -318,6 +342,33 @@ impl MasterServer {
             Instead::Unlabelled(path, version) => self.labels(path, version, &mut grounds.seen)?.is_empty(),
         };
         Ok(if does_as_well { Decision::Allow } else { decision })
+    }
+
+    /// Whether the caller's own policies let it do something with a bucket of its tenant: as with grants, it may then know how that works.
+    fn is_used_by(
+        &self,
+        question: AccessQuery<'_>,
+        rules: Option<&Rules>,
+        bucket: &BucketName,
+        grounds: &mut Grounds,
+    ) -> bool {
+        let is_own = question.who.has_policies() && rules.is_none_or(|rules| question.who.tenant == Some(rules.owner));
+        is_own && question.who.uses(bucket, grounds.context(question, None, self.clock.wall_ms()))
+    }
+
+    /// What would be decided about one demand of another caller, in a request of which this is known. Unless `sees_tags`, the file counts as one
+    /// without tags: the answers would spell them out.
+    pub(super) fn decide_for(
+        &self,
+        request: &Request<'_>,
+        who: &Principal,
+        asking: &RequestContext,
+        demand: &Demand<'_>,
+        sees_tags: bool,
+    ) -> Result<Decision, MasterError> {
+        let question = AccessQuery { who, asking, call: request.call, request: &MasterRequest::Identity };
+        let rules = self.rules(demand.bucket)?.filter(|_| demand.actions != [Action::CreateBucket]);
+        self.decide_one(question, rules.as_ref(), demand, &mut Grounds { hides_tags: !sees_tags, ..Grounds::default() })
     }
 
     fn evaluate(
@@ -333,10 +384,14 @@ impl MasterServer {
         }
         let acl = self.acl_of(question, rules, demand, grounds)?;
         let nothing = Context::new([]);
-        let context: &Context = match rules.and_then(|rules| rules.policy.as_ref()) {
-            None => &nothing,
-            Some(_) if matches!(question.request, MasterRequest::CheckAccess { .. }) => {
-                let context = grounds.context(question, demand.listing);
+        let policy = rules.and_then(|rules| rules.policy.as_ref());
+        let context: &Context = match question.request {
+            _ if policy.is_none() && !question.who.has_policies() => &nothing,
+            MasterRequest::CheckAccess { .. } => {
+                let context = grounds.context(question, demand.listing, self.clock.wall_ms());
+                if let (Scope::Prefix(prefix), None) = (scope, question.asking.action) {
+                    context.learn([(ConditionKey::Prefix, prefix.to_owned())]);
+                }
                 context.tags_unknown = question.unseen_object() == Some(&UnseenObject::WorstCase);
                 context.is_early = matches!(question.unseen_object(), None | Some(UnseenObject::BestCase));
                 if let Some(UnseenObject::Known { tags, .. }) = question.unseen_object() {
@@ -344,19 +399,30 @@ impl MasterServer {
                 }
                 context
             }
-            Some(policy) => {
+            _ => {
+                let asks_for_tags =
+                    || policy.is_some_and(|policy| policy.asks_for_tags()) || question.who.asks_for_tags();
                 let path = match scope {
-                    Scope::Key(key) if policy.asks_for_tags() => FilePath::new(bucket.as_str(), key).ok(),
+                    Scope::Key(key) if !grounds.hides_tags && asks_for_tags() => {
+                        FilePath::new(bucket.as_str(), key).ok()
+                    }
                     _ => None,
                 };
                 let labels = path.map(|path| self.labels(&path, version, &mut grounds.seen)).transpose()?;
                 let stated = || question.asking.facts.iter().filter(|(fact, _)| is_derived(fact)).cloned().collect();
                 let of_version: Vec<_> = grounds.derived.clone().unwrap_or_else(stated);
-                let context = grounds.context(question, demand.listing);
+                let now_ms = self.clock.wall_ms();
+                let context = grounds.context(question, demand.listing, now_ms);
                 context.next_object();
+                // Who may list its own folder may know that a file is not in it.
+                if let (Scope::Key(key), [Action::ListBucket], true) =
+                    (scope, &demand.actions[..], question.who.has_policies())
+                {
+                    context.learn([(ConditionKey::Prefix, key.to_owned())]);
+                }
                 context.forget(is_derived);
                 context.learn(of_version);
-                context.learn(facts_of(question.request, version));
+                context.learn(facts_of(question.request, version, now_ms));
                 let labels = labels.into_iter().flatten();
                 context.learn(labels.map(|(label, value)| (ConditionKey::ExistingTag(label), value)));
                 context
@@ -440,9 +506,8 @@ fn shown<T: Default>(may: bool, value: T) -> T {
 }
 
 /// Whether a bucket's own rules let the caller fork it. A fork has no policy, so what this one denies could be seen there.
-fn may_fork(question: AccessQuery<'_>, rules: Option<&Rules>, grounds: &mut Grounds) -> bool {
+fn may_fork(question: AccessQuery<'_>, rules: Option<&Rules>, context: &Context) -> bool {
     let Some(policy) = rules.and_then(|rules| rules.policy.as_ref()) else { return true };
-    let context = grounds.context(question, None);
     let denied = FORK_ALL.iter().any(|action| policy.may_deny(question.who, *action, context));
-    question.who.has_everywhere(|rights| rights.admin) && !denied
+    (question.who.is_entity() || question.who.has_everywhere(|rights| rights.admin)) && !denied
 }

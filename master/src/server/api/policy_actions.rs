@@ -3,9 +3,10 @@
 use super::access::Listing;
 use super::payload::Payload;
 use cairn_common::bucket::BucketChange;
-use cairn_common::file::Attributes;
+use cairn_common::file::{Attributes, ETagCondition};
 use cairn_common::policy::{Action, ConditionKey, Level};
-use cairn_common::version::VersionSelector;
+use cairn_common::version::{LockChange, Retention, RetentionMode, VersionSelector};
+use cairn_common::wire::command::Command;
 use cairn_common::wire::master::{MasterRequest, RequestContext, Right};
 use std::collections::BTreeMap;
 
@@ -81,16 +82,57 @@ pub(super) fn condition_values(
     facts
 }
 
-/// What is known about one of the objects of a request: the version, and the labels that it is given.
-pub(super) fn facts_of(request: &MasterRequest, version: VersionSelector) -> Vec<(ConditionKey, String)> {
+/// What is known about one of the objects of a request: the version, the condition on it, and the tags and the lock that it is given.
+pub(super) fn facts_of(request: &MasterRequest, version: VersionSelector, now_ms: u64) -> Vec<(ConditionKey, String)> {
     let version = match version {
         VersionSelector::Version(version) => Some((ConditionKey::VersionId, version.to_string())),
         VersionSelector::Current | VersionSelector::AsOf(_) => None,
     };
-    let tags = match request {
-        MasterRequest::Write { command, .. } => Payload::of(command).tags,
+    let MasterRequest::Write { command, .. } = request else {
+        return version.into_iter().chain([(ConditionKey::ObjectCreation, false.to_string())]).collect();
+    };
+    let payload = Payload::of(command);
+    let tags =
+        payload.tags.into_iter().flatten().map(|(name, value)| (ConditionKey::RequestTag(name.clone()), value.clone()));
+    let lock = match command {
+        Command::SetLock { change: LockChange::Retention(retention), .. } => (*retention, None),
+        Command::SetLock { change: LockChange::LegalHold(is_on), .. } => (None, Some(*is_on)),
+        _ => payload
+            .attributes
+            .map_or((None, None), |(_, given)| (given.lock.retention, given.lock.legal_hold.then_some(true))),
+    };
+    version.into_iter().chain(tags).chain(facts_of_creation(command)).chain(facts_of_lock(lock, now_ms)).collect()
+}
+
+fn facts_of_creation(command: &Command) -> impl Iterator<Item = (ConditionKey, String)> {
+    let condition = match command {
+        Command::CommitFile(commit) => Some(&commit.condition),
+        Command::CompleteMultipart(complete) => Some(&complete.condition),
+        Command::CopyFile(copy) => Some(&copy.condition),
+        Command::RenameFile { condition, .. } => Some(condition),
         _ => None,
     };
-    let tags = tags.into_iter().flatten().map(|(name, value)| (ConditionKey::RequestTag(name.clone()), value.clone()));
-    version.into_iter().chain(tags).collect()
+    let text =
+        |tags: &ETagCondition| if let ETagCondition::OneOf(tags) = tags { tags.join(",") } else { "*".to_owned() };
+    let stated = [
+        (ConditionKey::ObjectCreation, Some(condition.is_some().to_string())),
+        (ConditionKey::IfMatch, condition.and_then(|it| it.if_match.as_ref()).map(text)),
+        (ConditionKey::IfNoneMatch, condition.and_then(|it| it.if_none_match.as_ref()).map(text)),
+    ];
+    stated.into_iter().filter_map(|(key, value)| Some((key, value?)))
+}
+
+fn facts_of_lock(
+    (retention, hold): (Option<Retention>, Option<bool>),
+    now_ms: u64,
+) -> impl Iterator<Item = (ConditionKey, String)> {
+    let of_retention = retention.into_iter().flat_map(move |Retention { mode, until_ms }| {
+        let mode = if mode == RetentionMode::Compliance { "COMPLIANCE" } else { "GOVERNANCE" };
+        [
+            (ConditionKey::LockMode, mode.to_owned()),
+            (ConditionKey::RetainUntil, (until_ms / 1000).to_string()),
+            (ConditionKey::RetentionDays, until_ms.saturating_sub(now_ms).div_ceil(86_400_000).to_string()),
+        ]
+    });
+    of_retention.chain(hold.map(|is_on| (ConditionKey::LegalHold, if is_on { "ON" } else { "OFF" }.to_owned())))
 }

@@ -5,7 +5,7 @@
 
 use crate::query::Shown;
 use crate::server::MasterServer;
-use cairn_common::policy::Principal;
+use cairn_common::policy::{Context, Principal};
 use cairn_common::wire::command::{AuthorizationSnapshot, Command, CommandOutput, Envelope, SessionSequence};
 use cairn_common::wire::master::{CallContext, Caller, MasterError, RequestContext};
 
@@ -29,6 +29,11 @@ pub(super) struct Request<'a> {
 }
 
 impl MasterServer {
+    /// What policies can test of a request, apart from the objects that it names.
+    pub(super) fn context_of(&self, request: &Request<'_>) -> Context {
+        Context::at(self.clock.wall_ms(), request.context.facts.iter().cloned())
+    }
+
     /// Executes a command of an authorized request.
     pub(super) async fn execute_for(
         &self,
@@ -45,7 +50,8 @@ impl MasterServer {
         session: Option<SessionSequence>,
         command: Command,
     ) -> Result<CommandOutput, MasterError> {
-        let envelope = Envelope { session, command, judged: Some(request.authorization.clone()) };
+        let judged = Some(self.audited(request, &command)?);
+        let envelope = Envelope { session, command, judged };
         if request.dry_run { self.dry_run(envelope).await } else { self.propose(envelope).await }
     }
 }

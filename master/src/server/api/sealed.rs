@@ -92,6 +92,8 @@ fn version_in(reply: &mut MasterReply) -> Option<(&mut FileInfo, Option<&mut Opt
         | MasterReply::Unreferenced(_)
         | MasterReply::Delegations(_)
         | MasterReply::Figures(_)
+        | MasterReply::Iam(_)
+        | MasterReply::AuditLog(_)
         | MasterReply::References(_)
         | MasterReply::Placement(_)
         | MasterReply::Audited(_)

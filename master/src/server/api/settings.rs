@@ -67,13 +67,13 @@ impl MasterServer {
             return Ok(());
         }
         let members = self.members()?;
-        let (keys, info) = self.read(|view| Ok((query::keys(view)?, query::bucket(view, &members, bucket)?)))?;
-        if keys.iter().any(|other| other.cluster_admin && other.tenant == info.tenant) {
-            return Ok(());
-        }
+        let info = self.read(|view| query::bucket(view, &members, bucket))?;
         for name in wanted {
             let sends = info.settings.notifications.iter().any(|rule| rule.webhook == *name);
             if !sends && !self.read(|view| query::webhook_tenants(view, name))?.contains(&info.tenant) {
+                if self.read(query::administrators)?.iter().any(|key| key.tenant == info.tenant) {
+                    return Ok(());
+                }
                 let reason = format!(
                     "webhook {name} is not for tenant {}; an administrator can name it with `cairn admin webhook set --tenant`",
                     info.tenant.0

@@ -57,11 +57,15 @@ impl<'a> Replay<'a> {
     /// Id and secret of the oldest access key that administers the cluster and does not expire; `None`: there is none.
     pub fn admin_key(&self) -> Result<Option<(String, String)>, RestoreError> {
         let view = self.store as &dyn MetaView;
-        let lasting = query::keys(view)?.into_iter().filter(|key| key.cluster_admin && key.expires.is_none());
+        let lasting = query::administrators(view)?.into_iter().filter(|key| key.expires.is_none());
         let Some(oldest) = lasting.min_by_key(|key| key.created) else { return Ok(None) };
-        let record = query::key(view, &oldest.access)?;
-        let secret = record.and_then(|record| self.keyring.open_key_secret(&record.access, &record.sealed_secret));
+        let secret = self.keyring.open_key_secret(&oldest.access, &oldest.sealed_secret);
         Ok(secret.map(|secret| (oldest.access, secret)))
+    }
+
+    /// Whether the state has an access key of this id.
+    pub fn has_key(&self, access: &str) -> Result<bool, RestoreError> {
+        Ok(query::key(self.store as &dyn MetaView, access)?.is_some())
     }
 
     /// The cluster key as the state has it now.

@@ -11,6 +11,7 @@ mod events;
 mod files;
 mod forks;
 mod forms;
+mod iam;
 mod inline_total;
 mod judged;
 mod lifecycle;

@@ -9,11 +9,13 @@
 //! The type of a key fixes the type of its value ([`RowKey::Row`]), so that a row cannot be read as another kind.
 
 mod attributes;
+mod audit_log;
 mod bucket;
 mod cluster;
 mod delegation;
 mod file;
 mod forms;
+mod iam;
 mod manifest;
 mod noncurrent;
 mod old_store;
@@ -28,6 +30,7 @@ mod upload;
 mod webhook;
 
 pub use attributes::VersionAttributes;
+pub use audit_log::{AuditEndKey, AuditRecordKey};
 pub use bucket::{
     BucketAclKey, BucketAclRow, BucketKey, BucketOfTenantKey, BucketRow, EncryptionKey, HistoryPolicy, HorizonKey,
     PolicyKey, PolicyRow, PublicKey, QuotaKey, SharingKey, TenantKey, TenantRow, UsageKey,
@@ -43,6 +46,7 @@ pub use file::{
     InlineTotalKey,
 };
 pub use forms::{AnyReference, AnyReferenceKey, FormState, Forms, StripeCounts, StripeForm, StripeKey, StripeRow};
+pub use iam::{AccountKey, BindingsKey, EntityKey, EntityNameKey, ExpiryKey, Link, LinkKey, TemporaryCountKey};
 pub use manifest::{
     EMBEDDED_ENTRIES_MAX, FilePartsKey, FilePartsRow, ManifestKey, ManifestRow, MisplacedKey, ReferenceKey,
     ReferenceRow, ReleasedKey, SegmentKey, SegmentRow,
@@ -192,6 +196,15 @@ pub(crate) enum SystemKind {
     StripeCounts = 57,
     Delegation = 58,
     DelegationOfKey = 59,
+    Entity = 60,
+    EntityName = 61,
+    Link = 62,
+    Account = 63,
+    Expiry = 64,
+    TemporaryCount = 65,
+    Bindings = 66,
+    AuditRecord = 67,
+    AuditEnd = 68,
 }
 
 /// First byte of the keys of [`Table::Sessions`]. Numbers are never reused.

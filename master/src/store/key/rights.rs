@@ -5,7 +5,8 @@
 
 use super::Record;
 use bytes::Bytes;
-use cairn_common::ids::TenantId;
+use cairn_common::iam::KeyTerms;
+use cairn_common::ids::{Stamp, TenantId};
 use cairn_common::notify::{Webhook, tenants_of, with_tenants, without_tenants};
 use cairn_common::wire::command::{Grant, KeyRecord};
 use cairn_common::wire::{self, DecodeError, Extensible};
@@ -35,6 +36,9 @@ pub struct KeyRights {
     /// To read the cluster's status and metrics.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     monitors: bool,
+    /// Its user, status, limit and source.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    terms: Option<Box<KeyTerms>>,
 }
 
 /// Who may use a webhook.
@@ -56,7 +60,28 @@ impl KeyRow {
     pub fn new(mut record: KeyRecord, apart: bool) -> KeyRow {
         let monitors = apart && record.grants.iter().any(Grant::is_monitoring);
         record.grants.retain(|grant| !(monitors && grant.is_monitoring()));
-        WithRights { record, rights: KeyRights { monitors } }
+        WithRights { record, rights: KeyRights { monitors, terms: None } }
+    }
+
+    /// `None`: it has its grants and nothing else.
+    pub fn terms(&self) -> Option<&KeyTerms> {
+        self.rights.terms.as_deref()
+    }
+
+    /// The same key on these terms.
+    pub fn with_terms(mut self, terms: KeyTerms) -> KeyRow {
+        self.rights.terms = (terms != KeyTerms::default()).then(|| Box::new(terms));
+        self
+    }
+
+    /// When it got its secret.
+    pub fn keyed(&self) -> Stamp {
+        self.terms().and_then(|terms| terms.rekeyed).unwrap_or(self.record.created)
+    }
+
+    /// Whether it has rights on the cluster of its own.
+    pub fn has_cluster_rights(&self) -> bool {
+        self.record.cluster_admin || self.rights.monitors || self.record.grants.iter().any(Grant::is_monitoring)
     }
 
     /// The key as messages have it.
@@ -112,7 +137,6 @@ where
 #[cfg(test)]
 mod tests {
     use super::*;
-    use cairn_common::ids::Stamp;
     use cairn_common::name::WebhookName;
 
     #[test]

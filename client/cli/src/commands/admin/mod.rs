@@ -1,8 +1,10 @@
-//! `admin`: looking after the cluster. Needs a key that may administer it.
+//! `admin`: looking after the cluster, with a key that may administer it, and after the identities of an account.
 //!
 //! A verb makes an operation of [`cairn_admin`] from its arguments, runs it, and prints the output.
 
+mod account;
 mod audit;
+mod audit_log;
 mod backup;
 mod certificate;
 mod cluster_key;
@@ -10,6 +12,8 @@ mod code;
 mod collect;
 mod damaged;
 mod disk;
+mod entity;
+mod explain;
 mod figures;
 mod join_token;
 mod key;
@@ -23,11 +27,14 @@ mod status;
 mod upgrade;
 mod webhook;
 
+pub(super) use key::rights_in_words;
+
 use crate::commands::records::ActionRecord;
 use crate::context::CommandContext;
 use crate::failure::Failure;
 use crate::transfer::Tally;
 use clap::Subcommand;
+use entity::EntityVerb;
 
 /// Verbs of `admin`.
 #[derive(Subcommand, Debug)]
@@ -50,6 +57,34 @@ pub(crate) enum AdminVerb {
     /// Manage access keys
     #[command(subcommand)]
     Key(key::KeyVerb),
+    /// Manage accounts: tenants with names
+    ///
+    /// See docs/identities.md.
+    #[command(subcommand)]
+    Account(account::AccountVerb),
+    /// Manage users: people and programs, whose keys have the rights of their policies
+    #[command(subcommand)]
+    User(EntityVerb<entity::User>),
+    /// Manage groups: users that have policies in common
+    #[command(subcommand)]
+    Group(EntityVerb<entity::Group>),
+    /// Manage roles: rights that are assumed for a time
+    #[command(subcommand)]
+    Role(EntityVerb<entity::Role>),
+    /// Manage the policies that are attached to users, groups and roles
+    #[command(subcommand)]
+    Policy(EntityVerb<entity::Policy>),
+    /// Manage identity providers: OpenID Connect issuers and LDAP directories
+    ///
+    /// With set, an empty value or file removes a setting that is optional.
+    #[command(subcommand)]
+    Provider(EntityVerb<entity::Provider>),
+    /// Say why a request would be allowed or refused, without making it
+    ///
+    /// It is your own request, unless --user, --role, --key or --token is given. The exit code is 4 if it would be refused.
+    Explain(explain::ExplainArgs),
+    /// Show who made which administrative change, the newest first
+    AuditLog(audit_log::AuditLogArgs),
     /// Manage join tokens for new nodes
     #[command(subcommand)]
     JoinToken(join_token::JoinTokenVerb),
@@ -108,6 +143,14 @@ pub(crate) async fn run(session: &CommandContext, verb: AdminVerb) -> Result<Tal
         AdminVerb::Damaged => damaged::run(session).await,
         AdminVerb::Backup(args) => backup::run(session, args).await,
         AdminVerb::Key(verb) => key::run(session, verb).await,
+        AdminVerb::Account(verb) => account::run(session, verb).await,
+        AdminVerb::User(verb) => entity::run(session, verb).await,
+        AdminVerb::Group(verb) => entity::run(session, verb).await,
+        AdminVerb::Role(verb) => entity::run(session, verb).await,
+        AdminVerb::Policy(verb) => entity::run(session, verb).await,
+        AdminVerb::Provider(verb) => entity::run(session, verb).await,
+        AdminVerb::Explain(args) => explain::run(session, args).await,
+        AdminVerb::AuditLog(args) => audit_log::run(session, args).await,
         AdminVerb::Certificate(verb) => certificate::run(session, verb).await,
         AdminVerb::ClusterKey(verb) => cluster_key::run(session, verb).await,
         AdminVerb::Webhook(verb) => webhook::run(session, verb).await,

@@ -181,7 +181,7 @@ async fn target(session: &CommandContext, args: &BenchArgs) -> Result<Target, Fa
         ApiKind::S3 => {
             let settings = session.clients.with_s3(None).await?;
             let trust = settings.ca_file.clone().map_or(TlsTrust::System, TlsTrust::File);
-            let signer = signer(&settings, &args.region.region)?;
+            let signer = signer(&settings, &args.region.region).await?;
             let client = S3Client::new(&trust, endpoint(&settings)?, Some(signer), "")?;
             Ok(Target::S3(Box::new(S3 { client, bucket: args.bucket.clone() })))
         }

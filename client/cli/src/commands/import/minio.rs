@@ -4,26 +4,14 @@
 //! encrypted under the secret of the caller.
 
 use crate::s3_client::{S3Client, S3Failure};
-use argon2::{Algorithm, Argon2, Params, Version};
-use ring::aead::{AES_256_GCM, Aad, CHACHA20_POLY1305, LessSafeKey, Nonce, UnboundKey};
-use ring::pbkdf2::{PBKDF2_HMAC_SHA256, derive};
+use cairn_import::minio::payload::open;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::collections::BTreeMap;
-use std::num::NonZeroU32;
 use std::sync::Arc;
 
 const ROUTES: &str = "/minio/admin/v3";
-
-/// Salt, kind of encryption and nonce: what is in front of the encrypted bytes.
-const HEAD_BYTES: usize = 32 + 1 + 8;
-/// Plain bytes of a fragment; the last one may be shorter.
-const FRAGMENT_BYTES: usize = 16 << 10;
-const TAG_BYTES: usize = 16;
-const PBKDF2_ROUNDS: u32 = 8192;
-/// Of argon2: KiB of memory, passes, lanes.
-const ARGON2: (u32, u32, u32) = (64 << 10, 1, 4);
 
 /// The administration API of a MinIO store.
 pub(super) struct MinioAdmin(pub(super) Arc<S3Client>);
@@ -159,42 +147,4 @@ fn access_keys(list: &Value) -> Vec<String> {
 fn read<T: DeserializeOwned>(route: &str, text: &[u8]) -> Result<T, S3Failure> {
     serde_json::from_slice(text)
         .map_err(|error| S3Failure::wrong(format!("its answer to {route} is not that of MinIO: {error}")))
-}
-
-/// Decrypts a response. `None`: it is malformed, or for another key.
-///
-/// It is cut into fragments, each encrypted with a nonce of its own: the one in the head, and the number of the fragment. All are bound to a tag
-/// over nothing, which has the number 0, and the last one is marked, so that none can be left out.
-fn open(secret: &str, answer: &[u8]) -> Option<Vec<u8>> {
-    let (head, fragments) = answer.split_at_checked(HEAD_BYTES)?;
-    let (salt, kind, nonce) = (&head[..32], head[32], &head[33..]);
-    let mut key = [0; 32];
-    match kind {
-        0 | 1 => {
-            let (memory, passes, lanes) = ARGON2;
-            let parameters = Params::new(memory, passes, lanes, Some(key.len())).ok()?;
-            let argon2 = Argon2::new(Algorithm::Argon2id, Version::V0x13, parameters);
-            argon2.hash_password_into(secret.as_bytes(), salt, &mut key).ok()?;
-        }
-        2 => derive(PBKDF2_HMAC_SHA256, NonZeroU32::new(PBKDF2_ROUNDS)?, salt, secret.as_bytes(), &mut key),
-        _ => return None,
-    }
-    let cipher = if kind == 1 { &CHACHA20_POLY1305 } else { &AES_256_GCM };
-    let key = LessSafeKey::new(UnboundKey::new(cipher, &key).ok()?);
-    let numbered = |number: u32| {
-        let mut bytes = [0; 12];
-        bytes[..8].copy_from_slice(nonce);
-        bytes[8..].copy_from_slice(&number.to_le_bytes());
-        Nonce::assume_unique_for_key(bytes)
-    };
-    let bond = key.seal_in_place_separate_tag(numbered(0), Aad::empty(), &mut []).ok()?;
-    let (mut plain, mut is_whole) = (Vec::new(), false);
-    let count = fragments.len().div_ceil(FRAGMENT_BYTES + TAG_BYTES);
-    for (number, fragment) in (1..).zip(fragments.chunks(FRAGMENT_BYTES + TAG_BYTES)) {
-        is_whole = number as usize == count;
-        let bound = [&[if is_whole { 0x80 } else { 0 }][..], bond.as_ref()].concat();
-        let mut fragment = fragment.to_vec();
-        plain.extend_from_slice(key.open_in_place(numbered(number), Aad::from(bound), &mut fragment).ok()?);
-    }
-    is_whole.then_some(plain)
 }

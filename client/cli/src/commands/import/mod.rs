@@ -5,8 +5,10 @@ mod accounts;
 mod aws_config;
 mod aws_key;
 mod finish;
-mod grants;
+mod identities;
 mod job;
+mod key_file;
+mod keys;
 mod minio;
 mod mistakes;
 mod pass;
@@ -88,12 +90,12 @@ struct ImportArgs {
     /// Bucket settings not to import; also tags, ACLs and locks of objects that the source key may not see
     #[arg(long, value_parser = settings::parser(), value_delimiter = ',', value_name = "SETTING,…")]
     without: Vec<Setting>,
-    /// The old store is MinIO: also import quotas, and with --all its users and service accounts as access keys with
-    /// new secrets. The source key needs admin rights
+    /// The old store is MinIO: also import quotas, and with --all its policies, groups, users and service accounts. The
+    /// source key needs admin rights
     #[arg(long)]
     from_minio: bool,
-    /// File to write these keys to, readable only by you: one section per key, as in ~/.aws/credentials. If omitted,
-    /// they are only listed
+    /// File for the new secrets of these users and service accounts, readable only by you: one section per key, as in
+    /// ~/.aws/credentials. If omitted, no access keys are made
     #[arg(long, value_name = "FILE", requires = "from_minio", requires = "all")]
     keys: Option<PathBuf>,
     /// Start copying objects only during these hours, in local time: 22-6

@@ -56,11 +56,14 @@ pub(super) async fn cairn(
 ) -> Result<Arc<S3Client>, Failure> {
     let settings = session.clients.settings(profile)?;
     if settings.one_address().is_some() && settings.s3_endpoint.is_none() {
-        return Ok(Arc::new(relayed_s3::client(GatewayClient::new(&settings)?, signer(&settings, &region.region)?)));
+        return Ok(Arc::new(relayed_s3::client(
+            GatewayClient::new(&settings)?,
+            signer(&settings, &region.region).await?,
+        )));
     }
     let settings = session.clients.with_s3(profile).await?;
     let trust = settings.ca_file.clone().map_or(TlsTrust::System, TlsTrust::File);
-    Ok(Arc::new(S3Client::new(&trust, endpoint(&settings)?, Some(signer(&settings, &region.region)?), "Cairn")?))
+    Ok(Arc::new(S3Client::new(&trust, endpoint(&settings)?, Some(signer(&settings, &region.region).await?), "Cairn")?))
 }
 
 /// A bucket behind it.

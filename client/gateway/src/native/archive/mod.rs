@@ -40,7 +40,7 @@ pub(super) async fn get(call: Call, bucket: BucketName) -> Outcome<Response> {
     if !is_folder(&prefix) {
         return Err(bad_request("The prefix of a folder ends with a slash; without one it is the whole bucket."));
     }
-    let sharer = Sharer::Key(call.identity.access().unwrap_or_default().to_owned());
+    let sharer = call.identity.sharer();
     of_folder(snapshots::view(call, &bucket).await?, sharer, bucket, prefix).await
 }
 

@@ -24,7 +24,6 @@ use super::representation;
 use super::resource::{location, upload_location};
 use crate::conditions::ConditionHeaders;
 use crate::context::content_length;
-use crate::shares::Sharer;
 use crate::sse::{EncryptionRequest, Keyring, NewObjectKey, ObjectKey};
 use crate::upload::{BodyInspector, ExpectedDigests, IncomingBody, UploadBody};
 use axum::response::{IntoResponse as _, Response};
@@ -196,7 +195,7 @@ async fn store_apart(call: &Call, body: IncomingBody, state: UploadState) -> Out
     let arriving = AppendBody::new(UploadBody::plain(body), manner, room);
     // A task of its own: it keeps storing what arrived when the connection, and with it this request, is gone. So it is
     // counted separately: requests that are gone are not.
-    let sharer = Sharer::Key(call.identity.access().unwrap_or_default().to_owned());
+    let sharer = call.identity.sharer();
     let place = call.features.uploads.appends.try_acquire(sharer).ok_or_else(busy)?;
     let key = ObjectKey::of(&call.features.keyring, state.encryption.as_ref(), None).await?;
     let (client, keyring) = (call.client.clone(), Arc::clone(&call.features.keyring));

@@ -10,9 +10,10 @@ use self::policy::{FormPolicy, time_ms};
 use super::S3State;
 use super::access::must;
 use super::error::{self, MISMATCH, custom, error};
-use super::head::{CredentialScope, Payload, Signer, is_time, must_take};
+use super::head::{Addressee, CredentialScope, Payload, Signer, is_time, must_take};
 use super::operation::PUT_OBJECT;
 use super::signature_v2;
+use super::signed::check_token;
 use super::{acl, cors, dto, encryption, expect, put, tagging};
 use crate::access_log::RequestLog;
 use crate::checksum::Algorithm;
@@ -172,10 +173,11 @@ async fn permit(
     bucket: &BucketName,
     log: &RequestLog,
 ) -> S3Result<Permission> {
-    if fields.contains_key("x-amz-security-token") {
-        return Err(error(S3ErrorCode::InvalidToken, "There are no session tokens here; use an access key alone"));
-    }
-    let has = |names: &[&str]| names.iter().any(|name| fields.contains_key(*name));
+    let signer_named = fields.get("x-amz-credential").and_then(|scope| scope.rsplitn(5, '/').nth(4));
+    let access = signer_named.or(fields.get("awsaccesskeyid").map(String::as_str));
+    check_token(context, access, fields.get("x-amz-security-token").map(String::as_str)).await?;
+    // Both versions have the token.
+    let has = |names: &[&str]| names.iter().any(|name| *name != "x-amz-security-token" && fields.contains_key(*name));
     let Some(policy) = fields.get("policy") else {
         if has(SIGNING) || has(SIGNING_V2) {
             return Err(missing("policy"));
@@ -216,7 +218,7 @@ async fn signer(
     if field("x-amz-algorithm")? != "AWS4-HMAC-SHA256" {
         return Err(invalid("x-amz-algorithm only supports AWS4-HMAC-SHA256".to_owned()));
     }
-    let scope = CredentialScope::parse(field("x-amz-credential")?, &context.options).map_err(invalid)?;
+    let scope = CredentialScope::parse(field("x-amz-credential")?, Addressee::S3(&context.options)).map_err(invalid)?;
     let (time, given) = (field("x-amz-date")?, field("x-amz-signature")?);
     log.set_access(&scope.access, "form");
     check_date(time, &scope.date, now_ms)?;
