@@ -39,6 +39,9 @@ export const hasSignInEnded = signal(false);
 /** Who is signed in. `null`: nobody. `undefined`: that is not known yet. */
 export const identity = signal<Schemas["Identity"] | null | undefined>(undefined);
 
+/** Whether the audit log is offered. */
+export const readsAuditLog = signal(false);
+
 export class ApiError extends Error {
   constructor(
     /** 0: no answer came. */
@@ -66,7 +69,7 @@ export function refusal(status: number, body: unknown): ApiError {
   const problem = (typeof body === "object" ? body : null) as Partial<Schemas["Problem"]> | null;
   if (problem?.detail) return new ApiError(status, problem.detail, problem.request_id);
   const texts: Record<number, string> = {
-    403: "Your access key does not allow this.",
+    403: "You may not do this.",
     404: "It does not exist.",
     413: "A proxy in front of Cairn refuses a request of this size. Its administrator can lift the limit; in nginx: client_max_body_size 0.",
     502: "The proxy in front of Cairn reaches no gateway.",

@@ -6,12 +6,13 @@ import { useEffect, useRef } from "preact/hooks";
 import { Keys } from "./access/keys";
 import { Shares } from "./access/shares";
 import { SignIn, signOut } from "./access/sign-in";
-import { identity, type Schemas } from "./api";
+import { identity, readsAuditLog, type Schemas } from "./api";
 import { BucketList } from "./buckets/list";
 import { BucketPage } from "./buckets/page";
 import { ClusterPage } from "./cluster/page";
 import { healthTone, useCluster } from "./cluster/status";
 import { UploadTray } from "./files/upload-tray";
+import { Identities, IDENTITY_PAGES } from "./identities/page";
 import { href, type Route, route } from "./route";
 import { recall, remember } from "./storage";
 import { dialog, Toast } from "./ui/dialog";
@@ -32,6 +33,7 @@ function Page({ page, bucket }: Route): JSX.Element {
   if (page === "buckets") return <BucketList />;
   if (page === "shares") return <Shares />;
   if (page === "keys") return <Keys />;
+  if (IDENTITY_PAGES.includes(page)) return <Identities />;
   if (page === "cluster") return <ClusterPage />;
   return (
     <Empty icon="search" title="There is no such page" isPage>
@@ -49,15 +51,17 @@ function HealthDot(): JSX.Element | null {
 }
 
 function Frame({ caller }: { caller: Schemas["Identity"] }): JSX.Element {
-  const { page, bucket } = route.value;
+  const { page, bucket, query } = route.value;
   const main = useRef<HTMLElement>(null);
   useEffect(() => {
     document.title = `${bucket || page.charAt(0).toUpperCase() + page.slice(1)} · Cairn`;
     dialog.value = null;
     main.current?.focus({ preventScroll: true });
-  }, [page, bucket]);
+  }, [page, bucket, query.get("account"), query.get("name")]);
+  const identitiesStart = caller.manages_identities ? "users" : "audit";
+  const current = bucket ? "buckets" : IDENTITY_PAGES.includes(page) ? identitiesStart : page;
   const link = (target: string, icon: IconName, label: string): JSX.Element => (
-    <a href={href(target)} aria-current={(bucket ? "buckets" : page) === target ? "page" : undefined}>
+    <a href={href(target)} aria-current={current === target ? "page" : undefined}>
       <Icon name={icon} />
       {label}
       {target === "cluster" && <HealthDot />}
@@ -73,11 +77,12 @@ function Frame({ caller }: { caller: Schemas["Identity"] }): JSX.Element {
           {link("buckets", "bucket", "Buckets")}
           {link("shares", "link", "Shares")}
           {link("keys", "key", "Keys")}
+          {(caller.manages_identities || readsAuditLog.value) && link(identitiesStart, "people", "Identities")}
           {caller.monitors && link("cluster", "server", "Cluster")}
         </nav>
         <div class="account">
           <span class="clip" title={caller.access_key}>
-            {caller.name || caller.access_key}
+            {caller.user ?? caller.role ?? (caller.name || caller.access_key)}
           </span>
           <IconButton icon="theme" label="Switch between light and dark" onClick={switchTheme} />
           <IconButton icon="exit" label="Sign out" onClick={signOut} />

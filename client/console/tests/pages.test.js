@@ -1,38 +1,12 @@
-// Every page, in both themes and at two sizes. With CAIRN_SCREENSHOTS=DIRECTORY a picture of each is kept.
+// Every page, in both themes and at two sizes.
 
 import assert from "node:assert/strict";
 import { mkdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import test from "node:test";
-import axe from "axe-core";
+import { examine, SIZES } from "./examine.js";
 import { fillWithSamples } from "./sample.js";
 import { button, confirm, dialog, onCluster, onOneNode, see, signIn, until, visit } from "./support.js";
-
-const SIZES = { wide: { width: 1280, height: 800 }, narrow: { width: 360, height: 740 } };
-
-async function examine(stage, page, name) {
-  await page.locator(".skeleton").first().waitFor({ state: "detached" });
-  await page.evaluate(`window.axe || (() => { ${axe.source} })(); 0`);
-  for (const [size, viewport] of Object.entries(SIZES)) {
-    for (const colorScheme of ["light", "dark"]) {
-      await page.setViewportSize(viewport);
-      await page.emulateMedia({ colorScheme, reducedMotion: "reduce" });
-      const findings = await page.evaluate(async () => [
-        ...(await window.axe.run({ resultTypes: ["violations"] })).violations.flatMap(({ id, nodes }) =>
-          nodes.map(({ html, failureSummary }) => `${id}: ${html} ${failureSummary}`),
-        ),
-        ...[...document.querySelectorAll("html, main, dialog")]
-          .filter((it) => it.scrollWidth > it.clientWidth)
-          .map((it) => `${it.tagName} scrolls sideways`),
-      ]);
-      const label = `${name}-${size}-${colorScheme}`;
-      stage.faults.push(...findings.map((finding) => `${label}: ${finding}`));
-      const kept = process.env.CAIRN_SCREENSHOTS;
-      if (kept) await page.screenshot({ path: join(kept, `${label}.png`), fullPage: !(await dialog(page).count()) });
-    }
-  }
-  await page.setViewportSize(SIZES.wide);
-}
 
 test(
   "no page has a finding of axe-core, in a sick cluster either, whose disk can be replaced",

@@ -32,6 +32,8 @@ class Stage {
   directory = mkdtempSync(join(tmpdir(), "console-"));
   /** What must never happen on any page. */
   faults = [];
+  /** Where a browser may go besides the console. */
+  foreignOrigins = [];
   /** Run at the end, the last first. */
   cleanups = [];
 
@@ -90,7 +92,8 @@ class Stage {
     });
     page.on("console", (line) => line.text().includes("Content Security") && this.faults.push(line.text()));
     page.on("request", (request) => {
-      if (!request.url().startsWith(`${base}/`)) this.faults.push(`a request to ${request.url()}`);
+      if (![base, ...this.foreignOrigins].some((it) => request.url().startsWith(`${it}/`)))
+        this.faults.push(`a request to ${request.url()}`);
     });
     page.on("response", (response) => {
       if (response.headers()["www-authenticate"]?.includes("Basic")) this.faults.push("a password dialog");

@@ -1,29 +1,24 @@
-// Access keys: one's own, and for administrators all of them.
+// Who is signed in, and access keys: one's own, and for administrators all of them.
 
 import type { JSX } from "preact";
-import { useState } from "preact/hooks";
 import { api, call, identity, type Schemas } from "../api";
-import { cairn, time, visible } from "../format";
+import { cairn, visible } from "../format";
+import { get } from "../identities/entities";
 import { useLoad } from "../load";
 import { go, href } from "../route";
-import { Dialog, open, tell } from "../ui/dialog";
+import { Dialog, open } from "../ui/dialog";
 import { Check, Field, Select, type Values } from "../ui/fields";
 import { Button, IconButton } from "../ui/icon";
-import { Badge, Columns, Facts, PageHead, Section } from "../ui/parts";
-import { Show } from "../ui/states";
+import { type Page, Paged } from "../ui/paged";
+import { Badge, Facts, PageHead, Section } from "../ui/parts";
 import { NewKey } from "./clients";
+import { expiry, expiryOf, type Key, KeyButtons, KeyName, type KeyRequests, LIFETIMES } from "./key-parts";
+import { UserKeys } from "./user-keys";
 
 const RIGHTS = [
   ["read,list", "Read"],
   ["read,write,list,delete", "Read and write"],
   ["all", "Read, write and change settings"],
-] as const;
-const LIFETIMES = [
-  ["", "Never"],
-  [1, "After 1 day"],
-  [30, "After 30 days"],
-  [90, "After 90 days"],
-  [365, "After 1 year"],
 ] as const;
 
 function CreateKey(): JSX.Element {
@@ -33,8 +28,7 @@ function CreateKey(): JSX.Element {
     return `${values.text("bucket")}${folder && "/"}${folder}=${values.text("rights")}`;
   };
   const run = async (values: Values): Promise<void> => {
-    const days = values.number("days");
-    const expires = days ? new Date(Date.now() + days * 86_400_000).toISOString() : null;
+    const expires = expiryOf(values);
     const body = { name: values.text("name"), grants: [grant(values)], cluster_admin: values.has("admin"), expires };
     open(<NewKey made={await call(api.POST("/v1/admin/keys", { body }))} />);
   };
@@ -72,90 +66,84 @@ function CreateKey(): JSX.Element {
   );
 }
 
-function remove({ access_key, name }: Schemas["Key"]): void {
-  const run = async (): Promise<void> => {
-    await call(api.DELETE("/v1/admin/keys/{access_key}", { params: { path: { access_key } } }));
-    tell(`The key ${visible(name)} was deleted.`);
-  };
-  open(
-    <Dialog
-      title={`Delete the key ${visible(name)}?`}
-      verb="Delete key"
-      isDangerous
-      run={run}
-      command={cairn("admin", "key", "rm", access_key)}
-    >
-      <p>Programs that use it stop working, its shares and sign-ins end, and that cannot be undone. Its files stay.</p>
-      {access_key === identity.value?.access_key && <p class="notice warn">You are signed in with this key.</p>}
-    </Dialog>,
-  );
-}
-
-const Grants = ({ of }: { of: Schemas["Key"] }): JSX.Element => (
+const Grants = ({ of }: { of: Key }): JSX.Element => (
   <span class="badges">
     {of.cluster_admin && <Badge tone="busy">administrator</Badge>}
+    {of.iam && !of.cluster_admin && <Badge tone="busy">manages identities</Badge>}
     {of.grants.map((grant) => (
       <code>{visible(grant)}</code>
     ))}
-    {!of.cluster_admin && !of.grants.length && "Only what policies of buckets allow it"}
+    {!of.cluster_admin && !of.iam && !of.grants.length && "Only what policies of buckets allow it"}
   </span>
 );
 
-function expiry({ expires }: Schemas["Key"]): JSX.Element | string {
-  if (!expires) return "Never";
-  return Date.parse(expires) < Date.now() ? <Badge tone="warn">expired</Badge> : time(expires);
+function UserOf({ user, tenant }: { user: string; tenant: number }): JSX.Element {
+  const account = tenant === identity.value?.tenant ? undefined : String(tenant);
+  return (
+    <>
+      What the user <a href={href("users", "", { account, name: user })}>{user}</a> may
+    </>
+  );
 }
 
-function AllKeys(): JSX.Element {
-  const [cursors, setCursors] = useState<string[]>([]);
-  const cursor = cursors.at(-1);
-  const loaded = useLoad(
-    () => call(api.GET("/v1/admin/keys", { params: { query: { limit: "200", cursor } } })),
-    [cursor],
-  );
+function requestsOf({ access_key }: Key): KeyRequests {
+  const params = { path: { access_key } };
+  return {
+    enable: (enabled) => call(api.PATCH("/v1/admin/keys/{access_key}", { params, body: { enabled } })),
+    remove: () => call(api.DELETE("/v1/admin/keys/{access_key}", { params })),
+    flags: [],
+  };
+}
+
+async function allKeys(cursor: string | undefined): Promise<Page<Key>> {
+  const page = await call(api.GET("/v1/admin/keys", { params: { query: { limit: "200", cursor } } }));
+  return [page.keys.sort((one, other) => one.name.localeCompare(other.name)), page.cursor];
+}
+
+const AllKeys = (): JSX.Element => (
+  <Section title="All keys">
+    <Paged load={allKeys} titles={["Key", "May", "~>Tenant", "~Expires", "_Actions"]} none="There are no keys.">
+      {(key) => (
+        <>
+          <KeyName of={key} />
+          <td>{key.user ? <UserOf user={key.user} tenant={key.tenant} /> : <Grants of={key} />}</td>
+          <td class="wide number">{key.tenant}</td>
+          <td class="wide muted">{expiry(key)}</td>
+          <td class="end">
+            <IconButton
+              icon="link"
+              label={`Shares of ${key.name}`}
+              onClick={() => go(href("shares", "", { owner: key.access_key }))}
+            />
+            <KeyButtons of={key} requests={requestsOf(key)} />
+          </td>
+        </>
+      )}
+    </Paged>
+  </Section>
+);
+
+/** Who is signed in. A user's groups and policies are shown if it may read them. */
+function Caller({ own }: { own: Schemas["Identity"] }): JSX.Element {
+  const { user, role } = own;
+  const entity = useLoad(async () => (user ? get({ kind: "user", name: user }) : undefined), [user]).data;
+  const isKey = !user && !role;
   return (
-    <Section title="All keys">
-      <div class="card">
-        <Show loaded={loaded}>
-          {({ keys, cursor: next }) => (
-            <>
-              <table>
-                <Columns titles={["Key", "May", "~>Tenant", "~Expires", "_Actions"]} />
-                <tbody>
-                  {[...keys]
-                    .sort((one, other) => one.name.localeCompare(other.name))
-                    .map((key) => (
-                      <tr key={key.access_key}>
-                        <td>
-                          <strong>{visible(key.name)}</strong>
-                          <small class="mono">{key.access_key}</small>
-                        </td>
-                        <td>
-                          <Grants of={key} />
-                        </td>
-                        <td class="wide number">{key.tenant}</td>
-                        <td class="wide muted">{expiry(key)}</td>
-                        <td class="end">
-                          <IconButton
-                            icon="link"
-                            label={`Shares of ${key.name}`}
-                            onClick={() => go(href("shares", "", { owner: key.access_key }))}
-                          />
-                          <IconButton icon="trash" label={`Delete ${key.name}`} onClick={() => remove(key)} />
-                        </td>
-                      </tr>
-                    ))}
-                </tbody>
-              </table>
-              {(cursor ?? next) && (
-                <div class="actions more">
-                  {cursor && <Button label="Previous page" onClick={() => setCursors(cursors.slice(0, -1))} />}
-                  {next && <Button label="Next page" onClick={() => setCursors([...cursors, next])} />}
-                </div>
-              )}
-            </>
-          )}
-        </Show>
+    <Section title={isKey ? "Your key" : "You"}>
+      <div class="card padded">
+        <Facts
+          facts={[
+            ["Name", isKey && visible(own.name)],
+            ["User", user],
+            ["Role", role],
+            ["ARN", !isKey && <code>{own.arn}</code>],
+            ["Groups", entity?.groups?.join(", ")],
+            ["Policies", [...(entity?.policies ?? []), ...Object.keys(entity?.inline_policies ?? {})].join(", ")],
+            ["Access key", <code>{own.access_key}</code>],
+            ["May", (isKey || own.cluster_admin) && <Grants of={own} />],
+            ["Expires", expiry(own)],
+          ]}
+        />
       </div>
     </Section>
   );
@@ -173,18 +161,8 @@ export function Keys(): JSX.Element | null {
       >
         An access key works for S3, the HTTP API, the command line and this console.
       </PageHead>
-      <Section title="Your key">
-        <div class="card padded">
-          <Facts
-            facts={[
-              ["Name", visible(own.name)],
-              ["Access key", <code>{own.access_key}</code>],
-              ["May", <Grants of={own} />],
-              ["Expires", expiry(own)],
-            ]}
-          />
-        </div>
-      </Section>
+      <Caller own={own} />
+      {own.user && <UserKeys title="Your keys" user={own.user} />}
       {own.cluster_admin && <AllKeys />}
     </div>
   ) : null;

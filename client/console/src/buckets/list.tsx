@@ -4,7 +4,7 @@ import type { JSX } from "preact";
 import { createKey } from "../access/keys";
 import { api, call, identity, of, type Schemas } from "../api";
 import { chooseFiles } from "../files/choose";
-import { bytes, cairn, counted, duration, number, time } from "../format";
+import { bytes, cairn, counted, duration, number, time, visible } from "../format";
 import { useLoad } from "../load";
 import { go, placeHref } from "../route";
 import { Dialog, open } from "../ui/dialog";
@@ -57,7 +57,7 @@ export function openByName(bucket = ""): void {
   );
 }
 
-/** The folders of a bucket that the caller has a grant for. */
+/** The folders of a bucket that the caller has a grant or a policy for. */
 export function grantedFolders(bucket: string): string[] {
   const places = identity.value?.places.filter((place) => (place.bucket ?? bucket) === bucket) ?? [];
   return [...new Set(places.map(({ prefix }) => prefix.replace(/([^/])$/, "$1/")))].sort();
@@ -115,11 +115,51 @@ function Row({ bucket }: { bucket: Schemas["Bucket"] }): JSX.Element {
   );
 }
 
+/** For a caller that may not list buckets: the folders that its policies name. */
+function Places(): JSX.Element {
+  const places = identity.value?.places ?? [];
+  const named = places.flatMap(({ bucket, prefix }) => (bucket ? [{ bucket, folder: prefix }] : []));
+  if (named.length) {
+    return (
+      <table>
+        <Columns titles={["Your folders"]} />
+        <tbody>
+          {named.map((place) => (
+            <tr>
+              <td>
+                <a class="name" href={placeHref(place)}>
+                  <Icon name={place.folder ? "folder" : "bucket"} />
+                  <span>{visible(`${place.bucket}/${place.folder}`)}</span>
+                </a>
+              </td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    );
+  }
+  return places.length ? (
+    <Empty icon="lock" title="You may not list the buckets">
+      <p>If you know the name of one, open it by name.</p>
+    </Empty>
+  ) : (
+    <Empty icon="lock" title="You have no access to files yet">
+      <p>
+        You are signed in, but no policy of yours names a bucket. Ask an administrator for access, and give your name:{" "}
+        <code>{identity.value?.arn}</code>
+      </p>
+    </Empty>
+  );
+}
+
 export function BucketList(): JSX.Element {
   const loaded = useLoad(async () => (await call(api.GET("/v1/buckets"))).buckets, []);
   const buckets = loaded.data;
   const isNew = identity.value?.cluster_admin && buckets?.every(({ files }) => files === 0);
-  const mayCreate = identity.value?.grants.some((grant) => /[=,](all|admin)$/.test(grant));
+  const { grants = [], places = [], user, role } = identity.value ?? {};
+  // Whether policies allow it depends on the name, so it is offered to all whose policies are about any bucket.
+  const mayCreate =
+    (user ?? role) ? places.some(({ bucket }) => !bucket) : grants.some((grant) => /[=,](all|admin)$/.test(grant));
   const total = buckets?.reduce((sum, bucket) => sum + (bucket.bytes ?? 0), 0);
   const actions = (
     <>
@@ -146,28 +186,32 @@ export function BucketList(): JSX.Element {
       {isNew && <FirstSteps bucket={buckets?.[0]?.name} />}
       {!(isNew && buckets?.length === 0) && (
         <div class="card">
-          <Show loaded={loaded}>
-            {(all) =>
-              all.length ? (
-                <table>
-                  <Columns titles={["Name", ">Files", ">Size", "~History", "~Created"]} />
-                  <tbody>
-                    {all.map((bucket) => (
-                      <Row key={bucket.name} bucket={bucket} />
-                    ))}
-                  </tbody>
-                </table>
-              ) : (
-                <Empty icon="bucket" title="Your key sees no bucket">
-                  {mayCreate ? (
-                    <Button label="Create a bucket" kind="primary" onClick={() => createBucket(true)} />
-                  ) : (
-                    <p>Ask an administrator for access. If a policy lets you into a folder, open it by name.</p>
-                  )}
-                </Empty>
-              )
-            }
-          </Show>
+          {loaded.error?.status === 403 ? (
+            <Places />
+          ) : (
+            <Show loaded={loaded}>
+              {(all) =>
+                all.length ? (
+                  <table>
+                    <Columns titles={["Name", ">Files", ">Size", "~History", "~Created"]} />
+                    <tbody>
+                      {all.map((bucket) => (
+                        <Row key={bucket.name} bucket={bucket} />
+                      ))}
+                    </tbody>
+                  </table>
+                ) : (
+                  <Empty icon="bucket" title="You see no bucket">
+                    {mayCreate ? (
+                      <Button label="Create a bucket" kind="primary" onClick={() => createBucket(true)} />
+                    ) : (
+                      <p>Ask an administrator for access. If a policy lets you into a folder, open it by name.</p>
+                    )}
+                  </Empty>
+                )
+              }
+            </Show>
+          )}
         </div>
       )}
     </div>

@@ -76,7 +76,7 @@ export function BucketPage(): JSX.Element {
         <History bucket={bucket} may={may} />
       ) : page === "settings" ? (
         <fieldset class="settings" disabled={!may.administer}>
-          {!may.administer && <p class="notice">Your access key may not change the settings of this bucket.</p>}
+          {!may.administer && <p class="notice">You may not change the settings of this bucket.</p>}
           <Settings loaded={loaded} />
         </fieldset>
       ) : (

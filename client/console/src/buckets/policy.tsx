@@ -1,18 +1,19 @@
-// The policy of a bucket. The server checks it while it is typed; the page never evaluates one.
+// The policy of a bucket.
 
 import type { JSX } from "preact";
-import { useEffect, useRef, useState } from "preact/hooks";
-import { api, type ApiError, asError, call, of } from "../api";
+import { useState } from "preact/hooks";
+import { api, call, of } from "../api";
 import { cairn } from "../format";
 import { useLoad } from "../load";
 import { Dialog, open, tell } from "../ui/dialog";
 import { Button } from "../ui/icon";
 import { Badge, Setting } from "../ui/parts";
-import { Notice, Show } from "../ui/states";
+import { PolicyEditor, type Templates } from "../ui/policy-editor";
+import { Show } from "../ui/states";
 
 const PATH = "/v1/buckets/{bucket}/policy";
 
-function templates(bucket: string): Record<string, object> {
+function templates(bucket: string): Templates {
   const arn = `arn:aws:s3:::${bucket}`;
   return {
     "Public reads": { Effect: "Allow", Principal: "*", Action: "s3:GetObject", Resource: `${arn}/*` },
@@ -34,30 +35,15 @@ function templates(bucket: string): Record<string, object> {
 
 function Editor({ bucket, policy }: { bucket: string; policy: string }): JSX.Element {
   const [text, setText] = useState(policy);
-  const [fault, setFault] = useState<ApiError>();
-  const numbers = useRef<HTMLDivElement>(null);
   const isEmpty = text.trim() === "";
-  useEffect(() => {
-    let isCurrent = true;
-    const check = (): Promise<unknown> =>
-      call(api.PUT(PATH, { params: { path: { bucket }, query: { dry_run: "" } }, body: { policy: text } }));
-    const timer = setTimeout(() => {
-      void (isEmpty ? Promise.resolve() : check())
-        .then(() => undefined, asError)
-        .then((error) => isCurrent && setFault(error));
-    }, 400);
-    return () => {
-      isCurrent = false;
-      clearTimeout(timer);
-    };
-  }, [text]);
+  const check = (typed: string): Promise<unknown> =>
+    call(api.PUT(PATH, { params: { path: { bucket }, query: { dry_run: "" } }, body: { policy: typed } }));
   const run = async (): Promise<void> => {
     await (isEmpty
       ? call(api.DELETE(PATH, of(bucket)))
       : call(api.PUT(PATH, { ...of(bucket), body: { policy: text } })));
     tell(isEmpty ? "The bucket has no policy now." : "Saved.");
   };
-  const faultyLine = Number(/^Line (\d+):/.exec(fault?.message ?? "")?.[1]);
   return (
     <Dialog
       title={`Policy of ${bucket}`}
@@ -69,35 +55,7 @@ function Editor({ bucket, policy }: { bucket: string; policy: string }): JSX.Ele
           : cairn("bucket", "policy", bucket, "--set", "policy.json")
       }
     >
-      {isEmpty && (
-        <div class="badges">
-          Start with:
-          {Object.entries(templates(bucket)).map(([name, statement]) => (
-            <Button
-              label={name}
-              kind="small"
-              onClick={() => setText(JSON.stringify({ Version: "2012-10-17", Statement: [statement] }, null, 2))}
-            />
-          ))}
-        </div>
-      )}
-      <div class="editor">
-        <div ref={numbers} aria-hidden="true">
-          {text.split("\n").map((_, index) => (
-            <span class={index + 1 === faultyLine ? "faulty" : ""}>{index + 1}</span>
-          ))}
-        </div>
-        <textarea
-          aria-label="Policy"
-          aria-invalid={Boolean(fault)}
-          wrap="off"
-          spellcheck={false}
-          value={text}
-          onInput={(event) => setText(event.currentTarget.value)}
-          onScroll={(event) => numbers.current?.scrollTo(0, event.currentTarget.scrollTop)}
-        />
-      </div>
-      {fault && <Notice error={fault} />}
+      <PolicyEditor text={text} onChange={setText} templates={templates(bucket)} check={check} />
     </Dialog>
   );
 }

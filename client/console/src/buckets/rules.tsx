@@ -74,7 +74,7 @@ function RuleList<Name extends Lists>({ title, name, describe, fields, make, ...
     return (
       <Setting title={title}>
         <Show loaded={seen} isPart>
-          {() => <p class="muted">Your access key may not see this.</p>}
+          {() => <p class="muted">You may not see this.</p>}
         </Show>
       </Setting>
     );

@@ -57,7 +57,9 @@ interface FieldProps {
   min?: number;
   step?: "any" | 1;
   pattern?: string;
-  autocomplete?: "username" | "current-password";
+  autocomplete?: "username" | "current-password" | "new-password";
+  /** The id of a datalist. */
+  list?: string;
   /** With it the field has several lines. */
   rows?: number;
 }
@@ -84,9 +86,10 @@ interface SelectProps {
   /** Each value with its text. */
   options: (readonly [string | number, string])[];
   value?: string | number | undefined;
+  onChoose?: (value: string) => void;
 }
 
-export function Select({ label, name, options, value }: SelectProps): JSX.Element {
+export function Select({ label, name, options, value, onChoose }: SelectProps): JSX.Element {
   const id = useId();
   const choose = (option: HTMLOptionElement | null): void => {
     if (option) option.defaultSelected = option.value === String(value);
@@ -94,7 +97,7 @@ export function Select({ label, name, options, value }: SelectProps): JSX.Elemen
   return (
     <div class="field">
       <label for={id}>{label}</label>
-      <select id={id} name={name}>
+      <select id={id} name={name} onInput={(event) => onChoose?.(event.currentTarget.value)}>
         {options.map(([option, text]) => (
           <option key={option} value={option} ref={choose}>
             {text}

@@ -2,7 +2,8 @@
 
 import type { ComponentChildren, JSX } from "preact";
 import { useRef, useState } from "preact/hooks";
-import { IconButton } from "./icon";
+import { Values } from "./fields";
+import { Icon, IconButton } from "./icon";
 
 export type Tone = "good" | "busy" | "warn" | "bad" | "plain";
 
@@ -77,6 +78,26 @@ export const Columns = ({ titles }: { titles: string[] }): JSX.Element => (
       ))}
     </tr>
   </thead>
+);
+
+interface SearchProps {
+  label: string;
+  value?: string | undefined;
+  onSearch: (text: string) => unknown;
+}
+
+/** A field that is sent with Enter. */
+export const Search = ({ label, value = "", onSearch }: SearchProps): JSX.Element => (
+  <form
+    class="search"
+    onSubmit={(event) => {
+      event.preventDefault();
+      onSearch(new Values(event.currentTarget).text("text").trim());
+    }}
+  >
+    <Icon name="search" />
+    <input key={value} type="search" name="text" aria-label={label} placeholder={label} defaultValue={value} />
+  </form>
 );
 
 /** Text to be copied. */

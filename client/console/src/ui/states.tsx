@@ -81,7 +81,7 @@ export function Show<T>({ loaded: { data, error }, isPart, children }: ShowProps
   if (data === undefined) {
     if (!error) return <Loading />;
     if (!isPart) return <Failure error={error} />;
-    return error.status === 403 ? <p class="muted">Your access key may not see this.</p> : <Notice error={error} />;
+    return error.status === 403 ? <p class="muted">You may not see this.</p> : <Notice error={error} />;
   }
   return (
     <>
