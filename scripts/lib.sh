@@ -74,6 +74,16 @@ need_venv() { # NAME PIP-ARGUMENT...
   echo "$venv/bin"
 }
 
+# The same for programs of conda-forge.
+need_conda_forge() { # NAME PACKAGE...
+  local prefix
+  prefix=$cache/$1-programs-$(printf '%s\n' "${@:2}" | sha256sum | cut -c 1-16)
+  [ -f "$prefix/complete" ] ||
+    { micromamba create --yes --quiet --prefix "$prefix" --override-channels --channel conda-forge "${@:2}" && touch "$prefix/complete"; } >&2 ||
+    fail "micromamba did not install ${*:2}"
+  echo "$prefix/bin"
+}
+
 need_linters() { need_venv linters -r "$top/tests/requirements-lint.txt"; }
 
 # What the short list of tests needs, in the versions that the full one has.
