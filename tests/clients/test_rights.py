@@ -325,7 +325,8 @@ def test_nobody_is_let_in_over_http(scene):
             # No policy speaks of snapshots, and there is nothing of the bucket in what any key may ask for.
             allowed = needs == "AnyKey" if key else False
             allowed &= path.partition("?")[0].rpartition("/")[2] not in OF_THE_BUCKET and name not in ("PatchBucketRules", "CreateShare")
-            allowed |= name == "SignOut"
+            # Whoever signs in has no key yet. The two redirects end at the page of the console, with an error.
+            allowed |= name in ("SignOut", "ListSignInProviders", "StartSignIn", "FinishSignIn")
             allowed |= who == "who is denied" and name in ("MakeSnapshot", "RemoveSnapshot")
             if (status < 400 and not allowed) or "CANARY" in text:
                 found.append(f"{who}: {name}: {status} {text[:300]}")
