@@ -5,7 +5,7 @@ import re
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
 
-# A case of the drill, or a test of tests/system.
+# A case of the drill, or a test of tests/system or of tests/clients.
 ROWS = {
     "nothing works, or you do not know what is wrong": "doctor::what_is_wrong_between_here_and_the_servers",
     '"only 1 of 3 masters can be reached"': "3:power_cut_of_all",
@@ -21,6 +21,7 @@ ROWS = {
     "files are damaged": "1:lose_disk",
     "the disks are full": "healing::full_disks_take_writes",
     "a node's clock is wrong": "3:move_clock",
+    "somebody has left, or a key has leaked": "test_identities.py::test_a_leaver_stops_at_the_next_request",
     "someone may have read `cluster.key`": "3:rotate_key",
     "a new release does not start": "masters::a_cluster_goes_to_this_release",
 }
@@ -33,9 +34,10 @@ def commands_by_case():
     assert rows.keys() == ROWS.keys(), f"the manual and {__file__} differ in {rows.keys() ^ ROWS.keys()}"
     commands = {}
     for accident, test in ROWS.items():
-        suite, is_system_test, name = test.partition("::")
-        if is_system_test:
-            assert f"fn {name}" in (TOP / f"tests/system/{suite}.rs").read_text(), f"there is no test {test}"
+        suite, is_test, name = test.partition("::")
+        if is_test:
+            file, start = (f"clients/{suite}", "def") if suite.endswith(".py") else (f"system/{suite}.rs", "fn")
+            assert f"{start} {name}" in (TOP / "tests" / file).read_text(), f"there is no test {test}"
         else:
             commands[test] = re.findall(r"`((?:cairn|touch)(?: [a-z-]+)*)", rows[accident])
     return commands
