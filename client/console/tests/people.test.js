@@ -109,6 +109,9 @@ test(
       await submit(page, "Disable");
       await visit(page, "/users?name=ann");
       await see(page, /Its keys do not work: .*provider/);
+      // For the second in which the gateway remembers the key, the masters' refusal is a 403.
+      const ask = () => ann.request.get(`${stage.api}/v1/identity`, { headers: { "X-Signed-In": "1" } });
+      await until(async () => (await ask()).status() === 401);
       await visit(ann, "/shares");
       await see(ann, "Sign in to Cairn");
       await ann.goto("about:blank");
