@@ -286,11 +286,9 @@ impl Attempt<'_> {
         match &self.form {
             WrittenForm::Replicas(copies) => {
                 self.note(address);
-                let mut preference = ring.preference(address.slot());
-                preference.retain(|node| tokens.contains_key(node));
                 let (wanted, copies, epoch) = (self.wanted(), usize::from(*copies), ring.epoch());
                 QuorumWrite { inner, ring, wanted, copies, address, length, epoch, tokens }
-                    .run(preference, job)
+                    .run(job)
                     .await
                     .map(Receipts::Replicas)
             }

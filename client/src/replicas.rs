@@ -11,9 +11,9 @@ use cairn_common::chunk::{ChunkAddress, VerifiedChunk};
 use cairn_common::error::ErrorKind;
 use cairn_common::ids::{Epoch, NodeId};
 use cairn_common::quorum::write_quorum;
-use cairn_common::ring::Ring;
+use cairn_common::ring::{Places, Ring};
 use cairn_common::wire::chunk::{ChunkError, ChunkService, PutChunk, StatChunk};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -171,21 +171,17 @@ impl ReplicaOp {
 }
 
 impl QuorumWrite<'_> {
-    /// Works down the preference list until a quorum has the chunk.
-    pub(crate) async fn run(
-        &self,
-        preference: Vec<NodeId>,
-        job: &ReplicaOp,
-    ) -> Result<Arc<Mutex<Vec<Receipt>>>, Vec<(NodeId, ChunkError)>> {
+    /// Works down the chunk's list of nodes until a quorum has it.
+    pub(crate) async fn run(&self, job: &ReplicaOp) -> Result<Arc<Mutex<Vec<Receipt>>>, Vec<(NodeId, ChunkError)>> {
         let receipts = Arc::new(Mutex::new(Vec::with_capacity(self.copies)));
-        let (sender, mut answers) = mpsc::channel::<Answer>(preference.len().max(1));
-        let read_first = self.read_first(&preference);
-        let mut waiting: VecDeque<NodeId> = preference.into();
+        let (sender, mut answers) = mpsc::channel::<Answer>(self.tokens.len().max(1));
+        let read_first = self.read_first();
+        let mut waiting = self.ring.places(self.address.slot());
         let mut running = 0usize;
         let mut failures = Vec::new();
-        let start = |count: usize, waiting: &mut VecDeque<NodeId>, running: &mut usize| {
+        let start = |count: usize, waiting: &mut Places<'_>, running: &mut usize| {
             for _ in 0..count {
-                let Some(node) = waiting.pop_front() else { break };
+                let Some(node) = waiting.find(|node| self.tokens.contains_key(node)) else { break };
                 let job = if read_first == Some(node) { job.clone() } else { job.clone().cold() };
                 self.start(node, job, &sender, &receipts);
                 *running += 1;
@@ -194,14 +190,14 @@ impl QuorumWrite<'_> {
         // A suspect owner is written all the same, and one more node beside it.
         let now = self.inner.clock.monotonic();
         let first = job.begins_with(self.wanted, self.copies);
-        let suspects = waiting.iter().take(first).filter(|node| self.inner.health.is_suspect(**node, now)).count();
+        let suspects = self.candidates().take(first).filter(|node| self.inner.health.is_suspect(*node, now)).count();
         start(first + suspects, &mut waiting, &mut running);
         loop {
-            if running == 0 && waiting.is_empty() {
-                return Err(failures);
-            }
             if running == 0 {
                 start(1, &mut waiting, &mut running);
+            }
+            if running == 0 {
+                return Err(failures);
             }
             let answer = tokio::select! {
                 biased;
@@ -246,9 +242,14 @@ impl QuorumWrite<'_> {
         }
     }
 
+    /// The nodes of the chunk's list that there is a token for.
+    fn candidates(&self) -> impl Iterator<Item = NodeId> + Clone {
+        self.ring.places(self.address.slot()).filter(|node| self.tokens.contains_key(node))
+    }
+
     /// The owner that readers ask first: the one in this process, or else the first.
-    fn read_first(&self, preference: &[NodeId]) -> Option<NodeId> {
-        let mut owners = preference.iter().copied().take(self.copies);
+    fn read_first(&self) -> Option<NodeId> {
+        let mut owners = self.candidates().take(self.copies);
         owners.clone().find(|node| self.inner.directory.is_local(*node)).or_else(|| owners.next())
     }
 

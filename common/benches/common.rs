@@ -72,7 +72,7 @@ fn members(count: u32) -> Vec<Member> {
 
 fn placing(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("ring");
-    for count in [3, 9, 100] {
+    for count in [3, 9, 100, 1000] {
         let ring = Ring::new(RingSpec::new(Epoch(1), members(count))).expect("it is sound");
         group.bench_with_input(BenchmarkId::new("three owners of a slot", count), &ring, |bencher, ring| {
             let mut slot = 0;
@@ -80,6 +80,9 @@ fn placing(criterion: &mut Criterion) {
                 slot = (slot + 1) % SLOTS as u16;
                 ring.owners(Slot(slot), 3).fold(0, |sum, node| sum ^ node.0)
             });
+        });
+        group.bench_with_input(BenchmarkId::new("all nodes of a slot", count), &ring, |bencher, ring| {
+            bencher.iter(|| ring.preference(Slot(1)));
         });
     }
     group.sample_size(10);

@@ -46,30 +46,33 @@ impl Candidates<'_> {
 
     /// The first `count` members of a slot's list that begins with `first`, as indexes.
     pub(super) fn order(&self, slot: Slot, first: &[u16], inverses: &[u64], count: usize) -> Vec<u16> {
-        let count = count.min(self.members.len());
-        let mut order = first.to_vec();
-        if order.len() >= count {
-            order.truncate(count);
-            return order;
+        if first.len() >= count.min(self.members.len()) {
+            return first[..count.min(first.len())].to_vec();
         }
-        let draws: Vec<u64> = self.members.iter().map(|member| cost(member.node, slot)).collect();
-        while order.len() < count {
-            let Some(next) = self.next(&order, &draws, inverses) else { break };
-            order.push(next);
-        }
-        order
-    }
-
-    /// Picks the next member: in a zone with the fewest places so far that still has members, the one with the smallest
-    /// draw by weight. A member without weight comes after all that have some.
-    fn next(&self, order: &[u16], draws: &[u64], inverses: &[u64]) -> Option<u16> {
-        let key = |index: &u16| {
-            let member = usize::from(*index);
-            let of_zone = order.iter().filter(|taken| self.zones[usize::from(**taken)] == self.zones[member]).count();
-            let price = u128::from(draws[member]) * u128::from(inverses[member]);
-            (self.members[member].weight == 0, of_zone, price, *index)
+        // Each place goes to a zone with the fewest so far, and there to the smallest draw by weight. So the n-th of a zone comes after the
+        // first n - 1 of every other. A member without weight comes after all that have some.
+        let drawn = |index: u16| {
+            let member = &self.members[usize::from(index)];
+            let price = u128::from(cost(member.node, slot)) * u128::from(inverses[usize::from(index)]);
+            (member.weight == 0, 0, price, index)
         };
-        (0..self.members.len() as u16).filter(|index| !order.contains(index)).min_by_key(key)
+        let others = (0..self.members.len() as u16).filter(|index| !first.contains(index));
+        let mut rest: Vec<(bool, u16, u128, u16)> = others.map(drawn).collect();
+        rest.sort_unstable();
+        let mut places = vec![0; self.members.len()];
+        let mut place_in_zone = |index: u16| {
+            let taken = &mut places[usize::from(self.zones[usize::from(index)])];
+            *taken += 1;
+            *taken
+        };
+        for index in first {
+            place_in_zone(*index);
+        }
+        for (_, place, _, index) in &mut rest {
+            *place = place_in_zone(*index);
+        }
+        rest.sort_unstable();
+        first.iter().copied().chain(rest.into_iter().map(|(.., index)| index)).take(count).collect()
     }
 }
 

@@ -15,17 +15,19 @@ mod augmenting_path;
 mod diff;
 mod draw;
 mod goals;
+mod places;
 
 pub use diff::{Movement, movement};
 pub(crate) use draw::mix;
 pub(crate) use goals::share_out;
+pub use places::Places;
 
 use crate::ids::{Epoch, NodeId, Slot};
-use crate::limits::{EPOCHS_KEPT_MAX, FRAME_MAX_BYTES};
+use crate::limits::{EPOCHS_KEPT_MAX, FRAME_MAX_BYTES, REPLICAS_MAX};
 use draw::Candidates;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 /// Bits of a slot number.
 pub const SLOT_BITS: u32 = 14;
@@ -33,8 +35,8 @@ pub const SLOT_BITS: u32 = 14;
 pub const SLOTS: usize = 1 << SLOT_BITS;
 /// Leading places of a preference list that are settled: shares at R up to this are exact.
 pub const PLACES: usize = 3;
-/// Positions of each list that are kept ready; the rest is computed when asked for.
-const TABLE_POSITIONS: usize = 6;
+/// Places of each list that are kept once they were drawn; the rest is drawn whenever it is asked for.
+const KEPT_PLACES: usize = REPLICAS_MAX as usize;
 
 // All rings that are kept go into one answer, and into one row of the masters' state: three bytes a place at most.
 const _: () = assert!((EPOCHS_KEPT_MAX + 1) * SLOTS * PLACES * 3 < FRAME_MAX_BYTES / 2);
@@ -78,9 +80,9 @@ pub struct Ring {
     spec: RingSpec,
     zones: Vec<u16>,
     zone_count: usize,
-    /// First positions of every slot's list, as member indexes, slot after slot.
-    table: Vec<u16>,
-    positions: usize,
+    inverses: Vec<u64>,
+    /// The start of each slot's list, as member indexes. Empty while no place beyond the settled ones was asked for.
+    kept: OnceLock<Vec<OnceLock<[u16; KEPT_PLACES]>>>,
 }
 
 /// A ring that cannot be built.
@@ -167,7 +169,7 @@ impl RingSpec {
 }
 
 impl Ring {
-    /// Builds the look-up table of a ring.
+    /// Checks a ring. It draws nothing, so it takes as long for a thousand members as for three.
     pub fn new(spec: RingSpec) -> Result<Arc<Ring>, RingError> {
         if spec.algorithm != ALGORITHM_SETTLED {
             return Err(RingError::Algorithm(spec.algorithm));
@@ -177,15 +179,9 @@ impl Ring {
             return Err(RingError::Malformed(spec.epoch));
         }
         let zones = zone_indexes(&spec.members);
-        let positions = spec.members.len().min(TABLE_POSITIONS);
-        let mut table = Vec::with_capacity(SLOTS * positions);
-        let field = Candidates { members: &spec.members, zones: &zones };
-        let inverses = field.inverses();
-        for slot in (0..SLOTS as u16).map(Slot) {
-            table.extend(field.order(slot, spec.first(slot), &inverses, positions));
-        }
+        let inverses = Candidates { members: &spec.members, zones: &zones }.inverses();
         let zone_count = spec.zone_count();
-        Ok(Arc::new(Ring { spec, zones, zone_count, table, positions }))
+        Ok(Arc::new(Ring { spec, zones, zone_count, inverses, kept: OnceLock::new() }))
     }
 
     /// Number of this ring.
@@ -205,15 +201,17 @@ impl Ring {
 
     /// The first `count` nodes of a slot's list: its owners, for `count` = R.
     pub fn owners(&self, slot: Slot, count: usize) -> impl Iterator<Item = NodeId> + '_ {
-        let start = usize::from(slot.0) * self.positions;
-        let indexes = &self.table[start..start + count.min(self.positions)];
-        let more = if count > self.positions { self.rest(slot, count) } else { Vec::new() };
-        indexes.iter().map(|index| self.spec.members[usize::from(*index)].node).chain(more)
+        self.places(slot).take(count)
     }
 
     /// All nodes, in the order in which they should hold, take over, or be asked for the chunks of a slot.
+    pub fn places(&self, slot: Slot) -> Places<'_> {
+        Places::new(self, slot)
+    }
+
+    /// All of [`Ring::places`] at once, which takes a draw for every member.
     pub fn preference(&self, slot: Slot) -> Vec<NodeId> {
-        self.owners(slot, self.spec.members.len()).collect()
+        self.places(slot).collect()
     }
 
     /// Share of all replicas that each node owns at this replica count, counted over the slots, in 0.0 ..= 1.0.
@@ -237,11 +235,18 @@ impl Ring {
         nodes.zip(wanted).map(|(node, slots)| (node, slots / copies.max(1) as f64)).collect()
     }
 
-    fn rest(&self, slot: Slot, count: usize) -> Vec<NodeId> {
+    /// The first `count` places of a slot, as member indexes.
+    fn draw(&self, slot: Slot, count: usize) -> Vec<u16> {
         let field = Candidates { members: &self.spec.members, zones: &self.zones };
-        let inverses = field.inverses();
-        let order = field.order(slot, self.spec.first(slot), &inverses, count);
-        order.into_iter().skip(self.positions).map(|index| self.spec.members[usize::from(index)].node).collect()
+        field.order(slot, self.spec.first(slot), &self.inverses, count)
+    }
+
+    /// The same for [`KEPT_PLACES`], filled up with [`NOBODY`].
+    fn kept(&self, slot: Slot) -> &[u16] {
+        self.kept.get_or_init(|| vec![OnceLock::new(); SLOTS])[usize::from(slot.0)].get_or_init(|| {
+            let drawn = self.draw(slot, KEPT_PLACES);
+            std::array::from_fn(|place| drawn.get(place).copied().unwrap_or(NOBODY))
+        })
     }
 }
 

@@ -181,6 +181,47 @@ fn first_places_that_are_not_of_members_are_refused() {
     assert!(Ring::new(sound).is_ok());
 }
 
+/// A slot's list as decision 3 defines it, and as releases 0.1.0 and 0.2.0 compute it: place by place.
+fn defined_list(ring: &Ring, slot: Slot) -> Vec<NodeId> {
+    let members = &ring.spec.members;
+    let mut list: Vec<&Member> = ring.spec.first(slot).iter().map(|index| &members[usize::from(*index)]).collect();
+    loop {
+        let key = |member: &&Member| {
+            let of_zone = list.iter().filter(|taken| taken.zone == member.zone).count();
+            let inverse = u64::MAX / u64::from(member.weight).max(1);
+            (member.weight == 0, of_zone, u128::from(draw::cost(member.node, slot)) * u128::from(inverse), member.node)
+        };
+        match members.iter().filter(|member| !list.contains(member)).min_by_key(key) {
+            Some(next) => list.push(next),
+            None => return list.iter().map(|member| member.node).collect(),
+        }
+    }
+}
+
+#[test]
+fn lists_are_those_of_earlier_releases() {
+    let mixed: Vec<u32> = (0..23).map(|index| index * 7 % 5).collect();
+    for (weights, zones) in
+        [(&mixed[..], 1), (&mixed, 4), (&mixed, 23), (&mixed[..9], 2), (&[0, 2, 0, 0], 2), (&[0; 11], 3)]
+    {
+        let ring = ring(1, members(weights, zones));
+        for slot in (0..SLOTS as u16).step_by(97).map(Slot) {
+            let defined = defined_list(&ring, slot);
+            assert_eq!(ring.preference(slot), defined, "{weights:?} in {zones} zones, {slot:?}");
+            assert_eq!(ring.spec.owners_of(slot, 4), defined[..4]);
+        }
+    }
+}
+
+#[test]
+fn only_a_place_beyond_the_settled_ones_is_drawn_and_only_for_its_slot() {
+    let ring = ring(1, members(&[1; 12], 3));
+    assert_eq!(ring.shares(PLACES).len(), 12);
+    assert!(ring.kept.get().is_none());
+    assert_eq!(ring.owners(Slot(7), PLACES + 1).count(), PLACES + 1);
+    assert_eq!(ring.kept.get().unwrap().iter().filter_map(OnceLock::get).count(), 1);
+}
+
 #[test]
 fn an_empty_ring_owns_nothing() {
     let ring = ring(1, Vec::new());

@@ -53,7 +53,7 @@ impl<'a> ReplicaLocator<'a> {
         if nodes.len() < limit
             && let Some(newest) = self.members.ring()
         {
-            self.add(&mut nodes, limit, newest.preference(slot));
+            self.add(&mut nodes, limit, newest.places(slot));
         }
         Ok(nodes)
     }
