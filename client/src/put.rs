@@ -13,7 +13,7 @@ use crate::relay::Relay;
 use crate::session::TokenScope;
 use crate::source::ByteSource;
 use ::md5::{Digest as _, Md5};
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use cairn_common::chunk::{ChunkAddress, Chunking};
 use cairn_common::encryption::Encryption;
 use cairn_common::file::{Checksum, S3ETag};
@@ -132,22 +132,32 @@ impl Client {
         mut body: impl ByteSource,
         reading: BodyOptions<'_>,
     ) -> Result<StoredBody, PutError> {
-        let BodyOptions { replaces, chunking, length: stated, md5, inspector, progress, mut sealer } = reading;
-        let is_part = replaces.is_none();
         if self.is_dry_run() {
             return Err(MasterError::BadRequest("there is no dry run of a part".to_owned()).into());
         }
-        let mut intake = BodyReader::new(&mut body, stated);
+        let mut intake = BodyReader::new(&mut body, reading.length);
         // Enough of the body to know whether it is small.
-        let head = intake.at_most(INLINE_MAX_BYTES as usize + 1).await?;
-        if !is_part && self.keeps_inline(head.len() as u64).await? {
-            let mut head = head;
-            let digests = digests_of(&head, md5, inspector)?;
-            if let Some(sealer) = &mut sealer {
-                sealer.seal(&mut head);
-            }
-            return Ok(store_inline(head.freeze(), INLINE, digests, progress.as_deref()));
+        let mut head = intake.at_most(INLINE_MAX_BYTES as usize + 1).await?;
+        let is_part = reading.replaces.is_none();
+        if is_part || !self.keeps_inline(head.len() as u64).await? {
+            // Boxed: its state is larger than most small files.
+            return Box::pin(self.store_chunks(bucket, (head, intake), reading)).await;
         }
+        let digests = digests_of(&head, reading.md5, reading.inspector)?;
+        if let Some(mut sealer) = reading.sealer {
+            sealer.seal(&mut head);
+        }
+        Ok(store_inline(head.freeze(), INLINE, digests, reading.progress.as_deref()))
+    }
+
+    /// The same for a body that goes to the chunkservers, and of which `head` was read.
+    async fn store_chunks(
+        &self,
+        bucket: &BucketName,
+        (head, intake): (BytesMut, BodyReader<'_, impl ByteSource>),
+        reading: BodyOptions<'_>,
+    ) -> Result<StoredBody, PutError> {
+        let BodyOptions { replaces, chunking, length: stated, md5, inspector, progress, mut sealer } = reading;
         let info = self.bucket(bucket).await?;
         let mut encryption = None;
         // The commit would refuse it too, but only after all chunks were stored unencrypted.

@@ -52,10 +52,17 @@ pub(crate) fn of_operation(
     know(ConditionKey::Delimiter, in_query("delimiter"));
     know(ConditionKey::MaxKeys, in_query("max-keys"));
     know(ConditionKey::SignatureAge, signed.as_ref().and_then(|signed| signed.age_ms).map(|age| age.to_string()));
-    know(ConditionKey::Referer, header(headers, "referer"));
-    know(ConditionKey::UserAgent, header(headers, "user-agent"));
-    for name in headers.keys().map(HeaderName::as_str).filter(|name| HEADERS.contains(name)) {
-        know(ConditionKey::Header(name.to_owned()), header(headers, name));
+    for name in headers.keys().map(HeaderName::as_str) {
+        match name {
+            "referer" => know(ConditionKey::Referer, header(headers, name)),
+            "user-agent" => know(ConditionKey::UserAgent, header(headers, name)),
+            "x-amz-tagging" => {
+                let tags = pairs(&header(headers, name).unwrap_or_default());
+                tags.into_iter().for_each(|(tag, value)| know(ConditionKey::RequestTag(tag), Some(value)));
+            }
+            _ if HEADERS.contains(&name) => know(ConditionKey::Header(name.to_owned()), header(headers, name)),
+            _ => {}
+        }
     }
     if access.is_some() {
         let (signed, version) = match signed.as_ref().and_then(|signed| signed.version_2) {
@@ -65,9 +72,6 @@ pub(crate) fn of_operation(
         };
         know(ConditionKey::AuthType, Some(signed.to_owned()));
         know(ConditionKey::SignatureVersion, Some(version.to_owned()));
-    }
-    for (name, value) in header(headers, "x-amz-tagging").map(|tags| pairs(&tags)).unwrap_or_default() {
-        know(ConditionKey::RequestTag(name), Some(value));
     }
     let action = action(operation, version.is_some());
     know(ConditionKey::VersionId, version);

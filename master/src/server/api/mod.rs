@@ -58,7 +58,6 @@ use crate::query::{self, Names, Shown};
 use crate::server::MasterServer;
 use crate::store::MetaView;
 use access::Requirement;
-use async_trait::async_trait;
 use audit::AuditOptions;
 use cairn_common::limits::CHANGED_NAMES_MAX;
 use cairn_common::net::Peer;
@@ -71,15 +70,25 @@ use cairn_common::wire::master::{
     CallContext, Caller, ChangesPage, Master, MasterCall, MasterError, MasterReply, MasterRequest, NodeReport,
     ReplyNotes, RequestContext, Subject, UndoHistoryPage,
 };
+use futures::future::BoxFuture;
 use nodes::NewKey;
 use payload::Payload;
 use policy::{AccessQuery, Grounds};
 use request::Request;
 
-#[async_trait]
 impl Master for MasterServer {
-    async fn call(&self, caller: &Caller, call: MasterCall) -> Result<MasterReply, MasterError> {
-        self.call_from(None, caller, call).await
+    /// Not by `async_trait`, whose future would hold the call once more. Every request pays for copying that future.
+    fn call<'own, 'caller, 'call>(
+        &'own self,
+        caller: &'caller Caller,
+        call: MasterCall,
+    ) -> BoxFuture<'call, Result<MasterReply, MasterError>>
+    where
+        'own: 'call,
+        'caller: 'call,
+        Self: 'call,
+    {
+        Box::pin(self.call_from(None, caller, call))
     }
 }
 

@@ -52,6 +52,7 @@ impl MasterServer {
     ) -> Result<CommandOutput, MasterError> {
         let judged = Some(self.audited(request, &command)?);
         let envelope = Envelope { session, command, judged };
-        if request.dry_run { self.dry_run(envelope).await } else { self.propose(envelope).await }
+        // Boxed, or its size would be that of the future of every request.
+        if request.dry_run { Box::pin(self.dry_run(envelope)).await } else { self.propose(envelope).await }
     }
 }
