@@ -380,6 +380,59 @@ def test_an_upload_survives_the_renewal_of_its_key_and_not_the_removal_of_its_us
         assert refusal(key.s3.complete_multipart_upload, **upload, **parts) in ENDED
 
 
+RETAINED = {"ObjectLockMode": "GOVERNANCE", "ObjectLockRetainUntilDate": datetime(2100, 1, 1, tzinfo=UTC)}
+
+
+@pytest.mark.parametrize("holder", ["bucket", "user"])
+@pytest.mark.parametrize(
+    "key, value, headers",
+    [
+        ("s3:x-amz-server-side-encryption", "AES256", {"ServerSideEncryption": "AES256"}),
+        ("s3:x-amz-server-side-encryption-aws-kms-key-id", "key1", {"ServerSideEncryption": "aws:kms", "SSEKMSKeyId": "key1"}),
+        ("s3:x-amz-storage-class", "STANDARD", {"StorageClass": "STANDARD"}),
+        ("s3:RequestObjectTag/team", "red", {"Tagging": "team=red"}),
+        ("s3:object-lock-mode", "GOVERNANCE", RETAINED),
+    ],
+)
+def test_a_header_that_a_policy_demands_counts_for_the_parts_of_the_upload_that_began_with_it(root, holder, key, value, headers):
+    place = {"Bucket": f"parts-{root.tenant}", "Key": "large"}
+    root.s3.create_bucket(Bucket=place["Bucket"], ObjectLockEnabledForBucket=True)
+    without = {"UploadId": root.s3.create_multipart_upload(**place)["UploadId"], **place}
+    demand = {"Effect": "Deny", "Action": "s3:PutObject", "Resource": f"arn:aws:s3:::{place['Bucket']}/*", "Condition": {"StringNotEquals": {key: value}}}
+    if holder == "bucket":
+        root.s3.put_bucket_policy(Bucket=place["Bucket"], Policy=policy({**demand, "Principal": "*"}))
+    s3 = root.user("ann", allow("s3:*"), *[demand] * (holder == "user")).s3
+    assert refusal(s3.put_object, **place) == refusal(s3.create_multipart_upload, **place) == "AccessDenied"
+    # Nothing is stored of the class STANDARD, so every upload has it.
+    assert "StorageClass" in headers or refusal(s3.upload_part, **without, PartNumber=1, Body=b"x") == "AccessDenied"
+    upload, body = {"UploadId": s3.create_multipart_upload(**place, **headers)["UploadId"], **place}, bytes(1 << 20)
+    parts = [{"PartNumber": 1, "ETag": s3.upload_part(**upload, PartNumber=1, Body=body)["ETag"]}]
+    s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts})
+    assert s3.get_object(**place)["Body"].read() == body
+
+
+def test_a_tag_that_is_forbidden_meanwhile_stops_its_upload(root):
+    place = {"Bucket": root.bucket(), "Key": "large"}
+    upload = {"UploadId": root.s3.create_multipart_upload(**place, Tagging="team=red")["UploadId"], **place}
+    parts = [{"PartNumber": 1, "ETag": root.s3.upload_part(**upload, PartNumber=1, Body=b"part")["ETag"]}]
+    denial = {"Effect": "Deny", "Principal": "*", "Condition": {"StringEquals": {"s3:RequestObjectTag/team": "red"}}}
+    root.s3.put_bucket_policy(Bucket=place["Bucket"], Policy=policy(allow("s3:PutObject", f"arn:aws:s3:::{place['Bucket']}/*") | denial))
+    assert refusal(root.s3.complete_multipart_upload, **upload, MultipartUpload={"Parts": parts}) == DENIED
+
+
+def test_the_end_of_an_upload_may_repeat_its_encryption_and_name_no_other(root):
+    place, s3 = {"Bucket": root.bucket(), "Key": "large"}, root.client("s3")
+    s3.meta.events.register("before-sign.s3.CompleteMultipartUpload", lambda request, **_: request.headers.add_header("x-amz-server-side-encryption", "AES256"))
+
+    def complete(**headers):
+        upload = {"UploadId": s3.create_multipart_upload(**place, **headers)["UploadId"], **place}
+        parts = [{"PartNumber": 1, "ETag": s3.upload_part(**upload, PartNumber=1, Body=b"part")["ETag"]}]
+        return s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts})
+
+    assert refusal(complete) == refusal(complete, ServerSideEncryption="aws:kms", SSEKMSKeyId="key1") == "InvalidArgument"
+    assert complete(ServerSideEncryption="AES256")["ServerSideEncryption"] == "AES256"
+
+
 @pytest.mark.parametrize("version", ["s3v4", "s3"])
 def test_urls_and_forms_of_a_temporary_key_need_its_token_and_end_with_it(root, version):
     bucket, ann = root.bucket(), root.user("ann", allow("s3:*"))

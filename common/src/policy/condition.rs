@@ -63,6 +63,10 @@ pub enum ConditionKey {
     RoleSessionName,
     /// `iam:PolicyARN`: the policy that is attached or detached.
     PolicyArn,
+    /// `sts:DurationSeconds`, as MinIO has it: how long the key of a role is to last.
+    DurationSeconds,
+    /// The request continues an upload in parts, whose headers came when it was begun. No policy can test it.
+    ContinuesUpload,
 }
 
 impl ConditionKey {
@@ -121,6 +125,11 @@ impl Context {
 
     pub(super) fn get(&self, key: &ConditionKey) -> Option<&str> {
         self.facts.get(key).map(String::as_str)
+    }
+
+    /// Whether a header that the request lacks may still count, because its upload was begun with it.
+    pub(super) fn may_learn_from_upload(&self, header: &ConditionKey) -> bool {
+        self.is_early && self.facts.contains_key(&ConditionKey::ContinuesUpload) && !self.facts.contains_key(header)
     }
 
     pub(super) fn request_tag_names(&self) -> impl Iterator<Item = &str> {
@@ -198,6 +207,7 @@ impl ConditionKey {
             "s3:object-lock-legal-hold" => ConditionKey::LegalHold,
             "s3:object-lock-retain-until-date" => ConditionKey::RetainUntil,
             "s3:object-lock-remaining-retention-days" => ConditionKey::RetentionDays,
+            "sts:durationseconds" => ConditionKey::DurationSeconds,
             "sts:externalid" => ConditionKey::ExternalId,
             "sts:rolesessionname" => ConditionKey::RoleSessionName,
             "iam:policyarn" => ConditionKey::PolicyArn,

@@ -85,7 +85,9 @@ impl Fact {
                 Type::Truth
             }
             Fact::Request(Key::SourceArn | Key::PolicyArn) | Fact::Caller(CallerFact::Arn) => Type::Arn,
-            Fact::Request(Key::TlsVersion | Key::SignatureAge | Key::MaxKeys | Key::RetentionDays) => Type::Number,
+            Fact::Request(
+                Key::TlsVersion | Key::SignatureAge | Key::MaxKeys | Key::RetentionDays | Key::DurationSeconds,
+            ) => Type::Number,
             Fact::Request(Key::RetainUntil) | Fact::Time | Fact::Caller(CallerFact::TokenIssueTime) => Type::Date,
             Fact::Caller(CallerFact::Claim(_)) => Type::Any,
             Fact::Request(_) | Fact::Caller(_) | Fact::ResourceAccount | Fact::TagKeys => Type::Text,

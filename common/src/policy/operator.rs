@@ -111,6 +111,7 @@ impl Condition {
         match &self.fact {
             Fact::Request(ConditionKey::ExistingTag(_)) if context.tags_unknown => denies,
             Fact::Request(key @ ConditionKey::Delimiter) if context.is_early && context.get(key).is_none() => !denies,
+            Fact::Request(key @ ConditionKey::Header(_)) if context.may_learn_from_upload(key) => !denies,
             Fact::Time if context.now_ms.is_none() => denies,
             fact if context.is_early && fact.is_of_object() => !denies,
             _ => self.holds(facts),

@@ -192,6 +192,11 @@ impl Operation {
         }
     }
 
+    /// Whether it adds a part to an upload, or completes one.
+    pub(crate) fn continues_upload(&self) -> bool {
+        matches!(self.name, "UploadPart" | "UploadPartCopy" | "CompleteMultipartUpload")
+    }
+
     const fn with(self, headers: &'static [&'static [&'static str]]) -> Operation {
         Operation { headers, ..self }
     }

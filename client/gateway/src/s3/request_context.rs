@@ -50,6 +50,7 @@ pub(crate) fn of_operation(
     let mut know = |fact, value: Option<String>| facts.extend(value.map(|value| (fact, value)));
     know(ConditionKey::Prefix, in_query("prefix"));
     know(ConditionKey::Delimiter, in_query("delimiter"));
+    know(ConditionKey::ContinuesUpload, operation.continues_upload().then(String::new));
     know(ConditionKey::MaxKeys, in_query("max-keys"));
     know(ConditionKey::SignatureAge, signed.as_ref().and_then(|signed| signed.age_ms).map(|age| age.to_string()));
     for name in headers.keys().map(HeaderName::as_str) {

@@ -6,12 +6,13 @@
 use super::access::Demand;
 use super::incoming::{Incoming, StatedDefaults, Way, sends_released_form, stated};
 use super::policy::{AccessQuery, Grounds};
+use super::policy_actions::{facts_of_encryption, facts_of_upload};
 use super::request::Request;
 use crate::query;
 use crate::server::MasterServer;
 use cairn_common::bucket::SettingsError;
 use cairn_common::name::{BucketName, FilePath, Key};
-use cairn_common::policy::{CANNED_ACL_HEADER, CannedAcl, Decision, ObjectOwnership, Rules};
+use cairn_common::policy::{CANNED_ACL_HEADER, CannedAcl, ConditionKey, Decision, ObjectOwnership, Rules};
 use cairn_common::system_attributes::SystemAttributes;
 use cairn_common::wire::command::{AuthorizationSnapshot, Command, Refusal, Ruling, TakeBackStep};
 use cairn_common::wire::master::{BucketAccess, CallContext, MasterError, ReplyNotes};
@@ -69,19 +70,27 @@ impl MasterServer {
         };
         let path = key.filter(|_| incoming.system.grants.is_some()).map(|key| in_bucket(incoming.bucket, key));
         let give = path.as_ref().map(Demand::give_acl);
-        let mut decide = |defaults| {
-            grounds.derived =
-                with_policy.map(|rules| incoming.condition_values(question.asking, defaults, rules.owner));
+        let begun = incoming.begun.as_ref().filter(|_| with_policy.is_some());
+        let of_upload = begun.map(|begun| facts_of_upload(begun, self.clock.wall_ms())).unwrap_or_default();
+        let mut decide = |defaults, of_encryption: &[(ConditionKey, String)]| {
+            let derived = with_policy.map(|rules| incoming.condition_values(question.asking, defaults, rules.owner));
+            grounds.derived = derived.map(|derived| [&derived[..], &of_upload[..], of_encryption].concat());
             self.decide_all(question, demands.iter().chain(&give), Some((incoming.bucket, rules)), grounds)
         };
-        let mut decision = decide(StatedDefaults::default())?;
-        // Only the request that made the upload or the version had headers.
-        if with_policy.is_some() && matches!(incoming.way, Way::Part | Way::Completed(_) | Way::Carried(_)) {
-            for defaults in StatedDefaults::all() {
-                if decision.is_allowed() {
-                    break;
-                }
-                decision = decide(defaults)?;
+        let mut decision = decide(StatedDefaults::default(), &[])?;
+        let had_headers = matches!(incoming.way, Way::Part | Way::Completed(_) | Way::Carried(_));
+        if decision.is_allowed() || with_policy.is_none() || !had_headers {
+            return Ok(decision);
+        }
+        // Only the request that made the upload or the version had headers. An encryption may have been the bucket's default, which needs none.
+        // It is tried last, as the context keeps its headers.
+        let of_encryption = begun.and_then(|begun| begun.encryption.as_ref()).map(facts_of_encryption);
+        let plain = StatedDefaults::all().skip(1).map(|defaults| (defaults, [].as_slice()));
+        let encrypted = of_encryption.iter().flat_map(|facts| StatedDefaults::all().map(|it| (it, facts.as_slice())));
+        for (defaults, of_encryption) in plain.chain(encrypted) {
+            decision = decide(defaults, of_encryption)?;
+            if decision.is_allowed() {
+                break;
             }
         }
         Ok(decision)

@@ -25,6 +25,8 @@ pub(super) struct Incoming<'a> {
     pub(super) bucket: &'a BucketName,
     pub(super) system: SystemAttributes,
     pub(super) way: Way<'a>,
+    /// The other attributes of the upload that it continues.
+    pub(super) begun: Option<Attributes>,
 }
 
 /// Where system attributes come from.
@@ -52,10 +54,10 @@ pub(super) struct StatedDefaults {
 }
 
 impl StatedDefaults {
-    /// All with at least one header.
+    /// All of them, beginning with the one that has no header.
     pub(super) fn all() -> impl Iterator<Item = StatedDefaults> {
         let acls = [None, Some(CannedAcl::Private), Some(CannedAcl::BucketOwnerFullControl)];
-        acls.into_iter().flat_map(|acl| [None, Some(STANDARD_CLASS)].map(|class| StatedDefaults { acl, class })).skip(1)
+        acls.into_iter().flat_map(|acl| [None, Some(STANDARD_CLASS)].map(|class| StatedDefaults { acl, class }))
     }
 }
 
@@ -83,15 +85,15 @@ impl MasterServer {
         match command {
             Command::CopyFile(copy) if copy.from == copy.to => {
                 let system = self.of_source(&copy.from, copy.from_version, grounds)?;
-                Ok(Some(Incoming { bucket: &copy.to.bucket, system, way: Way::Carried(&copy.to.key) }))
+                Ok(Some(Incoming { bucket: &copy.to.bucket, system, way: Way::Carried(&copy.to.key), begun: None }))
             }
             Command::CopyFile(copy) => {
                 let source = self.of_source(&copy.from, copy.from_version, grounds)?;
-                Ok(Some(Incoming { bucket: &copy.to.bucket, system: source.of_copy(), way: Way::Copied }))
+                Ok(Some(Incoming { bucket: &copy.to.bucket, system: source.of_copy(), way: Way::Copied, begun: None }))
             }
             Command::RenameFile { from, to, .. } if from.key != *to => {
                 let system = self.of_source(from, VersionSelector::Current, grounds)?;
-                Ok(Some(Incoming { bucket: &from.bucket, system, way: Way::Carried(to) }))
+                Ok(Some(Incoming { bucket: &from.bucket, system, way: Way::Carried(to), begun: None }))
             }
             Command::CommitPart(part) | Command::AppendPart(part, _) => {
                 self.of_upload(&part.upload.path, part.upload.upload, Way::Part)
@@ -108,7 +110,7 @@ impl MasterServer {
             } => {
                 let mut system = SystemAttributes::default();
                 system.set_acl(Acl { owner: None, grants: grants.clone() });
-                Ok(Some(Incoming { bucket, system, way: Way::Replaced }))
+                Ok(Some(Incoming { bucket, system, way: Way::Replaced, begun: None }))
             }
             _ => Ok(None),
         }
@@ -134,7 +136,8 @@ impl MasterServer {
         way: Way<'a>,
     ) -> Result<Option<Incoming<'a>>, MasterError> {
         let begun = self.read(|view| query::upload_attributes(view, path, upload))?;
-        Ok(begun.map(|begun| Incoming { bucket: &path.bucket, system: begun.split().1, way }))
+        let begun = begun.map(|begun| begun.split());
+        Ok(begun.map(|(given, system)| Incoming { bucket: &path.bucket, system, way, begun: Some(given) }))
     }
 }
 
@@ -150,7 +153,7 @@ fn given<'a>(call: &CallContext, path: &'a FilePath, attributes: &Attributes) ->
             system = SystemAttributes::take_released(&mut attributes.clone());
         }
     }
-    Ok(Incoming { bucket: &path.bucket, system, way: Way::Given(&path.key, is_ambiguous) })
+    Ok(Incoming { bucket: &path.bucket, system, way: Way::Given(&path.key, is_ambiguous), begun: None })
 }
 
 /// Whether a condition key follows from system attributes.

@@ -3,6 +3,7 @@
 use super::access::Listing;
 use super::payload::Payload;
 use cairn_common::bucket::BucketChange;
+use cairn_common::encryption::{Encryption, GatewayKey, KeyHolder};
 use cairn_common::file::{Attributes, ETagCondition};
 use cairn_common::policy::{Action, ConditionKey, Level};
 use cairn_common::version::{LockChange, Retention, RetentionMode, VersionSelector};
@@ -102,6 +103,25 @@ pub(super) fn facts_of(request: &MasterRequest, version: VersionSelector, now_ms
             .map_or((None, None), |(_, given)| (given.lock.retention, given.lock.legal_hold.then_some(true))),
     };
     version.into_iter().chain(tags).chain(facts_of_creation(command)).chain(facts_of_lock(lock, now_ms)).collect()
+}
+
+/// The tags and the lock that an upload was begun with.
+pub(super) fn facts_of_upload(begun: &Attributes, now_ms: u64) -> Vec<(ConditionKey, String)> {
+    let tags = begun.tags.iter().map(|(name, value)| (ConditionKey::RequestTag(name.clone()), value.clone()));
+    tags.chain(facts_of_lock((begun.lock.retention, begun.lock.legal_hold.then_some(true)), now_ms)).collect()
+}
+
+/// The headers that ask for an encryption.
+pub(super) fn facts_of_encryption(encryption: &Encryption) -> Vec<(ConditionKey, String)> {
+    let headers = match &encryption.holder {
+        KeyHolder::Customer => vec![("-customer-algorithm", "AES256")],
+        KeyHolder::Gateways(GatewayKey::Cluster) => vec![("", "AES256")],
+        KeyHolder::Gateways(GatewayKey::Named(name)) => vec![("", "aws:kms"), ("-aws-kms-key-id", name.as_str())],
+    };
+    let fact = |(end, value): (&str, &str)| {
+        (ConditionKey::Header(format!("x-amz-server-side-encryption{end}")), value.to_owned())
+    };
+    headers.into_iter().map(fact).collect()
 }
 
 fn facts_of_creation(command: &Command) -> impl Iterator<Item = (ConditionKey, String)> {

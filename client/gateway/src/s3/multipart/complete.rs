@@ -11,7 +11,7 @@ use crate::s3::host::BaseDomains;
 use crate::s3::lifecycle;
 use crate::s3::put::write_refused;
 use crate::s3::service::{Answer, Caller};
-use crate::sse::{BEGUN_PLAIN, CustomerKey, was_begun_plain};
+use crate::sse::{BEGUN_PLAIN, CustomerKey, EncryptionRequest, was_begun_plain};
 use cairn_client::PutError;
 use cairn_common::encryption::KeyHolder;
 use cairn_common::error::ErrorKind;
@@ -31,7 +31,12 @@ pub(crate) async fn complete(
     input: CompleteMultipartUploadInput,
 ) -> Answer<CompleteMultipartUploadOutput> {
     let upload = reference(dto::path(&input.bucket, &input.key)?, &input.upload_id)?;
-    let customer = encryption::key(caller)?;
+    // MinIO's clients say once more how the upload is encrypted.
+    let (customer, restated) = match encryption::wish(caller)? {
+        EncryptionRequest::Customer(key) => (Some(key), None),
+        EncryptionRequest::Gateways(key) => (None, Some(KeyHolder::Gateways(key))),
+        EncryptionRequest::BucketDefault => (None, None),
+    };
     let stated = ExpectedObject::read(&input)?;
     let named = named(input.multipart_upload.and_then(|upload| upload.parts).unwrap_or_default())?;
     let mut repeated = false;
@@ -39,6 +44,10 @@ pub(crate) async fn complete(
     let checksums = match caller.client.parts(&upload, 0, 0).await {
         Ok(page) => {
             check_key(caller, &page, customer.as_ref()).await?;
+            if restated.is_some_and(|holder| page.encryption.as_ref().is_none_or(|begun| begun.holder != holder)) {
+                let message = "The upload was not begun with this x-amz-server-side-encryption, or with another key";
+                return Err(error(S3ErrorCode::InvalidArgument, message));
+            }
             headers = encryption::shown(page.encryption.as_ref(), customer.as_ref());
             stated.check(&page, &named)?
         }
