@@ -140,7 +140,7 @@ impl Client {
         }
     }
 
-    /// Gateways only: registered providers that are not disabled, with their secrets. Those of an account, or all that people sign in through.
+    /// Gateways only: registered providers that are not disabled, with their secrets. Those of an account, or of all.
     pub async fn providers(&self, account: Option<TenantId>) -> Result<Vec<Entity>, Error> {
         let reply = self.ask_iam(IamRequest::Gateway(GatewayRequest::Providers(account))).await?;
         expect!(reply, IamReply::Entities(views, _) => views.into_iter().map(|view| view.entity).collect())

@@ -27,6 +27,7 @@ mod modes;
 mod node_keys;
 mod node_metrics;
 mod open_files;
+mod outages;
 #[cfg(test)]
 mod packaged;
 mod ports;

@@ -1,9 +1,9 @@
 //! What every node tells the leading master about itself, whatever its roles. An upgrade waits until all have reported the new feature level.
 
+use super::server::Shared;
 use cairn_chunkserver::{Chunkserver, FailedDisk};
 use cairn_common::ids::NodeId;
 use cairn_common::limits::REPORT_MS;
-use cairn_common::seam::Clock;
 use cairn_common::wire::master::{Caller, Master, MasterCall, MasterRequest, NodeReport, UnidentifiedDisk};
 use cairn_common::wire::{Extensible, feature_level};
 use cairn_gateway::Gateway;
@@ -16,7 +16,7 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// Reports until it is dropped; also `faults`, which no heartbeat names. Failures are ignored: the next report follows soon, and readiness notices masters that do not answer.
 pub(super) async fn run(
-    clock: &dyn Clock,
+    Shared { clock, outages, .. }: &Shared,
     master: &dyn Master,
     node: NodeId,
     own: Option<&MasterServer>,
@@ -35,6 +35,8 @@ pub(super) async fn run(
         report.master_disk = own.map(MasterServer::disk_report);
         report.unidentified_disks = faults().into_iter().map(unidentified).collect();
         report.shares_file_system = chunkserver.is_some_and(shares_file_system);
+        report.outages = outages.alarms();
+        report.outages.extend(gateway.into_iter().flat_map(Gateway::outages));
         report.traffic = gateway.map(Gateway::traffic);
         if send(MasterRequest::Report(Extensible(report))).await.is_err_and(|error| error.is_unknown_request()) {
             let _ = send(MasterRequest::Running { version: VERSION.to_owned() }).await;

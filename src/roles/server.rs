@@ -20,6 +20,7 @@ use super::lost_state;
 use super::modes;
 use super::node_keys::NodeKeysFollower;
 use super::node_metrics::NodeMetrics;
+use super::outages::Outages;
 use super::ports::{NodePort, Ports, RoleHandler};
 use super::readiness::ReadinessCheck;
 use super::ready;
@@ -72,6 +73,7 @@ pub(super) struct Shared {
     pub(super) node_url: Option<String>,
     /// What identifies this process among the cluster's nodes.
     pub(super) address: String,
+    pub(super) outages: Outages,
     shutdown: Shutdown,
     health: Health,
 }
@@ -110,6 +112,7 @@ pub(super) async fn serve(mut settings: RoleSettings, shutdown: Shutdown, health
         random: Arc::new(OsRandom),
         node_url: ports.node_url.clone(),
         address: ports.address.clone(),
+        outages: Outages::default(),
         shutdown: shutdown.clone(),
         health,
     };
@@ -234,7 +237,7 @@ async fn run(
     // A start may wait for the end of an upgrade, which waits for this node's report.
     let late_reports = async {
         shared.clock.sleep(START_PATIENCE).await;
-        report::run(shared.clock.as_ref(), &*master, identity.node, own.as_deref(), None, None, Vec::new).await
+        report::run(shared, &*master, identity.node, own.as_deref(), None, None, Vec::new).await
     };
     let Started { chunkserver, boot, unfit } = tokio::select! {
         biased;
@@ -293,14 +296,14 @@ async fn run(
         if let Some(website) = ports.website {
             serving.spawn(website.serve(made.website_router(), shared.shutdown.clone(), GRACE));
         }
-        let directories = made.clone().watch_directories();
+        let providers = made.clone().watch_providers();
         let (imports, shutdown) = (made.clone().run_imports(), shared.shutdown.clone());
         serving.spawn(async move {
             tokio::select! {
                 biased;
                 () = shutdown.begun() => {}
                 never = imports => match never {},
-                never = directories => match never {},
+                never = providers => match never {},
             }
         });
         let setting = client.view().coding().map(|it| it.setting).unwrap_or_default();
@@ -341,7 +344,7 @@ async fn run(
         is_replaced = until_the_end(shared, chunkserver.as_ref()) => is_replaced,
         never = keys.run() => match never {},
         never = readiness.run() => match never {},
-        never = report::run(clock, &*master, node, own_master, chunks, gateway.as_ref().map(|(gateway, _)| gateway), unreported) => match never {},
+        never = report::run(shared, &*master, node, own_master, chunks, gateway.as_ref().map(|(gateway, _)| gateway), unreported) => match never {},
     };
 
     while serving.join_next().await.is_some() {}

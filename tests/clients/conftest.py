@@ -99,6 +99,10 @@ class Cluster:
         lines = self.curl("-f", f"{self.api}/metrics?scope=process").stdout.decode().splitlines()
         return sum(float(line.split()[-1]) for line in lines if line.startswith(f"{name} "))
 
+    def alarms(self):
+        """What `cairn admin status` lists for an operator, a line each."""
+        return "\n".join(json.loads(self.curl("-f", f"{self.api}/v1/admin/status").stdout)["alarms"])
+
     def cli(self, *arguments, check=True, **options):
         """Runs `cairn ARGUMENTS`."""
         options.setdefault("stdin", subprocess.DEVNULL)

@@ -168,6 +168,7 @@ def test_a_journal_that_is_down_costs_requests_which_are_counted_and_no_change(s
     with tempfile.TemporaryDirectory(dir="/tmp") as folder, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as journal:
         server = start(f'audit-log = "journald:{folder}/socket"\n')
         eventually(lambda: server.metric(FAILURES) > 0, 20)
+        eventually(lambda: "on node-1, the audit log cannot be written" in server.alarms(), 20)
         assert "the audit log cannot be written" in own_log(server)
         s3, asked = server.boto3(), 17_000
         s3.create_bucket(Bucket="flood")
@@ -185,6 +186,7 @@ def test_a_journal_that_is_down_costs_requests_which_are_counted_and_no_change(s
             written, lost = written + (line["kind"] == "request"), lost + line.get("count", 0)
             has_last_change |= line.get("target") == "after-the-flood"
         assert 0 < lost == asked - written == server.metric(LOST)
+        eventually(lambda: "audit log" not in server.alarms(), 20)
         server._script("kill", "node-1", "TERM")
     assert_complete(lines)
 
@@ -218,7 +220,7 @@ def test_no_bucket_gets_the_log_without_its_policy_or_in_another_account(start, 
     if account == 2:
         allow_the_log(server.boto3())
     assert_is_refused(server)
-    assert f"cannot store in trail, which must belong to account {account}" in own_log(server)
+    assert f"cannot store in trail, which must exist, belong to account {account}" in own_log(server)
 
 
 @pytest.fixture

@@ -28,8 +28,8 @@ def test_a_sign_in_at_oidc_provider_begins_at_one_gateway_and_ends_at_another(si
     subprocess.run(["npm", "ci", "--no-audit", "--no-fund", "--silent"], cwd=folder, check=True)
     second = re.search(r"^gateway-2 .*api=(\S+)", site._script("ps"), re.MULTILINE)[1]
     settings = {"issuer": f"http://127.0.0.1:{port}", "client_id": "cairn", "public_url": second, "scopes": ["profile", "groups"]}
-    provider, browser = site.provider("company", SECRET, openid=settings, rules=[rule("staff")]), Browser(site)
     with serving(port, "node", folder / "issuer.mjs", str(port), f"{second}/v1/sign-in/callback", SECRET):
+        provider, browser = site.provider("company", SECRET, openid=settings, rules=[rule("staff")]), Browser(site)
         page = browser.get(browser.start(provider, **{"return": "#/files/home"}))
         page = browser.post(page.url, data={"prompt": "login", "login": "ann", "password": "any"})
         copy = Browser(site)

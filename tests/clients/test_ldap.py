@@ -141,10 +141,13 @@ def test_without_tls_or_the_service_account_nobody_signs_in(site, slapd, tmp_pat
             (slapd, {"ca": plain.ca}, "certificate"),
             (slapd, {"secret": "wrong"}, "refuses the bind DN"),
             (slapd, {"secret": ""}, "no password"),
+            (slapd, {"group_base": f"ou=misspelt,{TOP}"}, "ou=misspelt"),
         ]:
             answer = ask(site, directory.register(site, **settings), "ann")
-            assert answer.status_code == 503 and reason in answer.text, answer.text
+            assert answer.status_code == 503 and reason not in answer.text, answer.text
+            eventually(lambda reason=reason: reason in site.alarms(), 30)
         assert ask(site, plain.register(site, start_tls=False), "ann").ok
+        eventually(lambda: "provider" not in site.alarms(), 30)
 
 
 def test_only_a_whole_answer_stops_the_keys_of_a_leaver(site, slapd):

@@ -134,8 +134,12 @@ def test_a_gateway_starts_without_vault_and_follows_what_it_says(store, mock):
     store.wait_for("readable")
     mock.is_down = True
     store.assert_keeps_its_key()
-    mock.is_down, mock.ciphertext = False, None
+    eventually(lambda: "The keys work until the node restarts" in store.cluster.alarms(), 20)
+    mock.is_down = False
+    eventually(lambda: "Vault" not in store.cluster.alarms(), 20)
+    mock.ciphertext = None
     store.wait_for("400 KMS.DisabledException")
+    eventually(lambda: "Files under the key key1 cannot be read" in store.cluster.alarms(), 20)
     assert "encryption key not found" in (store.cluster.folder / "gateway-1/log").read_text()
     store.assert_has_written_none_of("hvs.expired", mock.token)
 

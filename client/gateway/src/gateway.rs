@@ -91,9 +91,19 @@ impl Gateway {
         }
     }
 
-    /// Keeps the users of LDAP directories up to date, until it is dropped. Dropping it is always safe.
-    pub async fn watch_directories(self) -> std::convert::Infallible {
-        self.features.federation.watch_directories().await
+    /// Tries the identity providers, and keeps the users of LDAP directories up to date, until it is dropped. Dropping it is always safe.
+    pub async fn watch_providers(self) -> std::convert::Infallible {
+        let federation = &self.features.federation;
+        tokio::select! {
+            biased;
+            never = federation.probe_providers() => never,
+            never = federation.watch_directories() => never,
+        }
+    }
+
+    /// An alarm for each provider that failed when [`Gateway::watch_providers`] last tried it.
+    pub fn outages(&self) -> Vec<String> {
+        self.features.federation.outages()
     }
 
     /// The requests for files that it has finished since it was made.

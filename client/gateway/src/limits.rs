@@ -189,6 +189,12 @@ pub const GROUPS_PER_SEARCH: usize = 50;
 pub const DIRECTORY_CHECK_MS: u64 = 5 * 60_000;
 /// From the start of a gateway to the first.
 pub const DIRECTORY_FIRST_CHECK_MS: u64 = 2_000;
+/// Pause between two looks for providers that are new or changed.
+pub const PROBE_POLL_MS: u64 = 5_000;
+/// From one probe of a provider to the next.
+pub const PROBE_PAUSE_MS: u64 = 60_000;
+/// Providers that are probed at a time.
+pub const PROBES_AT_ONCE: usize = 16;
 /// Users that a check reads from the masters at a time.
 pub const SUBJECTS_PER_PAGE: u32 = 500;
 

@@ -52,7 +52,7 @@ pub enum IamRequest {
 pub enum GatewayRequest {
     /// The access key of this id, if it works. Reply: `Credential`.
     Credential(String),
-    /// Registered providers that are not disabled, with their secrets: those of an account, or all that people sign in through.
+    /// Registered providers that are not disabled, with their secrets: those of an account, or of all.
     /// Reply: `Entities`.
     Providers(Option<TenantId>),
     /// A role for the holder of a token of this provider, which the gateway has verified. Reply: `Key`.

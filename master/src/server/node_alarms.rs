@@ -1,4 +1,5 @@
-//! The leader's alarms about the machines of all nodes: the disks of masters, clocks, and disks that a chunkserver could not identify.
+//! The leader's alarms about the machines of all nodes: the disks of masters, clocks, disks that a chunkserver could not identify, and services
+//! outside the cluster that a node cannot use.
 //!
 //! They follow from the nodes' reports. Those of release 0.2.0 say none of it; of such a voter the leader knows what masters tell each other.
 
@@ -8,6 +9,7 @@ use cairn_common::limits::DOWN_AFTER_MS;
 use cairn_common::membership::NodeState;
 use cairn_common::remedy::NodeRemedy;
 use cairn_common::wire::master::{MasterDisk, UnidentifiedDisk};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// A clock may differ by this much without an alarm: well below what makes masters distrust one, or gateways refuse signatures.
@@ -16,6 +18,8 @@ const CLOCK_OFF_MAX_MS: u64 = 60_000;
 const SHORT_PERCENT: u64 = 5;
 const SHORT_MIN_BYTES: u64 = 64 << 20;
 const SHORT_MAX_BYTES: u64 = 8 << 30;
+/// Nodes that the alarm of an outage names.
+const NAMED_MAX: usize = 3;
 
 /// What the leader knows of a node's machine.
 #[derive(Clone, Copy, Debug, Default)]
@@ -88,6 +92,17 @@ fn alarms_of(name: &str, machine: &Machine<'_>) -> Vec<String> {
     disk_alarm(name, machine).into_iter().chain(clock_alarm(name, machine)).chain(unidentified).collect()
 }
 
+/// One alarm for each outage, however many nodes report it. `reported`: the name of a node, and its text.
+fn outage_alarms<'a>(reported: impl Iterator<Item = (&'a str, &'a str)>) -> Vec<String> {
+    let mut nodes: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    reported.for_each(|(node, outage)| nodes.entry(outage).or_default().push(node));
+    let alarm = |(outage, nodes): (&str, Vec<&str>)| match nodes.split_at_checked(NAMED_MAX) {
+        Some((named, more @ [_, ..])) => format!("on {} and {} more, {outage}", named.join(", "), more.len()),
+        _ => format!("on {}, {outage}", nodes.join(", ")),
+    };
+    nodes.into_iter().map(alarm).collect()
+}
+
 impl MasterServer {
     /// Alarms for operators, one line each.
     pub(crate) fn node_alarms(&self) -> Vec<String> {
@@ -95,6 +110,9 @@ impl MasterServer {
         let reports = self.reports.current(&members.membership, self.clock.monotonic());
         let (voters, wrong_clocks) = (self.other_voters(), self.time.wrong_clocks());
         let nodes = members.membership.nodes.values().filter(|node| node.state != NodeState::Removed);
+        let outages =
+            nodes.clone().filter_map(|node| Some((node.name.as_str(), &reports.get(&node.id)?.report.outages)));
+        let outages = outage_alarms(outages.flat_map(|(name, all)| all.iter().map(move |text| (name, text.as_str()))));
         let alarms = nodes.flat_map(|node| {
             let mut machine = reports.get(&node.id).map_or_else(Machine::default, |heard| Machine {
                 disk: heard.report.master_disk.filter(|_| node.roles.master),
@@ -114,7 +132,7 @@ impl MasterServer {
             }
             alarms_of(&node.name, &machine)
         });
-        alarms.collect()
+        alarms.chain(outages).collect()
     }
 }
 
@@ -140,6 +158,12 @@ mod tests {
         assert!(said(Machine { is_full: true, leads: true, ..Machine::default() }).contains("nothing new is stored"));
         let disk = MasterDisk { total_bytes: 1 << 40, free_bytes: 1 << 40, is_full: false, is_stalled: true };
         assert!(said(Machine { disk: Some(disk), ..Machine::default() }).contains("takes no writes"));
+    }
+
+    #[test]
+    fn an_outage_is_one_alarm_for_all_nodes_that_report_it() {
+        let reported = ["a", "b", "c", "d", "e"].map(|node| (node, "x fails")).into_iter().chain([("b", "y fails")]);
+        assert_eq!(outage_alarms(reported), ["on a, b, c and 2 more, x fails", "on b, y fails"]);
     }
 
     #[test]

@@ -11,9 +11,9 @@ use std::time::Duration;
 const HEARD: Duration = Duration::from_secs(60);
 /// Characters of a version.
 const VERSION_MAX: usize = 64;
-/// Unidentified disks that are kept of a node, and characters of each text about one.
-const DISKS_MAX: usize = 16;
-const DISK_TEXT_MAX: usize = 1024;
+/// Unidentified disks that are kept of a node, as many outages, and characters of each text about one.
+const FAULTS_MAX: usize = 16;
+const FAULT_TEXT_MAX: usize = 1024;
 
 /// By how much a clock is ahead of the time.
 pub(super) fn ahead_ms(clock_ms: u64, now_ms: u64) -> i64 {
@@ -42,9 +42,11 @@ impl NodeReports {
     /// `now`: on the monotonic clock. `now_ms`: the cluster's time.
     pub(crate) fn note(&self, node: &Node, mut report: NodeReport, now: Duration, now_ms: u64) {
         report.version = report.version.chars().take(VERSION_MAX).collect();
-        report.unidentified_disks.truncate(DISKS_MAX);
-        for text in report.unidentified_disks.iter_mut().flat_map(|disk| [&mut disk.path, &mut disk.reason]) {
-            *text = text.chars().take(DISK_TEXT_MAX).collect();
+        report.unidentified_disks.truncate(FAULTS_MAX);
+        report.outages.truncate(FAULTS_MAX);
+        let of_disks = report.unidentified_disks.iter_mut().flat_map(|disk| [&mut disk.path, &mut disk.reason]);
+        for text in of_disks.chain(&mut report.outages) {
+            *text = text.chars().take(FAULT_TEXT_MAX).collect();
         }
         let ahead_ms = report.clock_ms.map_or(0, |clock_ms| ahead_ms(clock_ms, now_ms));
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);

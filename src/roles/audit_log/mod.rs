@@ -53,6 +53,7 @@ impl<'a> AuditLog<'a> {
             cursor: Cursor::new(self.data.file(cursor::FILE), stream),
             node: self.shared.settings.name.as_str().into(),
             clock: Arc::clone(&self.shared.clock),
+            outages: self.shared.outages.clone(),
             ending: self.ending.clone(),
         };
         assert!(self.task.set(tokio::spawn(writer.run())).is_ok(), "a process has one master");

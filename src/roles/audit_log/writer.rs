@@ -6,6 +6,7 @@
 use super::cursor::{Cursor, Position};
 use super::line::{Batch, Event};
 use super::sink::Sink;
+use crate::roles::outages::{Outages, Service};
 use anyhow::anyhow;
 use cairn_common::audit_log::RequestRecord;
 use cairn_common::listen::Shutdown;
@@ -33,6 +34,7 @@ pub(super) struct Writer {
     pub(super) cursor: Cursor,
     pub(super) node: Arc<str>,
     pub(super) clock: Arc<dyn Clock>,
+    pub(super) outages: Outages,
     /// Begins when no more requests are served.
     pub(super) ending: Shutdown,
 }
@@ -153,6 +155,11 @@ impl Writer {
             let problem = format!("{error:#}");
             if logged.as_ref() != Some(&problem) {
                 tracing::warn!(problem, "the audit log cannot be written; it is tried again");
+                let alarm = format!(
+                    "the audit log cannot be written: {problem}. Its records wait, and those of requests are lost when their queue is full: \
+                     mend what --audit-log names"
+                );
+                self.outages.set(Service::AuditLogSink, Some(alarm));
                 logged = Some(problem);
             }
             // The end does not wait out a long pause.
@@ -165,6 +172,7 @@ impl Writer {
         metrics::counter!("cairn_master_audit_log_lines_total").increment(lines);
         if logged.is_some() {
             tracing::info!("the audit log is written again");
+            self.outages.set(Service::AuditLogSink, None);
         }
     }
 

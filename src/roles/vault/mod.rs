@@ -8,6 +8,7 @@ mod transit;
 
 pub(super) use settings::VaultSettings;
 
+use super::outages::{Outages, Service};
 use super::server::Shared;
 use anyhow::Context as _;
 use cairn_common::encryption::KeyName;
@@ -39,7 +40,8 @@ pub(super) async fn start(shared: &Shared, shutdown: Shutdown, tasks: &mut JoinS
     let transport = HttpTransport::new(&settings.trust).map_err(anyhow::Error::msg).context("--vault-ca-file")?;
     let transit = Transit::new(settings.clone(), Arc::new(transport), Arc::clone(&shared.clock));
     let (clock, tried) = (Arc::clone(&shared.clock), Arc::new(Notify::new()));
-    let task = VaultTask { keys, transit, clock, refresh: settings.refresh, tried: Arc::clone(&tried) };
+    let outages = shared.outages.clone();
+    let task = VaultTask { keys, transit, clock, outages, refresh: settings.refresh, tried: Arc::clone(&tried) };
     tasks.spawn(async move {
         tokio::select! {
             biased;
@@ -59,6 +61,7 @@ struct VaultTask {
     keys: NamedKeys,
     transit: Transit,
     clock: Arc<dyn Clock>,
+    outages: Outages,
     refresh: Duration,
     /// Notified after each round.
     tried: Arc<Notify>,
@@ -72,6 +75,7 @@ impl VaultTask {
             let missing = self.keys.wrapped().filter(|(_, key)| key.get().is_err()).count();
             metrics::gauge!("cairn_gateway_vault_missing_keys").set(missing as f64);
             metrics::counter!("cairn_gateway_vault_failures_total").increment(failures.len() as u64);
+            self.outages.set(Service::Vault, self.alarm(&failures));
             self.tried.notify_one();
             // A refusal is an answer, and asking again soon would not change it.
             let outage = failures.iter().find(|error| error.kind() != UnwrapError::Refused).map(ToString::to_string);
@@ -87,6 +91,24 @@ impl VaultTask {
             logged = outage;
             self.clock.sleep(pause).await;
         }
+    }
+
+    /// What an operator is told after a round with these failures.
+    fn alarm(&self, failures: &[TransitError]) -> Option<String> {
+        let problem = failures.iter().min_by_key(|error| error.kind() == UnwrapError::Refused)?;
+        let missing = self.keys.wrapped().find(|(_, key)| key.get().is_err());
+        let effect = match missing {
+            Some((name, _)) => format!("Files under the key {name} cannot be read or written"),
+            None => "The keys work until the node restarts".to_owned(),
+        };
+        let advice = match problem.kind() {
+            UnwrapError::Refused => {
+                "if it was withdrawn on purpose, take its line out of the file of --kms-keys and restart"
+            }
+            UnwrapError::Denied => "put a token that may decrypt into the file of --vault-token-file",
+            UnwrapError::Unavailable => "see that Vault runs, is unsealed and can be reached",
+        };
+        Some(format!("Vault does not unwrap named keys: {problem}. {effect}: {advice}"))
     }
 
     /// Asks for every key, and returns what went wrong.

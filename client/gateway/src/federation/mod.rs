@@ -1,10 +1,11 @@
 //! Identity providers: issuers of [OpenID Connect](openid) tokens and [LDAP](ldap) directories.
 //!
 //! A gateway finds out what a provider says of somebody, and passes that on. What it is worth, the masters decide: they hold the trust policies
-//! and the provider's rules. Providers are read from them for every request, so a change holds at once, and none is contacted before it is needed.
+//! and the provider's rules. Providers are read from them for every request, so a change holds at once.
 
 mod ldap;
 mod openid;
+mod probe;
 mod throttle;
 
 #[cfg(any(test, feature = "fuzzing"))]
@@ -12,6 +13,7 @@ pub(crate) use self::openid::fuzz_token;
 pub(crate) use self::openid::{Callback, CodeFlow, Goal};
 
 use self::openid::{Issuers, SpentFlows};
+use self::probe::Probes;
 use self::throttle::Throttle;
 use crate::context::GatewayContext;
 use crate::limits::{
@@ -29,6 +31,7 @@ use std::time::Duration;
 pub(crate) struct Federation {
     context: Arc<GatewayContext>,
     issuers: Issuers,
+    probes: Probes,
     spent_flows: SpentFlows,
     guesses_by_name: Throttle,
     guesses_by_address: Throttle,
@@ -69,6 +72,7 @@ impl Federation {
     pub(crate) fn new(context: Arc<GatewayContext>) -> Federation {
         Federation {
             issuers: Issuers::new(Arc::clone(&context.clock)),
+            probes: Probes::default(),
             spent_flows: SpentFlows::default(),
             guesses_by_name: Throttle::new(GUESSES_BY_NAME, &*context.random),
             guesses_by_address: Throttle::new(GUESSES_BY_ADDRESS, &*context.random),
@@ -79,6 +83,13 @@ impl Federation {
 
     /// The providers that people sign in through, of all accounts.
     pub(crate) async fn providers(&self) -> Result<Vec<Entity>, FederationError> {
+        let mut all = self.registered().await?;
+        all.retain(|entity| entity.provider().is_some_and(|provider| provider.settings.signs_in()));
+        Ok(all)
+    }
+
+    /// Those, and the issuers of workloads.
+    async fn registered(&self) -> Result<Vec<Entity>, FederationError> {
         match self.context.own_client().providers(None).await {
             // Masters of an earlier release have none.
             Err(cairn_client::Error::Master(MasterError::Refused(Refusal::Unsupported(_)))) => Ok(Vec::new()),

@@ -27,6 +27,9 @@ pub struct NodeReport {
     /// Whether two of its disks in service are on one file system.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shares_file_system: bool,
+    /// Services outside the cluster that it cannot use, such as Vault. Each is an alarm's text, which does not name the node.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub outages: Vec<String>,
     /// What its gateway has served since it started, if it runs one. The leader adds it to its figures, and does not pass it on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub traffic: Option<crate::wire::figures::Traffic>,
@@ -67,6 +70,7 @@ impl NodeReport {
             master_disk: None,
             unidentified_disks: Vec::new(),
             shares_file_system: false,
+            outages: Vec::new(),
             traffic: None,
         }
     }

@@ -49,7 +49,7 @@ impl Sink for BucketSink {
         let path = FilePath::new(bucket.as_str(), unique.as_str())?;
         gateway.wait().await.store_audit_log(&path, *account, &lines).await.with_context(|| {
             format!(
-                "cannot store in {bucket}, which must belong to account {} and allow {SERVICE} s3:PutObject",
+                "cannot store in {bucket}, which must exist, belong to account {} and allow {SERVICE} s3:PutObject",
                 account.0
             )
         })?;

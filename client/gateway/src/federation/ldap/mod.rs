@@ -46,10 +46,23 @@ impl Federation {
         };
         by_address.refund();
         by_name.refund();
-        let (subject, claims) = checked.map_err(|error| provider_failed(&entity.name.name, &error.to_string()))?;
+        let (subject, claims) = checked.map_err(|error| {
+            // Anybody gets this answer, and the reason may name the directory's entries.
+            tracing::warn!(provider = entity.name.name, %error, "a directory cannot check a sign-in");
+            let name = &entity.name.name;
+            FederationError::Unreachable(format!(
+                "the provider {name:?} cannot be asked now; an administrator finds the reason in the gateway's log"
+            ))
+        })?;
         let name = claims.get("name").and_then(|names| names.first()).cloned().unwrap_or_default();
         let address = peer.map(|peer| peer.address.to_string());
         self.vouch(GatewayRequest::SignIn(SignIn { provider, subject, name, claims, purpose, address })).await
+    }
+
+    /// Fails unless a directory takes its bind DN, and can be searched for people and for groups.
+    pub(super) async fn probe_directory(&self, entity: &Entity) -> Result<(), FederationError> {
+        let probe = async { self.people_of(entity).await?.probe().await };
+        probe.await.map_err(|error| provider_failed(&entity.name.name, &error.to_string()))
     }
 
     /// The subject and the claims of a person; `None`: there is none with this name and password.

@@ -61,6 +61,13 @@ impl<D: Directory> People<D> {
         Ok(Claims::from([("groups".to_owned(), groups), ("name".to_owned(), vec![person.name.clone()])]))
     }
 
+    /// Makes the searches of a sign-in, for nobody in particular.
+    pub(super) async fn probe(&mut self) -> Result<(), DirectoryError> {
+        self.find(&format!("({}=-)", self.settings.name_attribute)).await?;
+        let filter = format!("(member={})", ldap_escape(&self.settings.bind_dn));
+        self.directory.search(&self.settings.group_base, &filter, &[NO_ATTRIBUTES]).await.map(drop)
+    }
+
     async fn find(&mut self, condition: &str) -> Result<Vec<Person>, DirectoryError> {
         let Ldap { user_base, user_filter, name_attribute, .. } = &self.settings;
         let filter = match user_filter.as_deref().map(str::trim) {

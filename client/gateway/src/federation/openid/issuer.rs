@@ -105,7 +105,7 @@ impl Issuer {
     }
 
     /// The result of a new fetch, or of one that has just ended.
-    async fn refresh(&self) -> Fetched {
+    pub(super) async fn refresh(&self) -> Fetched {
         let mut last_fetch = self.last_fetch.lock().await;
         if let Some((_, result)) = last_fetch.as_ref().filter(|(at, _)| self.is_within(*at, ISSUER_PAUSE_MS)) {
             return result.clone();

@@ -49,6 +49,13 @@ impl Federation {
             key => Ok((key?, claims)),
         }
     }
+
+    /// Fails unless an issuer publishes what a token or a sign-in needs of it.
+    pub(super) async fn probe_issuer(&self, entity: &Entity) -> Result<(), FederationError> {
+        let issuer = self.issuers.of(entity)?;
+        let is_contacted = issuer.settings.keys.is_none() || issuer.settings.client_id.is_some();
+        if is_contacted { issuer.refresh().await.map(drop) } else { Ok(()) }
+    }
 }
 
 /// The provider that a token claims to be from. Of several with one issuer, the one with its audience.

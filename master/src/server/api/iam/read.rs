@@ -82,9 +82,7 @@ impl MasterServer {
             }
             IamRequest::Gateway(GatewayRequest::Providers(tenant)) => {
                 let mut all = self.read_on_pool(move |view| Ok(query::iam::providers(view, tenant)?)).await?;
-                all.retain(|it| {
-                    is_working(it) && (tenant.is_some() || it.provider().is_some_and(|it| it.settings.signs_in()))
-                });
+                all.retain(is_working);
                 IamReply::Entities(all.into_iter().map(|provider| self.with_secret(provider)).collect(), None)
             }
             IamRequest::Gateway(GatewayRequest::Subjects(provider, page)) => {
