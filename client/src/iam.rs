@@ -117,6 +117,11 @@ impl Client {
         self.issue(IamRequest::Session(terms)).await
     }
 
+    /// The user of the client's key, with only its managed policies and its groups. Fails for a key without a user.
+    pub async fn own_user(&self) -> Result<View, Error> {
+        expect!(self.ask_iam(IamRequest::OwnUser).await?, IamReply::Entity(view) => *view)
+    }
+
     /// A temporary key with the rights of a role. It works as long as the client's key does.
     pub async fn assume_role(&self, assume: Assume) -> Result<IssuedKey, Error> {
         self.issue(IamRequest::Assume(assume)).await

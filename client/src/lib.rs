@@ -89,7 +89,7 @@ pub use old_names::*;
 pub use options::{ClientConfig, Encryptor, GetOptions, Inspector, Progress, PutOptions, RefusedBody};
 pub use past::{ComparisonPage, Listed, ThenAndNow};
 pub use rate_limit::{Paced, RateLimiter};
-pub use relay::{DirectMode, endpoint_transport, keeps_secrets};
+pub use relay::{DirectMode, authorization_of, endpoint_transport, keeps_secrets};
 pub use snapshots::{ParsePointInTimeError, PointInTime};
 pub use source::{ByteSource, FileSource, StreamSource};
 pub use store::{Body, Download, Entry, Get, Metadata, Put, PutResult, Store, StoreError};

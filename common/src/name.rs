@@ -199,10 +199,10 @@ impl fmt::Display for FilePath {
     }
 }
 
-/// Whether `text` can be the id of an access key: 3 to 128 letters, digits, hyphens and underscores. The first is neither of the last two,
-/// so that no id looks like an option. There is no dot, which ends the id in a Bearer token.
+/// Whether `text` can be the id of an access key: 3 to 128 letters, digits and `-_.@`, as MinIO's users are called. The first is a letter or a
+/// digit, so that no id looks like an option.
 pub fn is_access_key(text: &str) -> bool {
-    let is_allowed = |(at, byte): (usize, u8)| byte.is_ascii_alphanumeric() || (at > 0 && b"-_".contains(&byte));
+    let is_allowed = |(at, byte): (usize, u8)| byte.is_ascii_alphanumeric() || (at > 0 && b"-_.@".contains(&byte));
     (3..=128).contains(&text.len()) && text.bytes().enumerate().all(is_allowed)
 }
 

@@ -1,6 +1,7 @@
 """What administrators do over the HTTP API: each resource once, read back by the command line or by another request. Every answer must be one that the
 document of the API names, with the members that it names."""
 
+import base64
 import json
 import os
 import re
@@ -27,7 +28,8 @@ class Api:
     def ask(self, method, path, body=None, key=None):
         """Status and document of an answer, of an administrator's key unless another is given."""
         access, secret = key or (self.cluster.access, self.cluster.secret)
-        headers = {"Authorization": f"Bearer {access}.{secret}"}
+        basic = base64.b64encode(f"{access}:{secret}".encode()).decode()
+        headers = {"Authorization": f"Basic {basic}" if "." in access else f"Bearer {access}.{secret}"}
         data = None if body is None else json.dumps(body).encode()
         request = urllib.request.Request(self.cluster.api + path, data, headers, method=method)
         try:

@@ -260,6 +260,9 @@ def test_a_limited_or_temporary_key_gets_no_wider_one_and_no_longer_life(root):
         assert refusal(key.session) == refusal(key.assume, arn="arn:xxx:xxx:xxx:xxxx") == DENIED
         assert refusal(key.iam.create_access_key, UserName="ann") == DENIED
         assert refusal(key.iam.attach_user_policy, UserName="ann", PolicyArn=READ_ONLY) == DENIED
+    of_minio = ann.assume("arn:xxx:xxx:xxx:xxxx", DurationSeconds=604800, Policy=policy(allow("s3:*", f"arn:aws:s3:::{bucket}/*")))
+    assert of_minio.s3.list_objects_v2(Bucket=bucket)["KeyCount"] == 1
+    assert of_minio.fields["Expiration"] <= datetime.now(UTC) + timedelta(hours=12)
     short = ann.assume(role, DurationSeconds=900)
     assert short.fields["Expiration"] <= datetime.now(UTC) + timedelta(seconds=900)
     assert short.assume(role, DurationSeconds=3600).fields["Expiration"] == short.fields["Expiration"]

@@ -8,6 +8,8 @@ import boto3
 import pytest
 from botocore.exceptions import ClientError
 from conftest import Cluster, eventually
+from minio.credentials import StaticProvider
+from minio.minioadmin import MinioAdmin
 from test_admin import Api
 
 USAGE, DENIED, NOT_FOUND, CONFLICT = 2, 4, 5, 6
@@ -133,6 +135,21 @@ def test_everybody_has_a_folder_and_gets_nothing_of_another(office, tmp_path):
     office.run("get", "-r", "cairn://home/anna", tmp_path / "other", key=ann, code=DENIED)
     assert pair(anna)[0] in office.admin("audit-log", "--search", "anna CreateAccessKey")
     office.run("rm", "-r", "--yes", "cairn://home/ann/tree/", key=ann)
+
+
+def test_a_user_may_be_called_by_its_email_address_at_every_interface(office):
+    name, secret = "mia.m@example.com", "a.secret:with.dots"
+    MinioAdmin(endpoint=office.cluster.s3.removeprefix("http://"), credentials=StaticProvider(office.cluster.access, office.cluster.secret), secure=False).user_add(name, secret)
+    office.admin("user", "set", name, "--group", "staff")
+    key = office.file("mia.key", f"{name}\n{secret}\n")
+    key.chmod(0o600)
+    office.run("put", office.file("note", "note"), f"cairn://home/{name}/note", key=key)
+    assert office.reads(key, f"{name}/note") == [True] * 3
+    assert office.run("cat", f"home/{name}/note", "--direct=never", key=key) == "note"
+    links = [office.run("presign", f"cairn://home/{name}/note", key=key).split()[0]]
+    links.append(office.cluster.boto3(pair(key)).generate_presigned_url("get_object", {"Bucket": "home", "Key": f"{name}/note"}))
+    assert [office.cluster.urlopen(link).read() for link in links] == [b"note"] * 2
+    office.admin("user", "rm", name, "--force")
 
 
 def test_a_user_that_disables_itself_is_told_that_it_is_done(office):

@@ -13,7 +13,7 @@ from laptop import Laptop, free_port, serving
 from minio import Minio
 from minio.credentials import LdapIdentityProvider
 from mock_issuer import openssl
-from people import SIGNED_IN, Browser, Site, rule
+from people import SIGNED_IN, Browser, Site, policy, rule
 
 TOP = "dc=example,dc=com"
 READER, STAFF = f"cn=reader,{TOP}", f"cn=staff,ou=groups,{TOP}"
@@ -111,6 +111,10 @@ def test_people_sign_in_with_their_password_by_every_way(site, slapd, tmp_path):
         assert laptop.run("cat", "cairn://home/ann/a").stdout == b"x"
         by_sts = Minio(site.s3.removeprefix("http://"), secure=False, region=site.region, credentials=LdapIdentityProvider(site.s3, "ann", " pass of ann"))
         assert by_sts.get_object("home", "ann/a").read() == b"x"
+        reading = policy({"Action": "s3:GetObject", "Resource": "*"})
+        limited = LdapIdentityProvider(site.s3, "ann", " pass of ann", duration_seconds=86400, policy=reading).retrieve()
+        statuses = [requests.request(method, f"{site.api}/v1/objects/home/ann/a", auth=(limited.access_key, limited.secret_key)).status_code for method in ("GET", "DELETE")]
+        assert statuses == [200, 403]
         with pytest.raises(ValueError, match="403|400"):
             LdapIdentityProvider(site.s3, "ann", "wrong").retrieve()
         slapd.register(site, url=f"ldaps://127.0.0.1:{slapd.tls_port}", start_tls=False, user_filter="!(uid=anna)")

@@ -91,6 +91,12 @@ def test_the_script_of_a_compose_file_runs_twice(store, tmp_path):
     assert "Version: Cairn" in mc("admin info it") and "1 Bucket, 2 Objects" in mc("admin info it")
     assert "cairn admin" in mc.run("admin config get it region").stderr
 
+    (tmp_path / "large").write_bytes(bytes(20 << 20))
+    mc("cp --enc-s3 it/media large it/media/large")
+    assert "AES256" in mc("--json stat it/media/large")
+    mc("rm it/media/large")
+    mc("admin policy attach it ManageOwnKeys --user app")
+    assert "iam:GetUser" in mc("admin user policy it app")
     [made] = mc.json("admin user svcacct add it app --policy reads.json --name job --expiry 2100-01-01T00:00:00Z")
     job = Mc(tmp_path, store.s3, (made["accessKey"], made["secretKey"]))
     assert job("cat it/media/b") and job.run("cp media.json it/media/c").returncode

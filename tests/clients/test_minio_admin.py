@@ -72,6 +72,7 @@ def test_a_script_that_makes_a_user_with_a_policy_can_run_twice(store):
     assert json.loads(root.user_list())["app"] == {"status": "enabled", "policyName": "media", "memberOf": []}
     assert {"media", "readwrite"} <= json.loads(root.policy_list()).keys()
     assert refusal(root.policy_remove, "media")[0] == 409
+    assert json.loads(admin(store, app).user_info("app"))["policyName"] == "media"
     assert refusal(admin(store, app).user_add, "friend", "friend-secret")[1]["Code"] == "AccessDenied"
     assert refusal(admin(store, app).attach_policy, ["consoleAdmin"], user="app")[0] == 403
 
@@ -99,6 +100,8 @@ def test_groups_give_their_policies_and_service_accounts_have_at_most_those_of_t
     assert entities["policyMappings"] == [{"policy": "readwrite", "users": [], "groups": ["team"]}]
 
     own = admin(store, ann)
+    assert json.loads(own.user_info("ann")) == {"status": "enabled", "policyName": "", "memberOf": ["team"]}
+    assert refusal(own.user_info, "nobody")[0] == 403
     own.add_service_account(access_key=job[0], secret_key=job[1], name="job", description="at night", policy=allow("s3:GetObject", "*"))
     [listed] = json.loads(root.list_service_account("ann"))["accounts"]
     assert (listed["accessKey"], listed["parentUser"], listed["name"], listed["description"]) == ("ann-job", "ann", "job", "at night")
@@ -116,9 +119,9 @@ def test_groups_give_their_policies_and_service_accounts_have_at_most_those_of_t
 def test_a_user_that_cannot_have_its_key_is_not_made(store):
     root = admin(store)
     root.user_add("bob", "bob-secret")
-    for name, secret in [("eve", "short"), ("eve@example.com", "eve-secret"), ("Bob", "bob-secret"), (store.access, "other-secret")]:
+    for name, secret in [("eve", "short"), ("eve+x", "eve-secret"), ("Bob", "bob-secret"), (store.access, "other-secret")]:
         assert refusal(root.user_add, name, secret)[0] in (400, 409), name
-    assert not {"eve", "eve@example.com", "Bob", store.access} & json.loads(root.user_list()).keys()
+    assert not {"eve", "eve+x", "Bob", store.access} & json.loads(root.user_list()).keys()
     assert may(store, (store.access, store.secret))
 
 

@@ -99,8 +99,11 @@ async fn every_kind_of_caller_has_the_rights_of_its_policy_at_every_interface() 
     );
     user(&gateway, "eve", vec![Edit::Attach("AdministratorAccess".to_owned())]).await;
     role(&gateway, "user/ann", policy.clone()).await;
-    let session =
-        gateway.admin.temporary_key(SessionTerms { seconds: None, limit: Some(text(policy.clone())) }).await.unwrap();
+    let session = gateway
+        .admin
+        .temporary_key(SessionTerms { limit: Some(text(policy.clone())), ..SessionTerms::default() })
+        .await
+        .unwrap();
     let of_role = assume(&gateway.client_of(&ann).await).await.unwrap();
     for key in
         [ann, member, key_of(&gateway.admin, "eve", Some(policy)).await.unwrap(), signer(&session), signer(&of_role)]
@@ -209,7 +212,8 @@ async fn what_takes_a_right_away_holds_at_the_next_request_also_for_keys_that_ca
 async fn a_temporary_key_needs_its_token_ends_by_itself_and_cannot_get_past_its_end() {
     let gateway = with_files(&["a"]).await;
     role(&gateway, &format!("user/{ACCESS}"), on("Allow", "*", "*")).await;
-    let issued = gateway.admin.temporary_key(SessionTerms { seconds: Some(900), limit: None }).await.unwrap();
+    let issued =
+        gateway.admin.temporary_key(SessionTerms { seconds: Some(900), ..SessionTerms::default() }).await.unwrap();
     let (key, client) = (signer(&issued), gateway.client_of(&signer(&issued)).await);
     assert_eq!(gateway.s3_as(&key, Request::new("GET", "/bucket/a")).await.code(), "InvalidToken");
     assert!(reads(&gateway, &key, "a").await);
@@ -327,7 +331,8 @@ async fn sign_in(
 ) -> Result<Signer, MasterError> {
     let (subject, name, claims) =
         (subject.to_owned(), name.to_owned(), [("groups".to_owned(), vec![group.to_owned()])].into());
-    let sign_in = SignIn { provider, subject, name, claims, purpose: SignInFor::Key(3600), address: None };
+    let sign_in =
+        SignIn { provider, subject, name, claims, purpose: SignInFor::Key(SessionTerms::default()), address: None };
     let request = call::Iam(Box::new(Extensible(IamRequest::Gateway(GatewayRequest::SignIn(sign_in)))));
     let IamReply::Key(key) = request.send(gateway.master.as_ref(), &Caller::Node(NodeId(1))).await? else { panic!() };
     Ok(signer(&key))

@@ -13,6 +13,8 @@ pub(crate) use chunks::RelayedChunkserver;
 use crate::error::ConnectError;
 use crate::options::ClientConfig;
 use crate::settings::variable;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use buffers::Buffers;
 use bytes::Bytes;
 use cairn_common::ids::NodeId;
@@ -54,6 +56,16 @@ pub fn keeps_secrets(url: &str) -> bool {
     let host = uri.host().unwrap_or_default().trim_start_matches('[').trim_end_matches(']');
     let is_here = host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
     uri.scheme() == Some(&http::uri::Scheme::HTTPS) || is_here
+}
+
+/// The value of the `Authorization` header by which the HTTP API takes an access key. It has the secret: see [`keeps_secrets`].
+pub fn authorization_of(access: &str, secret: &str) -> String {
+    // In a Bearer token the first dot ends the id.
+    if access.contains('.') {
+        format!("Basic {}", STANDARD.encode(format!("{access}:{secret}")))
+    } else {
+        format!("Bearer {access}.{secret}")
+    }
 }
 
 /// A transport for the one address of a cluster, which heeds `HTTPS_PROXY` and `NO_PROXY`. Fails if the certificates or the proxy's URL
@@ -112,7 +124,7 @@ impl Relay {
             return Err(ConnectError::Config(reason));
         }
         let unprintable = |_| ConnectError::Config("the access key or its secret has control characters".to_owned());
-        let mut authorization = HeaderValue::from_str(&format!("Bearer {access}.{secret}")).map_err(unprintable)?;
+        let mut authorization = HeaderValue::from_str(&authorization_of(access, secret)).map_err(unprintable)?;
         authorization.set_sensitive(true);
         Ok(Relay {
             url: url.trim_end_matches('/').to_owned(),

@@ -36,6 +36,8 @@ pub enum IamRequest {
     CreateAccount(String),
     /// Reply: `Caller`.
     Caller,
+    /// The user of the caller's key, with [`Aspect::Attached`] and [`Aspect::Groups`]. It takes no right. Reply: `Entity`.
+    OwnUser,
     /// A temporary key with the caller's rights on buckets. Reply: `Key`.
     Session(SessionTerms),
     /// A temporary key with those of a role. Reply: `Key`.
@@ -91,12 +93,12 @@ pub struct SignIn {
 }
 
 /// See [`SignIn`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SignInFor {
     /// The id of the user's [`KeyKind::Console`](super::KeyKind::Console) key, without a secret: the gateway makes a delegation of it.
     Console,
-    /// A temporary key for so many seconds.
-    Key(u32),
+    /// A temporary key.
+    Key(SessionTerms),
     /// Nobody signs in: the user, if there is one, is brought up to date.
     Nothing,
 }
@@ -107,6 +109,8 @@ pub enum SignInFor {
 pub struct SessionTerms {
     /// Its life in seconds; `None`: an hour for a role, else twelve. It ends no later than the key that asks.
     pub seconds: Option<u32>,
+    /// Whether a life that is too long means the longest that is possible, and not an error.
+    pub may_be_shorter: bool,
     /// The text of a policy that must allow what it does.
     pub limit: Option<String>,
 }
@@ -269,7 +273,8 @@ impl IamRequest {
                 GatewayRequest::Credential(_) | GatewayRequest::Providers(_) | GatewayRequest::Subjects(..),
             ) => false,
             IamRequest::Get(..) | IamRequest::List(..) | IamRequest::Related(..) | IamRequest::Keys(..) => false,
-            IamRequest::Account(..) | IamRequest::Accounts | IamRequest::Caller | IamRequest::Explain(..) => false,
+            IamRequest::Account(..) | IamRequest::Accounts | IamRequest::Explain(..) => false,
+            IamRequest::Caller | IamRequest::OwnUser => false,
         }
     }
 
@@ -292,9 +297,20 @@ impl Aspect {
 }
 
 impl SessionTerms {
+    /// The life in seconds that is asked for, where `usual` is the default and `most` is possible.
+    pub fn life_s(&self, usual: u32, most: u32) -> u32 {
+        let seconds = self.seconds.unwrap_or(usual);
+        if self.may_be_shorter { seconds.min(most) } else { seconds }
+    }
+
+    /// The same for a key without a role.
+    pub fn own_life_s(&self) -> u32 {
+        self.life_s(*TEMPORARY_KEY_S.end(), *TEMPORARY_KEY_S.end())
+    }
+
     /// Refuses a life or a policy that no key can have.
     pub fn check(&self) -> Result<(), Refusal> {
-        if self.seconds.is_some_and(|seconds| !TEMPORARY_KEY_S.contains(&seconds)) {
+        if !TEMPORARY_KEY_S.contains(&self.own_life_s()) {
             let (least, most) = (TEMPORARY_KEY_S.start(), TEMPORARY_KEY_S.end());
             return Err(ValidationError.because(format!("a temporary key lasts {least} to {most} seconds")));
         }

@@ -101,7 +101,7 @@ fn needs(request: &MasterRequest) -> Needs {
         R::Iam(request) => match &***request {
             IamRequest::Gateway(_) => Needs::Gateway,
             IamRequest::Accounts | IamRequest::CreateAccount(_) => Needs::Administrator,
-            IamRequest::Caller | IamRequest::Session(_) => Needs::Someone,
+            IamRequest::Caller | IamRequest::OwnUser | IamRequest::Session(_) => Needs::Someone,
             _ => Needs::Identities,
         },
         R::AuditLog(_) => Needs::Backup,
@@ -661,6 +661,7 @@ fn iam_requests() -> Vec<IamRequest> {
         IamRequest::Accounts,
         IamRequest::CreateAccount("a".to_owned()),
         IamRequest::Caller,
+        IamRequest::OwnUser,
         IamRequest::Session(SessionTerms::default()),
         IamRequest::Assume(assume),
         IamRequest::Explain(None, explain),

@@ -41,7 +41,7 @@ impl Operation for CreateTemporaryKey {
 
     async fn run(self, client: &Client) -> Result<Secret<TemporaryKeyRecord>, AdminError> {
         let CreateTemporaryKey { account, role, session_name, external_id, seconds, policy } = self;
-        let terms = SessionTerms { seconds, limit: policy };
+        let terms = SessionTerms { seconds, may_be_shorter: false, limit: policy };
         let key = match role {
             Some(role) => {
                 let (tenant, role) = find_role(client, account.as_deref(), role).await?;

@@ -22,7 +22,7 @@ use crate::s3_client::S3Body;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use cairn_client::{Client, endpoint_transport, keeps_secrets};
+use cairn_client::{Client, authorization_of, endpoint_transport, keeps_secrets};
 use cairn_common::name::FilePath;
 use cairn_common::seam::{BodyStream, CallError, Clock as _, HttpTransport, SystemClock, TlsTrust, Transport as _};
 use cairn_common::wire::command::Committed;
@@ -103,7 +103,7 @@ impl GatewayClient {
             return Err(failure
                 .advise("it could be read in transit: use the https:// address of the HTTP API, or --direct=always"));
         }
-        let authorization = credential.map(|(access, secret)| format!("Bearer {access}.{secret}"));
+        let authorization = credential.map(|(access, secret)| authorization_of(&access, &secret));
         let endpoint = endpoint.trim_end_matches('/').to_owned();
         Ok(GatewayClient { transport, clock: SystemClock::new(), endpoint, authorization })
     }

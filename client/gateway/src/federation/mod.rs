@@ -17,10 +17,10 @@ use self::probe::Probes;
 use self::throttle::Throttle;
 use crate::context::GatewayContext;
 use crate::limits::{
-    DIRECTORY_CONNECTIONS_MAX, GUESSES_BY_ADDRESS, GUESSES_BY_NAME, PROVIDER_PATIENCE_MS, QUOTED_MAX_CHARS,
+    DIRECTORY_CONNECTIONS_MAX, GUESSES_BY_ADDRESS, GUESSES_BY_NAME, LOGIN_KEY_S, PROVIDER_PATIENCE_MS, QUOTED_MAX_CHARS,
 };
 use crate::shares::Shares;
-use cairn_common::iam::{Claims, Entity, GatewayRequest, IamId, IssuedKey, Provider, SignIn, SignInFor};
+use cairn_common::iam::{Claims, Entity, GatewayRequest, IamId, IssuedKey, Provider, SessionTerms, SignIn, SignInFor};
 use cairn_common::seam::{Clock, TlsTrust};
 use cairn_common::wire::command::Refusal;
 use cairn_common::wire::master::MasterError;
@@ -115,6 +115,11 @@ impl Federation {
         self.context.own_client().vouch(GatewayRequest::SignIn(update)).await?;
         Ok(())
     }
+}
+
+/// What `cairn login` signs in for.
+pub(crate) fn for_login() -> SignInFor {
+    SignInFor::Key(SessionTerms { seconds: Some(LOGIN_KEY_S), ..SessionTerms::default() })
 }
 
 fn invalid(reason: impl Into<String>) -> FederationError {

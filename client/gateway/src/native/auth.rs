@@ -1,7 +1,7 @@
 //! Authentication: HTTP Basic with an access key and its secret, or the same two as one Bearer token. Browsers [sign in](super::sign_in).
 //!
-//! A Bearer token is `ACCESS.SECRET`: access keys have no dot in them, and what remains may have any letter that a token may
-//! (RFC 6750, section 2.1), so it can be put together in a shell without encoding anything.
+//! A Bearer token is `ACCESS.SECRET`, so it can be put together in a shell without encoding anything. The secret may have dots; a key whose id
+//! has one needs Basic.
 
 use super::link::Link;
 use super::problem::{Outcome, Problem, forbidden, not_an_administrator, unauthorized};

@@ -9,7 +9,7 @@ use super::resource::Query;
 use super::sign_in;
 use crate::access_log::RequestLog;
 use crate::features::Features;
-use crate::federation::{Callback, CodeFlow, Goal};
+use crate::federation::{Callback, CodeFlow, Goal, for_login};
 use crate::limits::{CODE_FLOW_MS, LOGIN_KEY_S, RETURN_MAX_BYTES};
 use crate::upload::IncomingBody;
 use axum::response::{IntoResponse as _, Response};
@@ -55,7 +55,7 @@ pub(super) async fn issue_key(
     let document = json::read::<PasswordDocument>(body).await?;
     let document =
         document.ok_or_else(|| bad_request("The body must be JSON with provider, username and password."))?;
-    let key = with_password(features, document, SignInFor::Key(LOGIN_KEY_S), parts).await?;
+    let key = with_password(features, document, for_login(), parts).await?;
     log.set_access(&key.access, "sign-in");
     let document = json!({
         "access_key": key.access,

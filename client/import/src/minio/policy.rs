@@ -12,6 +12,20 @@ const ALL_BUCKETS: &str = "arn:aws:s3:::*";
 const FOREIGN: [&str; 3] = ["admin:", "kms:", "s3tables:"];
 /// Actions that MinIO does not have, and that its wildcards therefore do not allow.
 const BEYOND_MINIO: [&str; 3] = ["cairn:*", "iam:*", "sts:*"];
+/// The elements of policies and their statements. MinIO reads their names in any case.
+const ELEMENTS: [&str; 11] = [
+    "Version",
+    "Id",
+    "Statement",
+    "Sid",
+    "Effect",
+    "Principal",
+    "Action",
+    "NotAction",
+    "Resource",
+    "NotResource",
+    "Condition",
+];
 const OF_VERSIONS: [(&str, &str); 2] =
     [("s3:GetObject", "s3:GetObjectVersion"), ("s3:DeleteObject", "s3:DeleteObjectVersion")];
 
@@ -20,13 +34,18 @@ pub fn translate(text: &str) -> String {
     let Ok(given @ Value::Object(_)) = serde_json::from_str::<Value>(text) else { return text.to_owned() };
     let mut policy = given.clone();
     if let Some(elements) = policy.as_object_mut() {
+        respell(elements);
         elements.retain(|name, value| name != "Version" || *value != "");
-        if let Some(id) = elements.remove("ID") {
-            elements.insert("Id".to_owned(), id);
-        }
     }
     match policy.get_mut("Statement") {
-        Some(Value::Array(all)) => all.iter_mut().filter_map(Value::as_object_mut).for_each(translate_statement),
+        Some(Value::Array(all)) => {
+            let mut sids = BTreeSet::new();
+            for statement in all.iter_mut().filter_map(Value::as_object_mut) {
+                translate_statement(statement);
+                // MinIO lets statements share one.
+                statement.retain(|name, sid| name != "Sid" || *sid == "" || sids.insert(sid.to_string()));
+            }
+        }
         Some(Value::Object(one)) => translate_statement(one),
         _ => {}
     }
@@ -45,7 +64,22 @@ pub fn administers(text: &str) -> bool {
     list(policy.get("Statement")).iter().any(|statement| statement["Effect"] == "Allow" && is_admin(statement))
 }
 
+/// Gives elements the spelling of AWS. One that is there in two spellings keeps both, and is refused.
+fn respell(elements: &mut Map<String, Value>) {
+    for proper in ELEMENTS {
+        let other = elements.keys().find(|name| name.eq_ignore_ascii_case(proper)).cloned();
+        if !elements.contains_key(proper)
+            && let Some(value) = other.and_then(|name| elements.remove(&name))
+        {
+            elements.insert(proper.to_owned(), value);
+        }
+    }
+}
+
 fn translate_statement(statement: &mut Map<String, Value>) {
+    respell(statement);
+    // People paste the policies of buckets, and MinIO passes over this element.
+    statement.remove("Principal");
     let denies = statement.get("Effect").is_some_and(|effect| effect == "Deny");
     let (actions, is_negated) = (names(statement.get("Action")), statement.contains_key("NotAction"));
     if is_negated || actions.iter().any(|action| may_be_on_bucket(action)) {
@@ -158,6 +192,22 @@ mod tests {
         for text in texts.map(|text| format!("  {text}\n")) {
             assert_eq!(translate(&text), text);
         }
+    }
+
+    #[test]
+    fn elements_have_any_case_and_a_principal_means_nothing() {
+        let given = r#"{"statement": [{"effect": "Allow", "principal": "*", "ACTION": ["s3:GetObject"], "resource": ["arn:aws:s3:::b/*"]}]}"#;
+        assert!(is_same(&translate(given), &policy("Allow", &["s3:GetObject"], &["b/*"])));
+        let twice =
+            r#"{"Statement": [{"Effect": "Allow", "effect": "Deny", "Action": "s3:GetObject", "Resource": "*"}]}"#;
+        assert_eq!(translate(twice), twice);
+    }
+
+    #[test]
+    fn a_sid_stays_with_its_first_statement() {
+        let statement = json!({"Sid": "a", "Effect": "Allow", "Action": "s3:GetObject", "Resource": "*"});
+        let given = json!({ "Statement": [statement, statement] }).to_string();
+        assert_eq!(translate(&given).matches("Sid").count(), 1);
     }
 
     #[test]

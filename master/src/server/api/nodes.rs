@@ -283,7 +283,7 @@ pub(super) fn check_node_text(what: &str, text: &str) -> Result<(), Refusal> {
 pub fn check_key_pair(access: &str, secret: &str) -> Result<(), MasterError> {
     let printable = |text: &str| text.bytes().all(|byte| byte.is_ascii_graphic());
     if !is_access_key(access) {
-        let rule = "an access key has 3 to 128 letters and digits, with - and _ after the first";
+        let rule = "an access key has 3 to 128 letters and digits, with any of -_.@ after the first";
         return Err(MasterError::BadRequest(rule.to_owned()));
     }
     if !SECRET_LENGTH.contains(&secret.len()) || !printable(secret) {

@@ -4,8 +4,7 @@ use super::flow_state::{CodeFlow, Goal};
 use super::issuer::Issuer;
 use super::token::{Token, without_unverified_email};
 use super::{GROUP_OVERFLOW, denied, has_group_overflow, is_same_issuer};
-use crate::federation::{Federation, FederationError, invalid, quoted};
-use crate::limits::LOGIN_KEY_S;
+use crate::federation::{Federation, FederationError, for_login, invalid, quoted};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use cairn_common::iam::{
@@ -92,7 +91,7 @@ impl Federation {
         }
         let purpose = match flow.goal {
             Goal::Console(_) => SignInFor::Console,
-            Goal::CommandLine => SignInFor::Key(LOGIN_KEY_S),
+            Goal::CommandLine => for_login(),
         };
         let (name, address) = (name_in(&claims, &issuer.settings)?, peer.map(|peer| peer.address.to_string()));
         let sign_in = SignIn { provider: flow.provider, subject, name, claims, purpose, address };

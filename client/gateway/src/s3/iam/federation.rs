@@ -6,7 +6,6 @@ use super::sts;
 use crate::federation::FederationError;
 use crate::request_facts::of_request;
 use cairn_common::iam::{IamFault, SignInFor};
-use cairn_common::limits::ROLE_SESSION_DEFAULT_S;
 use http::StatusCode;
 
 /// For MinIO's clients, which name no session.
@@ -15,8 +14,10 @@ const SESSION_DEFAULT: &str = "web-identity";
 pub(super) async fn assume_with_token(call: &Call<'_>) -> Answer {
     let given = &call.parameters;
     let session = given.optional("RoleSessionName").unwrap_or(SESSION_DEFAULT);
-    let (token, assume) =
+    let (token, mut assume) =
         (given.required("WebIdentityToken")?, sts::assume(call, given.required("RoleArn")?, session)?);
+    // MinIO's clients ask for as long as their token lasts.
+    assume.terms.may_be_shorter = true;
     let vouched = call.features.federation.assume_with_token(token, assume, of_request(call.parts)).await;
     let (key, claims) = vouched.map_err(|error| fault(error, "InvalidIdentityToken"))?;
     let claim = |name: &str| claims.get(name).and_then(|values| values.first());
@@ -28,7 +29,7 @@ pub(super) async fn assume_with_token(call: &Call<'_>) -> Answer {
 pub(super) async fn sign_in(call: &Call<'_>) -> Answer {
     let (given, federation) = (&call.parameters, &call.features.federation);
     let (name, password) = (given.required("LDAPUsername")?, given.required("LDAPPassword")?);
-    let purpose = SignInFor::Key(given.number("DurationSeconds")?.unwrap_or(ROLE_SESSION_DEFAULT_S));
+    let purpose = SignInFor::Key(sts::terms_of_minio(call)?);
     let refuse = |error| fault(error, "InvalidParameterValue");
     let directory = match given.optional("ConfigName").filter(|wanted| !wanted.is_empty()) {
         None => None,

@@ -172,6 +172,6 @@ operations! {
     }
     Federation {
         AssumeRoleWithWebIdentity(RoleArn, RoleSessionName, WebIdentityToken, DurationSeconds, Policy) => federation::assume_with_token();
-        AssumeRoleWithLDAPIdentity(LDAPUsername, LDAPPassword, DurationSeconds, ConfigName) => federation::sign_in();
+        AssumeRoleWithLDAPIdentity(LDAPUsername, LDAPPassword, DurationSeconds, Policy, ConfigName) => federation::sign_in();
     }
 }

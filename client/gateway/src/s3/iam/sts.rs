@@ -6,6 +6,7 @@ use super::xml::Xml;
 use cairn_common::iam::{Assume, EntityKind, EntityName, IssuedKey, SessionTerms, Target, session_token};
 use cairn_common::limits::ROLE_SESSION_DEFAULT_S;
 use cairn_common::logging::account;
+use cairn_import::minio::policy::translate;
 
 /// What begins like this is meant to be a role. A mistake in the rest must not give the caller's own rights in place of the role's.
 const IAM_ARN: &str = "arn:aws:iam:";
@@ -25,13 +26,19 @@ pub(super) async fn assume_role(call: &Call<'_>) -> Answer {
             "ExternalId is for the trust policy of a role: name one in RoleArn, or leave it out",
         ));
     }
-    let mut terms = terms(call)?;
-    terms.seconds.get_or_insert(ROLE_SESSION_DEFAULT_S);
-    Ok(credentials(&call.client.temporary_key(terms).await?))
+    Ok(credentials(&call.client.temporary_key(terms_of_minio(call)?).await?))
 }
 
 fn terms(call: &Call<'_>) -> Result<SessionTerms, Fault> {
-    Ok(SessionTerms { seconds: call.parameters.number("DurationSeconds")?, limit: call.parameters.owned("Policy") })
+    let (seconds, limit) = (call.parameters.number("DurationSeconds")?, call.parameters.owned("Policy"));
+    Ok(SessionTerms { seconds, may_be_shorter: false, limit })
+}
+
+/// For the requests that only MinIO has. Its clients ask for days, and renew their keys by the expiration that they are told.
+pub(super) fn terms_of_minio(call: &Call<'_>) -> Result<SessionTerms, Fault> {
+    let SessionTerms { seconds, limit, .. } = terms(call)?;
+    let (seconds, limit) = (seconds.or(Some(ROLE_SESSION_DEFAULT_S)), limit.as_deref().map(translate));
+    Ok(SessionTerms { seconds, may_be_shorter: true, limit })
 }
 
 pub(super) fn assume(call: &Call<'_>, arn: &str, session: &str) -> Result<Assume, Fault> {

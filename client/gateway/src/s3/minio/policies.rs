@@ -58,6 +58,13 @@ fn text_of(entity: &Entity) -> &str {
     entity.policy().map_or("", ManagedPolicy::text)
 }
 
+/// MinIO's tools cannot read an ARN of IAM. A built-in policy is never stored again, so it is shown without those.
 fn document(entity: &Entity) -> Value {
-    serde_json::from_str(text_of(entity)).unwrap_or_default()
+    let mut document: Value = serde_json::from_str(text_of(entity)).unwrap_or_default();
+    let is_of_iam = |resource: &Value| resource[0].as_str().is_some_and(|arn| arn.starts_with("arn:aws:iam:"));
+    let statement = document.pointer_mut("/Statement/0").and_then(Value::as_object_mut);
+    if let Some(statement) = statement.filter(|_| entity.name.is_builtin()) {
+        statement.retain(|name, value| name != "Resource" || !is_of_iam(value));
+    }
+    document
 }

@@ -24,7 +24,7 @@ pub(super) async fn add(call: &Call<'_>) -> Answer {
     let name = call.required("accessKey")?;
     if !is_access_key(name) {
         return Err(AdminError::invalid(
-            "the name of a user is the id of its access key: 3 to 128 letters, digits, - and _",
+            "the name of a user is the id of its access key: 3 to 128 letters and digits, with any of -_.@ after the first",
         ));
     }
     let NewUser { secret_key, status } = call.sealed_document().await?;
@@ -72,8 +72,14 @@ pub(super) async fn set_status(call: &Call<'_>) -> Answer {
     done()
 }
 
+/// As in MinIO, a user needs no right to see its own policies and groups.
 pub(super) async fn show(call: &Call<'_>) -> Answer {
-    plain(describe(&call.iam().get(User.named(call.required("accessKey")?), SHOWN.to_vec()).await?))
+    let name = call.required("accessKey")?;
+    let user = match call.identity.key.principal.entity() {
+        Some(own) if own.kind == User && own.name.eq_ignore_ascii_case(name) => call.client.own_user().await?,
+        _ => call.iam().get(User.named(name), SHOWN.to_vec()).await?,
+    };
+    plain(describe(&user))
 }
 
 pub(super) async fn list(call: &Call<'_>) -> Answer {

@@ -13,7 +13,7 @@ use cairn_common::iam::{
     SessionTerms, SignIn, SignInFor, Source, TEMPORARY_KEY_PREFIX, Temporary, check_name, is_kept_claim,
 };
 use cairn_common::ids::{Stamp, TenantId};
-use cairn_common::limits::{ROLE_SESSION_DEFAULT_S, TEMPORARY_KEY_S};
+use cairn_common::limits::ROLE_SESSION_DEFAULT_S;
 use cairn_common::policy::{
     ConditionKey, Context, Holder, Identity, Policy, PolicyKind, Principal, Who, authorize_role,
 };
@@ -73,8 +73,8 @@ impl MasterServer {
             claims: Claims::new(),
         };
         let user = own.terms().and_then(|terms| terms.user);
+        let (entity, seconds) = (request.principal.entity().cloned(), asked.own_life_s());
         let terms = KeyTerms { user, limit: asked.limit, kind: KeyKind::Temporary(temporary), ..KeyTerms::default() };
-        let (entity, seconds) = (request.principal.entity().cloned(), asked.seconds.unwrap_or(*TEMPORARY_KEY_S.end()));
         self.issue(request, Issue { tenant, entity, seconds, until: own.record.expires, terms }).await
     }
 
@@ -126,6 +126,7 @@ impl MasterServer {
         let is_elsewhere = matches!(principal.who(), Some(Who::Federated(_))) && tenant != own;
         let role =
             self.read(|view| Ok(by_name(view, tenant, &target)?))?.filter(|role| !role.disabled && !is_elsewhere);
+        context.learn(role.iter().map(|role| (ConditionKey::DurationSeconds, life_of(assume, role).to_string())));
         let trusts =
             |role: &Entity| authorize_role(principal, action, (&role.arn(), &trust_of(role)), &context).is_allowed();
         let who = || match principal.identity.as_deref().map(|identity| &identity.holder) {
@@ -149,8 +150,7 @@ impl MasterServer {
         (source, claims): (Source, Claims),
         until: Option<Stamp>,
     ) -> Result<IssuedKey, MasterError> {
-        let (seconds, most) =
-            (assume.terms.seconds.unwrap_or(ROLE_SESSION_DEFAULT_S), role.role().map_or(0, |role| role.max_session_s));
+        let (seconds, most) = (life_of(&assume, role), longest_session(role));
         if seconds > most {
             return Err(ValidationError
                 .because(format!("a session of {} lasts at most {most} seconds", role.name))
@@ -187,8 +187,10 @@ impl MasterServer {
         let (tenant, entity) = (user.name.tenant, Some(user.name.clone()));
         let mut terms =
             KeyTerms { user: Some(user.name.id), trusted: true, kind: KeyKind::Console, ..KeyTerms::default() };
-        if let SignInFor::Key(seconds) = sign_in.purpose {
-            SessionTerms { seconds: Some(seconds), limit: None }.check()?;
+        if let SignInFor::Key(asked) = sign_in.purpose {
+            asked.check()?;
+            let seconds = asked.own_life_s();
+            terms.limit = asked.limit;
             terms.kind = KeyKind::Temporary(Temporary {
                 source: Source::SignIn(user.name.id),
                 role: None,
@@ -254,6 +256,16 @@ impl MasterServer {
         self.execute_iam(&Request { authorization: &authorization, ..*request }, command).await?;
         Ok(is_admitted)
     }
+}
+
+/// In seconds.
+fn longest_session(role: &Entity) -> u32 {
+    role.role().map_or(0, |role| role.max_session_s)
+}
+
+/// The seconds for which a role is asked for.
+fn life_of(assume: &Assume, role: &Entity) -> u32 {
+    assume.terms.life_s(ROLE_SESSION_DEFAULT_S, longest_session(role))
 }
 
 /// The refusal of somebody whom no rule admits. The log gets what an administrator needs to see why.

@@ -8,6 +8,7 @@ use crate::server::MasterServer;
 use crate::server::api::request::Request;
 use crate::state::iam::rows::by_id;
 use crate::store::key::{AccessKeyKey, AccountKey, KeyRow};
+use cairn_common::iam::IamFault::NoSuchEntity;
 use cairn_common::iam::{
     Aspect, Details, Entity, EntityKind, GatewayRequest, IamReply, IamRequest, KeyFilter, Page, SecretText, Standing,
     View,
@@ -75,6 +76,15 @@ impl MasterServer {
                     .into_iter()
                     .map(|(bucket, prefix)| (bucket.map(|it| it.to_string()), prefix));
                 IamReply::Caller(Box::new(standing), places.collect())
+            }
+            IamRequest::OwnUser => {
+                let no_user = || MasterError::from(NoSuchEntity.because("the access key has no user"));
+                let Some(Who::User(own)) = request.principal.who() else { return Err(no_user()) };
+                let user = self.read(|view| Ok(by_id(view, own.id)?))?.ok_or_else(no_user)?;
+                let (tenant, aspects) = (own.tenant, [Aspect::Attached, Aspect::Groups]);
+                IamReply::Entity(Box::new(
+                    self.read_on_pool(move |view| Ok(query::iam::view_of(view, tenant, user, &aspects, now)?)).await?,
+                ))
             }
             IamRequest::Explain(account, explain) => IamReply::Explanation(self.explain(request, account, &explain)?),
             IamRequest::Gateway(GatewayRequest::Credential(access)) => {
