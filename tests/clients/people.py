@@ -22,8 +22,8 @@ def rule(value, group="staff", claim="groups"):
 class Site(Cluster):
     """Its group `staff` has a folder for each member in the bucket `home`."""
 
-    def __init__(self, folder, *options):
-        super().__init__(folder, "--replicas", "1", *options)
+    def __init__(self, folder, *options, **settings):
+        super().__init__(folder, "--replicas", "1", *options, **settings)
         try:
             self.admin("PUT", "buckets/home")
             own = policy({"Action": "s3:*", "Resource": "arn:aws:s3:::home/${aws:username}/*"})

@@ -197,6 +197,8 @@ def test_entities_are_changed_shown_and_removed(office):
     shown, attached = office.records("admin", "policy", "show", "p")
     assert (shown["version"], shown["text"], shown["description"], attached["name"]) == (2, OWN_FOLDER, "reads", "g")
     assert "readonly\tbuilt-in\t" in office.admin("policy", "ls") and "\tenabled\t" in office.admin("user", "ls")
+    for kind, name, holder in [("group", "g", "user v"), ("policy", "p", "group g")]:
+        assert f"what it denies ends for {holder}" in office.admin(kind, "rm", name, "--force", "--dry-run")
     office.admin("user", "set", "v", code=USAGE)
     office.admin("user", "create", "V", code=CONFLICT)
     office.admin("user", "create", "w", "--policy", "none", code=NOT_FOUND)
@@ -281,7 +283,9 @@ def test_a_provider_keeps_what_is_not_named_and_never_shows_its_secret(office):
     office.admin("provider", "set", "sso", *directory, code=USAGE)
     assert "does not exist" in office.admin("provider", "set", "sso", "--rule", "dev=staf", code=USAGE)
     assert "a rule of" in office.admin("group", "set", "staff", "--rename", "crew", code=USAGE)
+    assert "a rule of" in office.admin("group", "rm", "staff", code=CONFLICT)
     assert "hunter2" not in json.dumps(shown) + office.admin("provider", "ls") + office.admin("audit-log", "--search", "provider")
+    assert "their keys stop" in office.admin("provider", "rm", "sso", "--force", "--dry-run")
     for name in ("sso", "ad"):
         office.admin("provider", "rm", name)
 

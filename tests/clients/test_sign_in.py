@@ -6,19 +6,21 @@ import runpy
 import subprocess
 import time
 import urllib.parse
+from datetime import UTC, datetime, timedelta
 
 import pytest
 import requests
 from botocore.exceptions import ClientError
 from conftest import eventually
 from laptop import PROGRAM, Laptop
+from minio.credentials import WebIdentityProvider
 from mock_issuer import CLIENT, SECRET, WELL_KNOWN, Issuer, Key, b64
-from people import SIGNED_IN, Browser, Site, error_in, rule
+from people import SIGNED_IN, Browser, Site, error_in, policy, rule
 
 
 @pytest.fixture(scope="module")
 def site(base):
-    site = Site(base / "sign-in", "--nodes", "1")
+    site = Site(base / "sign-in", "--nodes", "1", settings='audit-log = "file:audit.log"')
     yield site
     site.close()
 
@@ -145,6 +147,48 @@ def test_an_outage_and_new_keys_need_no_restart_and_few_fetches(site, refusal, i
     eventually(lambda: refusal(role, issuer.token()) is None, 20)
     assert "does not have" in refusal(role, old)
     assert issuer.requests["/keys"] <= 1 + (time.monotonic() - begun) / 2
+
+
+def test_an_issuer_that_fails_is_an_alarm_before_anybody_needs_it(site, issuer):
+    site.role("misspelt", "job", issuer=f"{issuer.name}/misspelt")
+    eventually(lambda: 'on node-1, the provider "misspelt" cannot be asked' in site.alarms(), 30)
+    assert b"misspelt/.well-known" in site.cli("doctor").stdout
+    site.cli("admin", "provider", "show", "--account", "1", "--", "misspelt")
+    site.cli("admin", "provider", "set", "misspelt", "--issuer", issuer.name)
+    eventually(lambda: "misspelt" not in site.alarms(), 30)
+
+
+def test_a_token_gets_as_long_a_key_as_its_role_allows(site, issuer):
+    role, sts = site.role("lasting", "job", issuer=issuer.name), site.sts()
+    for_a_day = WebIdentityProvider(jwt_provider_func=lambda: {"id_token": issuer.token(), "expires_in": "86400"}, sts_endpoint=site.s3, role_arn=role, role_session_name="minio")
+    assert for_a_day.retrieve().expiration.replace(tzinfo=UTC) <= datetime.now(UTC) + timedelta(hours=1)
+    record = '"role/lasting/minio for job"'
+    [line] = eventually(lambda: [line for line in (site.folder / "node-1/audit.log").read_text().splitlines() if record in line], 20)
+    assert json.loads(line)["address"] == "127.0.0.1"
+
+    asked = {"RoleArn": role, "RoleSessionName": "test", "WebIdentityToken": issuer.token()}
+    [allowed] = json.loads(site.admin("GET", "roles/lasting")["trust"])["Statement"]
+    denied = {**allowed, "Effect": "Deny", "Condition": {"NumericGreaterThan": {"sts:DurationSeconds": "900"}}}
+    site.admin("PATCH", "roles/lasting", trust=policy(allowed, denied))
+    sts.assume_role_with_web_identity(**asked, DurationSeconds=900)
+    with pytest.raises(ClientError, match="AccessDenied"):
+        sts.assume_role_with_web_identity(**asked)
+
+
+def test_removing_a_user_does_not_let_its_person_in_again_unawares(site, issuer):
+    provider = register(site, "leaving", issuer)
+    sign_in(site, provider, issuer, person("lea"))
+    site.cli("admin", "user", "set", "lea", "--disable")
+    assert b"may still admit this person" in site.cli("admin", "user", "rm", "lea", "--force", check=False).stderr
+    assert "is disabled" in sign_in(site, provider, issuer, person("lea"))[1]
+    site.cli("admin", "user", "set", "lea", "--enable")
+    assert b"the next sign-in makes a new user" in site.cli("admin", "user", "rm", "lea", "--force").stderr
+
+    sign_in(site, provider, issuer, person("lea"))
+    site.cli("admin", "user", "set", "lea", "--disable")
+    assert "none of its rules" in sign_in(site, provider, issuer, person("lea", groups=["alumni"]))[1]
+    assert any("a sign-in matches no rule" in line and "alumni" in line for line in (site.folder / "node-1/log").read_text().splitlines())
+    assert b"sign-in" not in site.cli("admin", "user", "rm", "lea", "--force").stderr
 
 
 def test_a_person_signs_in_and_has_only_the_own_folder(site, issuer):

@@ -233,7 +233,8 @@ impl Asker<'_> {
         };
         own.iter().try_for_each(|action| self.must(&format!("iam:{action}"), &entity.arn()))?;
         anywhere.iter().try_for_each(|action| self.must(&format!("iam:{action}"), "*"))?;
-        self.guard(&entity)
+        self.guard(&entity)?;
+        self.check_stays_out(&entity)
     }
 }
 

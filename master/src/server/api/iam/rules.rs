@@ -1,7 +1,10 @@
-//! The rules of providers name groups. One whose group is gone gives nothing, not even that group's denials, so nobody gets there unawares.
+//! Changes that would let a provider's people do more, although they look like the opposite.
+//!
+//! A rule whose group is gone gives nothing, not even that group's denials. And a person whose disabled user is gone gets a new one.
 
 use super::rights::Asker;
 use crate::query;
+use crate::state::iam::rows::by_id;
 use cairn_common::iam::IamFault::{DeleteConflict, ValidationError};
 use cairn_common::iam::{Edit, Entity, EntityKind, EntityName, GroupRule, IamChange, ProviderSettings, Target};
 use cairn_common::wire::master::MasterError;
@@ -30,6 +33,23 @@ impl Asker<'_> {
             false => (ValidationError, "make a group of the new name, and change the rule to that"),
         };
         Err(fault.because(format!("a rule of {provider} names {target}; {advice}")).into())
+    }
+
+    /// Refuses to delete a user if only its being disabled keeps its person out.
+    pub(super) fn check_stays_out(&self, user: &Entity) -> Result<(), MasterError> {
+        let Some(external) = user.external().filter(|external| user.disabled && external.admitted) else {
+            return Ok(());
+        };
+        let Some(provider) = self.server.read(|view| Ok(by_id(view, external.provider)?))? else { return Ok(()) };
+        let advice = match provider.provider().and_then(|it| it.settings.open_id()) {
+            Some(_) => "close the account at the issuer, then enable the user and remove it",
+            None => "take the person out of the directory or its groups, and repeat this after five minutes",
+        };
+        let reason = format!(
+            "{} is disabled, and {} may still admit this person, whose next sign-in would make a new user that is not. Keep it; or {advice}",
+            user.name, provider.name
+        );
+        Err(ValidationError.because(reason).into())
     }
 
     fn check_groups_exist(&self, settings: &ProviderSettings) -> Result<(), MasterError> {

@@ -12,14 +12,17 @@ use super::done;
 use crate::context::{CommandContext, DryRun};
 use crate::failure::{Exit, Failure};
 use crate::transfer::{Tally, list};
-use crate::units::printable;
 use cairn_admin::iam::{self, Changes, Named};
 use cairn_admin::operation::PageLimit;
+use cairn_client::Client;
 use cairn_common::iam::EntityKind;
 use clap::{Args, Subcommand};
 use flags::Flags;
 use record::{Listed, Shown};
 use std::fmt::Debug;
+
+/// Members or attachments that `rm --force` names.
+const NAMED_MAX: usize = 20;
 
 /// A kind of entity on the command line.
 pub(crate) trait Kind: Debug {
@@ -113,18 +116,34 @@ pub(super) async fn run<K: Kind>(session: &CommandContext, verb: EntityVerb<K>) 
             (changed, which)
         }
         EntityVerb::Rm(RmArgs { which, force, .. }) => {
-            let before = which.named::<K>().get(&client).await.ok();
+            let consequence = consequence_of_removal(&client, which.named::<K>(), force).await;
             which.named::<K>().delete(&client, force).await?;
-            if let Some(provider) = before.and_then(|entity| entity.provider) {
-                let provider = printable(&provider);
-                session.out.note(&format!(
-                    "while {provider} admits this person, the next sign-in makes a new user of this name, which is not disabled"
-                ));
-            }
+            consequence.iter().for_each(|text| session.out.note(text));
             (removed, which)
         }
     };
     done(session, kind, &which.name)
+}
+
+/// What follows from a removal that its caller may not expect. Nothing for one who may remove the entity and not see it.
+async fn consequence_of_removal(client: &Client, named: Named, force: bool) -> Option<String> {
+    match named.target.kind {
+        EntityKind::User => {
+            let user = named.get(client).await.ok()?;
+            let provider = user.provider.filter(|_| user.stopped.is_none())?;
+            Some(format!("while {provider} admits this person, the next sign-in makes a new user of this name"))
+        }
+        EntityKind::Group | EntityKind::Policy if force => {
+            let all = named.related(client, PageLimit::UNLIMITED, None).await.ok()?.entities;
+            let mut names: Vec<_> = all.iter().take(NAMED_MAX).map(|it| format!("{} {}", it.kind, it.name)).collect();
+            names.extend((all.len() > NAMED_MAX).then(|| format!("and {} more", all.len() - NAMED_MAX)));
+            (!all.is_empty()).then(|| format!("what it allows and what it denies ends for {}", names.join(", ")))
+        }
+        EntityKind::Provider if force => {
+            Some("its users stay, and their keys stop for good; to pause it instead: provider set --disable".to_owned())
+        }
+        _ => None,
+    }
 }
 
 /// Prints an entity, and below it the members of a group or what a policy is attached to.
