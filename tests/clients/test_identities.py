@@ -99,6 +99,9 @@ def office(base):
 
 def test_everybody_has_a_folder_and_gets_nothing_of_another(office, tmp_path):
     ann, anna = office.employee("ann"), office.employee("anna")
+    office.run("ls", "home/ann/", key=ann)
+    assert "your policies name cairn://home/ann/" in office.run("ls", "home", key=ann, code=DENIED)
+    office.run("ls", "home/ann/absent/", key=ann, code=NOT_FOUND)
     files = {"small": b"small", "below/large": random.Random(1).randbytes(9 << 20)}
     for name, content in files.items():
         (tmp_path / "tree" / name).parent.mkdir(parents=True, exist_ok=True)

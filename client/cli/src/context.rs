@@ -104,8 +104,8 @@ fn advice_on_key(settings: &ConnectionSettings) -> String {
     {
         let url = settings.endpoint.as_deref().unwrap_or("URL");
         return format!(
-            "if cairn whoami works, your policies do not allow this, and cairn admin explain says why. If not, log in again: \
-             cairn login {url} --provider NAME"
+            "if your sign-in has ended, log in again: cairn login {url} --provider NAME. Otherwise your policies do not allow this, and \
+             cairn admin explain says why"
         );
     }
     let file = match &settings.credential {

@@ -73,14 +73,34 @@ async fn list(session: &CommandContext, text: &str, recursive: bool, at: &AtArgs
     let client = at.client(session, &given).await?;
     let (remote, wildcards) = Wildcards::of(session, &client, &given).await?;
     let told = |failure: Failure| failure.at(&given);
-    let mut tally = below(session, &client, &remote, (wildcards.as_ref(), recursive)).await.map_err(told)?;
+    let mut tally = match below(session, &client, &remote, (wildcards.as_ref(), recursive)).await {
+        Err(failure) if failure.exit == Exit::Denied => {
+            let own = own_folders(&client, &given).await;
+            return Err(told(match own.iter().find(|folder| **folder != given.prefix()) {
+                Some(folder) => failure.advise(format!("your policies name {}", given.with_key(folder.as_str()))),
+                None => failure,
+            }));
+        }
+        listed => listed.map_err(told)?,
+    };
     if !remote.is_bucket() && !remote.slash {
         tally.add(itself(session, &client, &remote).await.map_err(told)?);
     }
-    if tally.done == 0 && !given.is_bucket() {
+    if tally.done == 0 && !given.is_bucket() && !own_folders(&client, &given).await.contains(&given.prefix()) {
         return Err(Failure::new(Exit::NotFound, "there is no file and nothing below it").at(&given));
     }
     Ok(tally)
+}
+
+/// The folders of a bucket that the policies of the caller's user or role name. They are there for the caller before their first file is.
+async fn own_folders(client: &Client, remote: &Remote) -> Vec<String> {
+    let places = client.standing().await.map(|(_, places)| places).unwrap_or_default();
+    let is_here = |bucket: &Option<String>| bucket.as_deref() == Some(remote.bucket.as_str());
+    places
+        .into_iter()
+        .filter(|(bucket, folder)| is_here(bucket) && !folder.is_empty())
+        .map(|(_, folder)| folder)
+        .collect()
 }
 
 /// What is below the address, or of that what the wildcards match.
