@@ -220,6 +220,9 @@ def test_a_fault_in_a_policy_is_named_by_its_file_line_and_element(office):
     wrong.write_text(policy(allow("s3:GetObject", "arn:aws:s3:::home/*", Principal="*", Conditions={})))
     said = office.run("bucket", "policy", "home", "--set", wrong, code=USAGE)
     assert "wrong.json: line 9: " in said and "Conditions" in said
+    document = {"policy": wrong.read_text()}
+    assert "ine 9: " in office.api.do("PUT", "buckets/home/policy", document, 400)["detail"]
+    assert office.api.ask("PUT", "/v1/buckets/home/policy", document, key=pair(office.employee("pia")))[0] == 403
 
 
 def test_an_account_manages_its_own_identities_and_no_others(office):

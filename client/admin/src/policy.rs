@@ -2,7 +2,7 @@
 
 use crate::operation::{Done, Route, operations};
 use crate::{AdminError, Operation};
-use cairn_client::Client;
+use cairn_client::{Client, ErrorKind};
 use cairn_common::name::BucketName;
 use cairn_common::policy::Policy;
 use schemars::JsonSchema;
@@ -59,11 +59,10 @@ impl Operation for PutPolicy {
     type Output = Done;
 
     async fn run(self, client: &Client) -> Result<Done, AdminError> {
-        if let Some(fault) = Policy::locate_fault(&self.policy, &self.bucket) {
-            return Err(AdminError::invalid(fault.to_string()));
-        }
-        client.set_policy(&self.bucket, Some(self.policy)).await?;
-        Ok(Done)
+        // The masters first: a caller who may not set one is told that, whatever is wrong with it.
+        let Err(error) = client.set_policy(&self.bucket, Some(self.policy.clone())).await else { return Ok(Done) };
+        let fault = Policy::locate_fault(&self.policy, &self.bucket).filter(|_| error.kind() == ErrorKind::Invalid);
+        Err(fault.map_or_else(|| error.into(), |fault| AdminError::invalid(fault.to_string())))
     }
 }
 
