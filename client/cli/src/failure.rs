@@ -159,7 +159,7 @@ impl Failure {
             ErrorKind::NotFound => "list what exists: cairn ls",
             ErrorKind::Conflict => "check the current state (cairn stat), then decide",
             ErrorKind::Denied => return Failure { is_about_key: true, ..Failure::new(Exit::of(kind), message) },
-            ErrorKind::Unavailable if message.starts_with("no master can serve now: cannot reach") => {
+            ErrorKind::Unavailable if message.starts_with("the cluster cannot serve this now: cannot reach") => {
                 "nothing was changed; try again. cairn doctor checks the way to the cluster"
             }
             ErrorKind::Unavailable => "nothing was changed; try again, and look at cairn admin status",

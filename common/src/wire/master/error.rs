@@ -26,8 +26,8 @@ pub enum MasterError {
         /// Base URL of the one that does, if known.
         leader: Option<String>,
     },
-    /// No master could be reached or leads now; nothing was done.
-    #[error("no master can serve now: {0}")]
+    /// No master could be reached or leads now, or something else that the request needs is away; nothing was done.
+    #[error("the cluster cannot serve this now: {0}")]
     Unavailable(String),
     /// Too much waits already; nothing was done.
     #[error("the master is overloaded; try again")]
