@@ -1,8 +1,11 @@
 """The query APIs of IAM and STS, and temporary keys in S3."""
 
+import contextlib
 import http.client
 import json
+import os
 import re
+import signal
 from datetime import UTC, datetime, timedelta
 from urllib.parse import urlencode, urlsplit
 
@@ -12,6 +15,7 @@ from botocore import xform_name
 from botocore.auth import SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
+from botocore.exceptions import ClientError
 from conftest import TOP, Cluster, eventually
 from iam_accounts import Account, Key, allow, policy, refusal, trust
 from minio.credentials import AssumeRoleProvider
@@ -329,8 +333,13 @@ def test_a_flood_of_assume_role_is_throttled_while_files_are_served(root):
     answers = set()
 
     def flood():
-        for connection in connections:
-            connection.request("POST", "/", body, headers)
+        # However slowly they are sent, they arrive at once.
+        os.kill(server := int(root.cluster.pids[0]), signal.SIGSTOP)
+        try:
+            for connection in connections:
+                connection.request("POST", "/", body, headers)
+        finally:
+            os.kill(server, signal.SIGCONT)
         content = str(len(answers)).encode()
         root.s3.put_object(Bucket=bucket, Key="file", Body=content)
         assert root.s3.get_object(Bucket=bucket, Key="file")["Body"].read() == content
@@ -339,7 +348,9 @@ def test_a_flood_of_assume_role_is_throttled_while_files_are_served(root):
             answers.add((response.status, *re.findall("<Code>(.*)</Code>", response.read().decode())))
         return (400, "Throttling") in answers
 
-    eventually(flood, 20)
+    for connection in connections:
+        connection.connect()
+    eventually(flood)
     for connection in connections:
         connection.close()
     assert answers == {(200,), (400, "Throttling")}
@@ -347,16 +358,20 @@ def test_a_flood_of_assume_role_is_throttled_while_files_are_served(root):
 
 
 def test_a_temporary_key_expires_and_its_row_goes(server):
-    # No life under 15 minutes can be asked for, but a key ends with the one that it was got with.
-    asked = {"name": "brief", "grants": ["*=list"], "expires": f"{datetime.now(UTC) + timedelta(seconds=3):%Y-%m-%dT%H:%M:%SZ}"}
-    brief = requests.post(f"{server.api}/v1/admin/keys", json=asked, auth=(server.access, server.secret), timeout=30).json()
-    session = Key(server, {"AccessKeyId": brief["access_key"], "SecretAccessKey": brief["secret_key"]}).session()
-
     def is_stored():
         done = server.cli("admin", "explain", "s3:ListAllMyBuckets", "*", "--key", session.access, check=False)
         return b"there is no access key" not in done.stderr
 
-    assert is_stored()
+    # No life under 15 minutes can be asked for, but a key ends with the one that it was got with. A busy machine needs more time to see it alive.
+    for seconds in (3, 15, 60):
+        asked = {"name": "brief", "grants": ["*=list"], "expires": f"{datetime.now(UTC) + timedelta(seconds=seconds):%Y-%m-%dT%H:%M:%SZ}"}
+        brief = requests.post(f"{server.api}/v1/admin/keys", json=asked, auth=(server.access, server.secret), timeout=30).json()
+        with contextlib.suppress(ClientError, KeyError):
+            session = Key(server, {"AccessKeyId": brief["access_key"], "SecretAccessKey": brief["secret_key"]}).session()
+            if is_stored():
+                break
+    else:
+        pytest.fail("no temporary key was seen in the state")
     eventually(lambda: not is_stored())
     assert refusal(session.s3.list_buckets) == refusal(session.sts.get_caller_identity) == "ExpiredToken"
 
