@@ -139,7 +139,9 @@ test(
       await link(page, "Keys").click();
       await submit(page, `Disable ${MARKUP}`, {}, "Disable key");
       await see(page.getByRole("row", { name: first.access_key }), "disabled");
-      assert.deepEqual([await statusOf(first), await statusOf(key)], [401, 200]);
+      assert.notEqual(await statusOf(first), 200);
+      await until(async () => (await statusOf(first)) === 401);
+      assert.equal(await statusOf(key), 200);
       await link(page.getByRole("row", { name: first.access_key }), "zoë").click();
     });
 
