@@ -143,7 +143,9 @@ def test_an_outage_and_new_keys_need_no_restart_and_few_fetches(site, refusal, i
     issuer.is_down, issuer.keys, begun = False, [Key(tmp_path, "P-256")], time.monotonic()
     issuer.requests.clear()
     for number in range(20):
-        assert refusal(role, issuer.keys[0].sign(issuer.claims(), kid=str(number)))
+        # A probe that has met the outage counts for two seconds.
+        unknown = issuer.keys[0].sign(issuer.claims(), kid=str(number))
+        eventually(lambda unknown=unknown: "does not have" in refusal(role, unknown), 20)
     eventually(lambda: refusal(role, issuer.token()) is None, 20)
     assert "does not have" in refusal(role, old)
     assert issuer.requests["/keys"] <= 1 + (time.monotonic() - begun) / 2
