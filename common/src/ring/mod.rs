@@ -169,7 +169,7 @@ impl RingSpec {
 }
 
 impl Ring {
-    /// Checks a ring. It draws nothing, so it takes as long for a thousand members as for three.
+    /// Checks a ring. Places are drawn only when they are asked for.
     pub fn new(spec: RingSpec) -> Result<Arc<Ring>, RingError> {
         if spec.algorithm != ALGORITHM_SETTLED {
             return Err(RingError::Algorithm(spec.algorithm));
