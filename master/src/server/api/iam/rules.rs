@@ -43,6 +43,10 @@ impl Asker<'_> {
         let Some(provider) = self.server.read(|view| Ok(by_id(view, external.provider)?))? else { return Ok(()) };
         let advice = match provider.provider().and_then(|it| it.settings.open_id()) {
             Some(_) => "close the account at the issuer, then enable the user and remove it",
+            // Nobody checks the users of a directory that is disabled.
+            None if provider.disabled => {
+                "take the person out of the directory or its groups, then enable the user and remove it"
+            }
             None => "take the person out of the directory or its groups, and repeat this after five minutes",
         };
         let reason = format!(

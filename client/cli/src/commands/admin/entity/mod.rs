@@ -140,7 +140,8 @@ async fn consequence_of_removal(client: &Client, named: Named, force: bool) -> O
             (!all.is_empty()).then(|| format!("what it allows and what it denies ends for {}", names.join(", ")))
         }
         EntityKind::Provider if force => {
-            Some("its users stay, and their keys stop for good; to pause it instead: provider set --disable".to_owned())
+            let other_way = if client.is_dry_run() { "; to pause it instead: provider set --disable" } else { "" };
+            Some(format!("its users stay, and their keys stop for good{other_way}"))
         }
         _ => None,
     }
