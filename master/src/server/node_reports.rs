@@ -43,7 +43,10 @@ impl NodeReports {
     pub(crate) fn note(&self, node: &Node, mut report: NodeReport, now: Duration, now_ms: u64) {
         report.version = report.version.chars().take(VERSION_MAX).collect();
         report.unidentified_disks.truncate(FAULTS_MAX);
-        report.outages.truncate(FAULTS_MAX);
+        if report.outages.len() > FAULTS_MAX {
+            let more = report.outages.drain(FAULTS_MAX - 1..).count();
+            report.outages.push(format!("{more} more services cannot be used. The node's log names them"));
+        }
         let of_disks = report.unidentified_disks.iter_mut().flat_map(|disk| [&mut disk.path, &mut disk.reason]);
         for text in of_disks.chain(&mut report.outages) {
             *text = text.chars().take(FAULT_TEXT_MAX).collect();
@@ -80,6 +83,17 @@ impl NodeReports {
 mod tests {
     use super::*;
     use crate::state::tests::World;
+
+    #[test]
+    fn outages_that_are_not_kept_are_counted() {
+        let (membership, reports) = (World::new().members().membership.clone(), NodeReports::default());
+        let mut report = NodeReport::new("0.3.0", 4, 0);
+        report.outages = vec!["down".to_owned(); FAULTS_MAX + 4];
+        reports.note(&membership.nodes[&NodeId(1)], report, Duration::ZERO, 0);
+        let kept = &reports.current(&membership, Duration::ZERO)[&NodeId(1)].report.outages;
+        assert_eq!(kept.len(), FAULTS_MAX);
+        assert!(kept[FAULTS_MAX - 1].starts_with("5 more "), "{kept:?}");
+    }
 
     #[test]
     fn a_report_counts_for_a_minute_of_its_run_and_a_restart_keeps_the_time_at_a_level() {
