@@ -72,16 +72,9 @@ impl WriteBatch {
 
     /// BLAKE3 over `previous` and every change, each part with its length: the next link of the state's digest.
     pub fn digest(&self, previous: &[u8; 32]) -> [u8; 32] {
-        let mut hasher = blake3::Hasher::new_derive_key("cairn 2026 metadata batch");
-        hasher.update(previous);
+        let mut hasher = hasher_after(previous);
         for (table, key, value) in self.changes() {
-            // One byte of kind, then lengths: no two different lists of changes are the same bytes.
-            let mut head = [0; 10];
-            head[0] = table as u8;
-            head[1] = u8::from(value.is_some());
-            head[2..6].copy_from_slice(&length(key));
-            head[6..].copy_from_slice(&value.map_or([0; 4], |value| length(value)));
-            hasher.update(&head).update(key);
+            hasher.update(&change_head(table, key, value.map(Bytes::as_ref))).update(key);
             if let Some(value) = value {
                 hasher.update(value);
             }
@@ -112,6 +105,27 @@ impl WriteBatch {
     ) -> impl DoubleEndedIterator<Item = (&SharedKey, &RowChange)> {
         self.tables[table as usize].range::<[u8], _>((from, to))
     }
+}
+
+/// Bytes of a [`change_head`].
+pub(super) const CHANGE_HEAD_BYTES: usize = 10;
+
+/// What makes the link of the state's digest that follows `previous`.
+pub(super) fn hasher_after(previous: &[u8; 32]) -> blake3::Hasher {
+    let mut hasher = blake3::Hasher::new_derive_key("cairn 2026 metadata batch");
+    hasher.update(previous);
+    hasher
+}
+
+/// What a digest has before the key and the value of a change. One byte of kind, then lengths: no two different lists of changes are the same
+/// bytes.
+pub(super) fn change_head(table: Table, key: &[u8], value: Option<&[u8]>) -> [u8; CHANGE_HEAD_BYTES] {
+    let mut head = [0; CHANGE_HEAD_BYTES];
+    head[0] = table as u8;
+    head[1] = u8::from(value.is_some());
+    head[2..6].copy_from_slice(&length(key));
+    head[6..].copy_from_slice(&value.map_or([0; 4], length));
+    head
 }
 
 fn length(bytes: &[u8]) -> [u8; 4] {

@@ -79,7 +79,8 @@ pub(crate) fn an_exported_state_is_the_same_elsewhere(store: &dyn MetaStore) {
     store.write(&all, &at(1)).unwrap();
     let copy = MemoryStore::new();
     let mut batches = 0;
-    export(store, 1000, |batch| {
+    export(store, 1000, |page| {
+        let batch = page.to_batch();
         batches += 1;
         copy.write(&batch, &at(1))
     })

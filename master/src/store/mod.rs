@@ -15,6 +15,7 @@ mod entries;
 pub mod key;
 mod memory;
 mod overlay;
+mod page;
 #[cfg(feature = "rocks")]
 mod rocks;
 mod scan;
@@ -26,8 +27,9 @@ pub use dump::{export, fingerprint};
 pub use entries::EntryWalk;
 pub use memory::MemoryStore;
 pub use overlay::Overlay;
+pub use page::RowPage;
 #[cfg(feature = "rocks")]
-pub use rocks::{COMPACTION_MAX_BYTES, RocksMemory, RocksStore};
+pub use rocks::{COMPACTION_MAX_BYTES, Loader, RocksMemory, RocksStore};
 pub use scan::{Cursor, KeyRange, ScanDirection, successor};
 pub(crate) use slot_sums::entry;
 pub use slot_sums::{Copies, Holding, SlotSums, Storage, StorageTotals};

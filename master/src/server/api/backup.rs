@@ -5,7 +5,7 @@
 //! The same walk that gives the state to other masters. It lives in the leader's memory: a new leader does not have it, and says so.
 
 use crate::server::MasterServer;
-use crate::server::peers::{PeerReply, rows_of_page};
+use crate::server::peers::PeerReply;
 use crate::store::key::HoldKey;
 use cairn_common::backup::{BackupHeader, pieces};
 use cairn_common::ids::Stamp;
@@ -50,7 +50,7 @@ impl MasterServer {
         self.must_lead()?;
         Ok(match self.snapshot_page(id, page).await {
             PeerReply::Page { rows } => {
-                let bytes = rows_of_page(&rows);
+                let bytes = wire::encode(&rows);
                 let hash = *blake3::hash(&bytes).as_bytes();
                 BackupPage::Rows(bytes.into(), hash)
             }

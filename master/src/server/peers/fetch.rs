@@ -3,19 +3,21 @@
 //! The pages are written to a new database beside the current one, and are hashed on the way. Only when the last one has arrived
 //! and the hash over all is right is the snapshot's message given to Raft, and the new database made current.
 
-use super::message::{PeerReply, PeerRequest, SnapshotTag, batch_of};
+use super::message::{PeerReply, PeerRequest, SnapshotTag};
 use crate::server::stores::{NewStore, Stores};
 use crate::store::{MetaStore as _, Position, StoreError, WriteBatch};
 use cairn_common::net::FrameClient;
-use cairn_common::seam::CallError;
+use cairn_common::seam::{CallError, Pool};
 use cairn_common::wire::frame::Service;
 use cairn_common::wire::{DecodeError, decode, encode};
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 
 /// Fetched states that are kept.
 const READY_MAX: usize = 2;
+/// Pages between the network and the disk.
+const PAGES_WAITING: usize = 4;
 
 /// Why a state was not fetched.
 #[derive(Debug, thiserror::Error)]
@@ -42,6 +44,7 @@ pub(crate) enum FetchError {
 pub(crate) struct FetchedStates {
     ready: Arc<Mutex<VecDeque<Staged>>>,
     fetching: Arc<Semaphore>,
+    writer: Pool,
 }
 
 struct Staged {
@@ -51,7 +54,7 @@ struct Staged {
 
 impl Default for FetchedStates {
     fn default() -> FetchedStates {
-        FetchedStates { ready: Arc::default(), fetching: Arc::new(Semaphore::new(1)) }
+        FetchedStates { ready: Arc::default(), fetching: Arc::new(Semaphore::new(1)), writer: Pool::new(1) }
     }
 }
 
@@ -61,17 +64,31 @@ impl FetchedStates {
         Arc::clone(&self.fetching).try_acquire_owned().ok()
     }
 
-    /// Fetches the state `tag` by `link`. Writes on the calling thread.
-    pub(crate) async fn fetch(&self, stores: &Stores, link: &FrameClient, tag: SnapshotTag) -> Result<(), FetchError> {
-        let mut incoming = Incoming { new: stores.make_new()?, digest: [0; 32] };
-        for page in 0.. {
-            let request = encode(&PeerRequest::SnapshotPage { id: tag.id, page });
-            let answer = link.call(Service::Raft, request.into()).await?;
-            if incoming.take(decode(&answer)?)? {
-                break;
+    /// Fetches the state `tag` by `link`. If the future is dropped, nothing is kept.
+    pub(crate) async fn fetch(
+        &self,
+        stores: &Arc<Stores>,
+        link: &FrameClient,
+        tag: SnapshotTag,
+    ) -> Result<(), FetchError> {
+        let (sender, mut replies) = mpsc::channel(PAGES_WAITING);
+        let receiving = async move {
+            for page in 0.. {
+                let request = encode(&PeerRequest::SnapshotPage { id: tag.id, page });
+                let reply = decode(&link.call(Service::Raft, request.into()).await?)?;
+                let is_last = !matches!(reply, PeerReply::Page { .. });
+                // A writer that has ended has the reason.
+                if sender.send(reply).await.is_err() || is_last {
+                    break;
+                }
             }
-        }
-        self.keep(incoming.finish(&tag.position)?);
+            Ok::<(), FetchError>(())
+        };
+        let stores = Arc::clone(stores);
+        let writing =
+            self.writer.run(move || stage(&stores, std::iter::from_fn(|| replies.blocking_recv()), tag.position));
+        let (received, staged) = tokio::join!(receiving, writing);
+        self.keep(received.and(staged)?);
         Ok(())
     }
 
@@ -92,44 +109,37 @@ impl FetchedStates {
     }
 }
 
-/// A state that comes in.
-struct Incoming {
-    new: NewStore,
-    /// Hash of all pages so far.
-    digest: [u8; 32],
-}
-
-impl Incoming {
-    /// Takes the next page; whether it was the end, and all is as it was given.
-    fn take(&mut self, page: PeerReply) -> Result<bool, FetchError> {
-        match page {
-            PeerReply::End { digest } if digest == self.digest => Ok(true),
-            PeerReply::End { .. } => Err(FetchError::Damaged),
-            PeerReply::Page { rows } => {
-                let batch = batch_of(rows);
-                self.digest = batch.digest(&self.digest);
-                self.new.store.write(&batch, &Position::default())?;
-                Ok(false)
+/// Writes the pages of the state at `position` into a new database. Durable on return; blocks on the disk.
+fn stage(
+    stores: &Stores,
+    mut replies: impl Iterator<Item = PeerReply>,
+    position: Position,
+) -> Result<Staged, FetchError> {
+    let new = stores.make_new()?;
+    let (mut loader, mut so_far) = (new.store.loader(), [0; 32]);
+    loop {
+        match replies.next() {
+            Some(PeerReply::Page { rows }) => {
+                so_far = rows.digest(&so_far);
+                loader.add(&rows)?;
             }
+            Some(PeerReply::End { digest }) if digest == so_far => break,
+            Some(PeerReply::End { .. }) => return Err(FetchError::Damaged),
             // It is no longer kept; any other reply is invalid here.
-            _ => Err(FetchError::Gone),
+            _ => return Err(FetchError::Gone),
         }
     }
-
-    /// Makes it durable, as the state at `position`.
-    fn finish(self, position: &Position) -> Result<Staged, FetchError> {
-        self.new.store.write(&WriteBatch::new(), position)?;
-        self.new.store.flush()?;
-        Ok(Staged { new: self.new, position: *position })
-    }
+    loader.finish()?;
+    new.store.write(&WriteBatch::new(), &position)?;
+    new.store.flush()?;
+    Ok(Staged { new, position })
 }
 
 #[cfg(test)]
 mod tests {
     use super::super::SnapshotServer;
     use super::*;
-    use crate::store::{MetaView as _, RocksMemory, Table};
-    use bytes::Bytes;
+    use crate::store::{MetaView as _, RocksMemory, RowPage, Table};
     use cairn_common::ids::Stamp;
     use cairn_common::seam::{RealDisk, SystemClock};
     use std::path::Path;
@@ -157,14 +167,6 @@ mod tests {
         (tag, pages)
     }
 
-    fn take_all(stores: &Stores, pages: Vec<PeerReply>) -> Result<Incoming, FetchError> {
-        let mut incoming = Incoming { new: stores.make_new()?, digest: [0; 32] };
-        for page in pages {
-            incoming.take(page)?;
-        }
-        Ok(incoming)
-    }
-
     #[test]
     fn a_state_of_which_a_page_was_altered_is_not_taken_over() {
         let folder = tempfile::tempdir().unwrap();
@@ -172,22 +174,21 @@ mod tests {
         write(&giver, b"new", 9);
         write(&taker, b"old", 3);
         let (tag, good) = pages(&giver);
-        let altered = |alter: fn(&mut Vec<(Table, Bytes, Bytes)>)| {
-            let mut pages = good.clone();
-            let Some(PeerReply::Page { rows }) = pages.first_mut() else { panic!("the first page has rows") };
-            alter(rows);
-            pages
+        let altered = |new: &[(&str, &str)]| {
+            let rows =
+                RowPage::from_iter(new.iter().map(|(key, value)| (Table::System, key.as_bytes(), value.as_bytes())));
+            let pages = [PeerReply::Page { rows }].into_iter().chain(good[1..].iter().cloned());
+            stage(&taker, pages, tag.position).map(drop)
         };
-        for pages in [
-            altered(|rows| rows[1].2 = Bytes::from_static(b"neW")),
-            altered(|rows| rows[1].1 = Bytes::from_static(b"B")),
-            altered(|rows| drop(rows.pop())),
-        ] {
-            assert!(matches!(take_all(&taker, pages), Err(FetchError::Damaged)));
-            assert_eq!(taker.current().get(Table::System, b"a").unwrap().unwrap(), &b"old"[..]);
-        }
+        assert!(altered(&[("a", "new"), ("b", "new"), ("c", "new")]).is_ok(), "that is as it was given");
+        assert!(matches!(altered(&[("a", "new"), ("b", "neW"), ("c", "new")]), Err(FetchError::Damaged)));
+        assert!(matches!(altered(&[("a", "new"), ("bb", "new"), ("c", "new")]), Err(FetchError::Damaged)));
+        assert!(matches!(altered(&[("a", "new"), ("b", "new")]), Err(FetchError::Damaged)));
+        assert!(matches!(altered(&[("a", "new"), ("B", "new"), ("c", "new")]), Err(FetchError::Store(_))));
+        assert!(matches!(stage(&taker, good[..1].iter().cloned(), tag.position), Err(FetchError::Gone)));
+        assert_eq!(taker.current().get(Table::System, b"a").unwrap().unwrap(), &b"old"[..]);
         let staging = FetchedStates::default();
-        staging.keep(take_all(&taker, good).unwrap().finish(&tag.position).unwrap());
+        staging.keep(stage(&taker, good.into_iter(), tag.position).unwrap());
         taker.replace(staging.take(9, 1).unwrap()).unwrap();
         assert_eq!(taker.current().get(Table::System, b"a").unwrap().unwrap(), &b"new"[..]);
     }

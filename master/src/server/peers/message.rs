@@ -1,7 +1,7 @@
 //! Messages between masters, in frames of the Raft service.
 
 use crate::server::state_digests::StateDigest;
-use crate::store::{Position, Table, WriteBatch};
+use crate::store::{Position, RowPage};
 use bytes::Bytes;
 use cairn_common::membership::Roles;
 use cairn_common::wire::{self, DecodeError};
@@ -98,7 +98,7 @@ pub(crate) enum PeerRequest {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum PeerReply {
     /// Rows.
-    Page { rows: Vec<(Table, Bytes, Bytes)> },
+    Page { rows: RowPage },
     /// BLAKE3 over all pages, in place of a page after the last.
     End { digest: [u8; 32] },
     /// The snapshot is not, or no longer, kept.
@@ -124,32 +124,6 @@ pub(crate) struct ReleaseReport {
     pub(crate) up_ms: u64,
     /// The feature level to whose release it holds rollback open; 0: none.
     pub(crate) held: u16,
-}
-
-/// Rows of a batch that sets rows only.
-pub(super) fn rows_of(batch: &WriteBatch) -> Vec<(Table, Bytes, Bytes)> {
-    let set =
-        batch.changes().filter_map(|(table, key, value)| Some((table, Bytes::copy_from_slice(key), value?.clone())));
-    set.collect()
-}
-
-/// Reverse of [`rows_of`].
-pub(super) fn batch_of(rows: Vec<(Table, Bytes, Bytes)>) -> WriteBatch {
-    let mut batch = WriteBatch::new();
-    for (table, key, value) in rows {
-        batch.put(table, key, value);
-    }
-    batch
-}
-
-/// Rows as encoded in a page of a backup.
-pub(crate) fn rows_of_page(rows: &[(Table, Bytes, Bytes)]) -> Vec<u8> {
-    wire::encode(&rows)
-}
-
-/// Reverse of [`rows_of_page`].
-pub(crate) fn batch_of_page(page: &[u8]) -> Result<WriteBatch, DecodeError> {
-    Ok(batch_of(wire::decode(page)?))
 }
 
 #[cfg(test)]

@@ -11,8 +11,7 @@ mod serve;
 
 pub(crate) use fetch::FetchedStates;
 pub(crate) use message::{
-    LogProgress, MemberReport, PeerReply, PeerRequest, ReleaseReport, SnapshotTag, batch_of_page, decode_messages,
-    rows_of_page,
+    LogProgress, MemberReport, PeerReply, PeerRequest, ReleaseReport, SnapshotTag, decode_messages,
 };
 pub(crate) use raft_sender::RaftSender;
 pub(crate) use serve::SnapshotServer;

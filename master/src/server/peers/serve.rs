@@ -3,7 +3,7 @@
 //! A snapshot is a consistent picture of the store, walked over once by a thread of its own. Pages are handed out in order; the last
 //! one is kept, so that it can be asked for again when its answer was lost. A snapshot that no member requests is dropped.
 
-use super::message::{PeerReply, SnapshotTag, rows_of};
+use super::message::{PeerReply, SnapshotTag};
 use crate::raft::{ConfState, SnapshotSource, TakenSnapshot};
 use crate::server::stores::Stores;
 use crate::store::{MetaStore as _, RocksStore, StoreError, export};
@@ -151,10 +151,11 @@ fn give(store: &RocksStore, started: &SyncSender<FetchStart>, pages: &SyncSender
         return;
     }
     let mut digest = [0; 32];
-    let walked = export(view.as_ref(), PAGE_BYTES, |batch| {
-        digest = batch.digest(&digest);
-        let page = PeerReply::Page { rows: rows_of(&batch) };
-        pages.send(page).map_err(|_| StoreError::Failed("the snapshot's receiver is gone".to_owned()))
+    let walked = export(view.as_ref(), PAGE_BYTES, |rows| {
+        digest = rows.digest(&digest);
+        pages
+            .send(PeerReply::Page { rows })
+            .map_err(|_| StoreError::Failed("the snapshot's receiver is gone".to_owned()))
     });
     match walked {
         Ok(()) => {

@@ -4,16 +4,16 @@ use super::RestoreError;
 use crate::query;
 use crate::raft::Batch;
 use crate::server::api::Keyring;
-use crate::server::peers::batch_of_page;
 use crate::state::Machine;
 use crate::store::key::MembershipKey;
-use crate::store::{MetaStore, MetaView, Position};
+use crate::store::{MetaStore, MetaView, Position, RocksStore};
 use cairn_common::auth::{ClusterKey, Secret};
 use cairn_common::backup::segments::{Segment, Span};
 use cairn_common::backup::{BackupHeader, BackupReader};
 use cairn_common::ids::NodeId;
 use cairn_common::membership::Membership;
 use cairn_common::wire::command::Command;
+use cairn_common::wire::decode;
 
 /// A state that is being restored. All methods block.
 pub struct Replay<'a> {
@@ -27,8 +27,10 @@ pub struct Replay<'a> {
 
 impl<'a> Replay<'a> {
     /// Fills an empty store.
-    pub(super) fn load(store: &'a dyn MetaStore, backup: &BackupReader) -> Result<Replay<'a>, RestoreError> {
-        backup.pages::<RestoreError>(|page| Ok(store.write(&batch_of_page(page)?, &Position::default())?))?;
+    pub(super) fn load(store: &'a RocksStore, backup: &BackupReader) -> Result<Replay<'a>, RestoreError> {
+        let mut loader = store.loader();
+        backup.pages::<RestoreError>(|page| Ok(loader.add(&decode(page)?)?))?;
+        loader.finish()?;
         super::level_of(store)?;
         let keyring = Keyring::new(backup.header.cluster_key(), backup.header.key_generation, NodeId(0));
         keyring.follow(store)?;

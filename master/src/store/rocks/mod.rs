@@ -6,12 +6,14 @@
 //! never a mixture; [`MetaStore::flushed`] reads that position from the files alone.
 
 mod compaction;
+mod load;
 mod options;
 mod settings_cache;
 mod sums_cache;
 mod view;
 
 pub use compaction::COMPACTION_MAX_BYTES;
+pub use load::Loader;
 pub use options::RocksMemory;
 
 use super::{
@@ -23,8 +25,8 @@ use cairn_common::ids::Slot;
 use cairn_common::seam::seeded_bug;
 use cairn_common::wire;
 use rocksdb::{
-    ColumnFamily, ColumnFamilyDescriptor, DB, DEFAULT_COLUMN_FAMILY_NAME, ErrorKind, FlushOptions, ReadOptions,
-    ReadTier, WriteOptions,
+    ColumnFamily, ColumnFamilyDescriptor, DB, DEFAULT_COLUMN_FAMILY_NAME, ErrorKind, FlushOptions, Options,
+    ReadOptions, ReadTier, WriteOptions,
 };
 use settings_cache::SettingsCache;
 use std::path::Path;
@@ -41,6 +43,7 @@ const ROW_HEAD_BYTES: usize = 12;
 /// Rows in a RocksDB database.
 pub struct RocksStore {
     db: DB,
+    table_options: [Options; Table::COUNT],
     unlogged: WriteOptions,
     read: ReadOptions,
     settled: SettingsCache,
@@ -66,8 +69,9 @@ impl RocksStore {
     }
 
     fn open_with(path: &Path, memory: &RocksMemory, is_compaction_paused: bool) -> Result<RocksStore, StoreError> {
+        let table_options = Table::ALL.map(|table| options::table(table, memory));
         let families = Table::ALL.map(|table| {
-            let mut options = options::table(table, memory);
+            let mut options = table_options[table as usize].clone();
             options.set_disable_auto_compactions(is_compaction_paused);
             ColumnFamilyDescriptor::new(table.name(), options)
         });
@@ -76,6 +80,7 @@ impl RocksStore {
         unlogged.disable_wal(true);
         Ok(RocksStore {
             db,
+            table_options,
             unlogged,
             read: ReadOptions::default(),
             settled: SettingsCache::default(),

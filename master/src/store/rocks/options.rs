@@ -36,6 +36,10 @@ impl std::fmt::Debug for RocksMemory {
     }
 }
 
+/// At this size a table file is ended.
+pub(super) const TABLE_FILE_BYTES: u64 = 32 << 20;
+/// An open table file pins the top of its index and of its filter in the cache, so their number follows its size.
+const CACHE_BYTES_PER_OPEN_FILE: usize = 48 << 10;
 /// Rows in a memtable are counted in blocks of this size, even where a table has but one.
 const ARENA_BYTES: usize = 128 << 10;
 /// Tables whose values are worth a large block: their readers walk over them.
@@ -115,7 +119,7 @@ pub(super) fn table(table: Table, memory: &RocksMemory) -> Options {
         options.set_memtable_whole_key_filtering(true);
         options.set_memtable_prefix_bloom_ratio(MEMTABLE_FILTER_RATIO);
     }
-    options.set_target_file_size_base(32 << 20);
+    options.set_target_file_size_base(TABLE_FILE_BYTES);
     options.set_max_bytes_for_level_base(128 << 20);
     options.set_level_compaction_dynamic_level_bytes(true);
     options.add_compact_on_deletion_collector_factory(TOMBSTONE_WINDOW, TOMBSTONES, 0.0);

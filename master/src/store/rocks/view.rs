@@ -53,6 +53,8 @@ pub(super) fn scan<'a>(
         return Ok(Box::new(Nothing));
     }
     let mut read = ReadOptions::default();
+    // A walk over a whole table would evict all that requests need.
+    read.fill_cache(range != KeyRange::default());
     // The bounds keep RocksDB from walking over removed rows beyond the range.
     read.set_iterate_lower_bound(range.start);
     if let Some(end) = range.end {

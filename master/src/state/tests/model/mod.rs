@@ -476,7 +476,7 @@ fn base() -> World {
     BASE.with(|base| {
         let copy = MemoryStore::new();
         let position = base.store.applied().unwrap();
-        crate::store::export(base.view(), usize::MAX, |batch| copy.write(&batch, &position)).unwrap();
+        crate::store::export(base.view(), usize::MAX, |page| copy.write(&page.to_batch(), &position)).unwrap();
         base.on(Box::new(copy))
     })
 }
@@ -533,7 +533,7 @@ fn rocks_and_memory_come_to_the_same_rows() {
         let rocks = RocksStore::open(folder.path(), &RocksMemory::new(8 << 20, 4 << 20)).unwrap();
         let start = base();
         let position = start.store.applied().unwrap();
-        crate::store::export(start.view(), 1000, |batch| rocks.write(&batch, &position)).unwrap();
+        crate::store::export(start.view(), 1000, |page| rocks.write(&page.to_batch(), &position)).unwrap();
         let other = replay(&run.log, start.on(Box::new(rocks)), 7);
         assert_eq!(fingerprint(other.view()).unwrap(), fingerprint(run.world.view()).unwrap());
         assert_eq!(check(other.view()).unwrap(), []);
