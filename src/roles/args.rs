@@ -267,6 +267,10 @@ pub(super) struct RoleArgs {
     #[arg(long, env = "CAIRN_INLINE_BUDGET", value_name = "BYTES", value_parser = parse_size)]
     #[arg(help_heading = MASTERS)]
     pub(super) inline_budget: Option<u64>,
+    /// Memory for caching the masters' state and the indexes of disks: bytes, or a size such as 4G. A master takes at
+    /// least 24M, a chunkserver 16M [default: a sixteenth of the memory of the machine or container]
+    #[arg(long, env = "CAIRN_CACHE_SIZE", value_name = "BYTES", value_parser = parse_size)]
+    pub(super) cache_size: Option<u64>,
     /// Trust this machine's clock although it is months ahead of the last log entry. For a single master that was off
     /// that long
     #[arg(long, env = "CAIRN_BELIEVE_CLOCK", num_args = 0..=1, default_missing_value = "true")]

@@ -22,8 +22,7 @@ const SETTLE_PATIENCE: Duration = Duration::from_secs(30);
 const SETTLE_PAUSE: Duration = Duration::from_millis(50);
 /// Threads that read from disks.
 const DISK_READERS: usize = 16;
-/// Memory for blocks of the chunk indexes, and for rows of theirs that are not on disk yet.
-const INDEX_CACHE_BYTES: usize = 16 << 20;
+/// Memory for rows of the chunk indexes that are not on disk yet.
 const INDEX_BUFFER_BYTES: usize = 8 << 20;
 
 /// What has come up.
@@ -138,7 +137,7 @@ async fn start_chunkserver(
         random: Arc::clone(&shared.random),
         transport: Arc::clone(&shared.transport),
         disk: Arc::new(RealDisk),
-        indexes: Arc::new(RocksIndexes::with_memory(INDEX_CACHE_BYTES, INDEX_BUFFER_BYTES)),
+        indexes: Arc::new(RocksIndexes::with_memory(settings.caches.indexes_bytes, INDEX_BUFFER_BYTES)),
         reading: Pool::new(DISK_READERS),
         computing: Pool::for_computing(),
     };

@@ -14,6 +14,7 @@ mod backup_finder;
 mod backup_sources;
 mod backups;
 mod bring_up;
+mod caches;
 mod cluster;
 mod first;
 mod hanging_disks;

@@ -424,6 +424,7 @@ async fn start_master(
         website_domain: shared.settings.website_domain.clone(),
         room: shared.settings.room,
         inline_budget: shared.settings.inline_budget,
+        cache_bytes: shared.settings.caches.master_bytes,
     };
     let seams = MasterSeams {
         clock: Arc::clone(&shared.clock),

@@ -3,6 +3,7 @@
 use super::added_disks::is_same_folder;
 use super::args::{LogFormat, RoleArgs};
 use super::audit_log::AuditLogSettings;
+use super::caches::CacheSizes;
 use super::vault::VaultSettings;
 use anyhow::{Context as _, anyhow, bail};
 use cairn_chunkserver::UpkeepSettings;
@@ -92,6 +93,7 @@ pub(super) struct RoleSettings {
     pub(super) room: RoomPolicy,
     /// Bytes of inline bodies; `None`: by the masters' disks.
     pub(super) inline_budget: Option<u64>,
+    pub(super) caches: CacheSizes,
 }
 
 impl RoleSettings {
@@ -157,6 +159,7 @@ impl RoleSettings {
             },
             backup_pause: Some(args.backup_pause.unwrap_or(BACKUP_PAUSE_S)).filter(|s| *s > 0).map(Duration::from_secs),
             inline_budget: args.inline_budget,
+            caches: CacheSizes::new(roles, args.cache_size)?,
             room: RoomPolicy {
                 free_percent: args.free_space.unwrap_or(room.free_percent),
                 history_floor: args.history_floor.unwrap_or(room.history_floor),

@@ -48,6 +48,8 @@ pub struct MasterConfig {
     pub room: RoomPolicy,
     /// With so many bytes of inline bodies, clients are told to store small files as chunks; `None`: by the masters' disks.
     pub inline_budget: Option<u64>,
+    /// Memory for blocks, indexes and filters of the state.
+    pub cache_bytes: usize,
 }
 
 /// What a master takes from the world.

@@ -94,8 +94,6 @@ pub(crate) use peer_connections::PeerConnections;
 pub use restore::{Replay, RestoreError, Restored, RestoredMaster, rehearse, restore};
 pub use stores::{forget_member, has_state, note_member, was_member};
 
-/// Memory for blocks, indexes and filters of the state.
-const CACHE_BYTES: usize = 24 << 20;
 /// Memory for rows of the state that are not on disk yet.
 const BUFFER_BYTES: usize = 16 << 20;
 /// Pause between two checks whether the group is settled.
@@ -194,12 +192,13 @@ impl MasterServer {
             website_domain,
             room,
             inline_budget,
+            cache_bytes,
         } = config;
         let disk = Arc::new(ReservedDisk::open(Arc::clone(&seams.disk), &folder)?);
         let (revision, device) = (joined.as_ref().map_or(0, |joined| joined.revision), seams.disk.device(&folder));
         let journal = Journal::new(may_journal, revision, device, seams.clock.monotonic());
         let upgrade = UpgradeHold::open(&folder, Arc::clone(&seams.disk), seams.clock.monotonic())?;
-        let memory = RocksMemory::new(CACHE_BYTES, BUFFER_BYTES);
+        let memory = RocksMemory::new(cache_bytes, BUFFER_BYTES);
         let stores = Arc::new(Stores::open(&folder, Arc::clone(&seams.disk), memory)?);
         let log = open_log(&folder, &disk, &stores, node, joined.is_some())?;
         let (members, staging) = (Arc::new(ArcSwapOption::empty()), FetchedStates::default());

@@ -62,6 +62,7 @@ fn config(folder: &Path, node: u32, joined: Option<Membership>) -> MasterConfig 
         website_domain: None,
         room: RoomPolicy::default(),
         inline_budget: None,
+        cache_bytes: 24 << 20,
     }
 }
 

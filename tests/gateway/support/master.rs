@@ -95,6 +95,7 @@ async fn bootstrap(
         website_domain: None,
         room: RoomPolicy::default(),
         inline_budget,
+        cache_bytes: 24 << 20,
     };
     let outside = Arc::clone(&transport);
     let seams = MasterSeams { clock, random: Arc::new(OsRandom), disk: Arc::new(RealDisk), transport, outside };

@@ -14,6 +14,7 @@ pub struct RocksMemory {
     pub cache: Cache,
     /// For rows that are not on disk yet.
     pub buffers: WriteBufferManager,
+    cache_bytes: usize,
 }
 
 impl RocksMemory {
@@ -25,6 +26,7 @@ impl RocksMemory {
         RocksMemory {
             cache: Cache::new_hyper_clock_cache(cache_bytes, 0),
             buffers: WriteBufferManager::new_write_buffer_manager(buffer_bytes, false),
+            cache_bytes,
         }
     }
 }
@@ -62,7 +64,8 @@ pub(super) fn database(memory: &RocksMemory) -> Options {
     options.set_atomic_flush(true);
     options.set_write_buffer_manager(&memory.buffers);
     options.set_max_background_jobs(2);
-    options.set_max_open_files(share_of_open_files(8, 512) as i32);
+    let open_files = (memory.cache_bytes / CACHE_BYTES_PER_OPEN_FILE).clamp(512, 1 << 16);
+    options.set_max_open_files(share_of_open_files(8, open_files) as i32);
     options.set_bytes_per_sync(1 << 20);
     options.set_allow_mmap_reads(false);
     options.set_allow_mmap_writes(false);

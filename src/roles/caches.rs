@@ -1,0 +1,116 @@
+//! How much memory the caches of a node get: those of the masters' state, and of the indexes of its disks.
+
+use anyhow::bail;
+use cairn_common::membership::Roles;
+use std::path::Path;
+
+/// The least of each, whatever is given.
+const MASTER_MIN_BYTES: u64 = 24 << 20;
+const INDEXES_MIN_BYTES: u64 = 16 << 20;
+/// The default is one in so many bytes of memory. The kernel caches chunks with the rest, and the same blocks in their compressed form.
+const MEMORY_PARTS: u64 = 16;
+
+/// The sizes of the caches. They fill as rows are read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct CacheSizes {
+    pub(super) master_bytes: usize,
+    pub(super) indexes_bytes: usize,
+}
+
+impl CacheSizes {
+    /// Shares out what was `given`, or else a part of this machine's memory. Fails if that is more than the process may have.
+    pub(super) fn new(roles: Roles, given: Option<u64>) -> anyhow::Result<CacheSizes> {
+        CacheSizes::within(roles, given, memory_bytes(Path::new("/")))
+    }
+
+    fn within(roles: Roles, given: Option<u64>, memory: Option<u64>) -> anyhow::Result<CacheSizes> {
+        if let Some((given, memory)) = given.zip(memory).filter(|(given, memory)| given > memory) {
+            bail!(
+                "--cache-size is {} MiB, and this process may have {} MiB of memory in all",
+                given >> 20,
+                memory >> 20
+            );
+        }
+        let all = given.unwrap_or(memory.unwrap_or(0) / MEMORY_PARTS);
+        let indexes = match roles {
+            Roles { chunkserver: false, .. } => 0,
+            Roles { master: false, .. } => all,
+            _ => all / 5 * 2,
+        };
+        let size = |bytes: u64, least| usize::try_from(bytes.max(least)).unwrap_or(usize::MAX);
+        Ok(CacheSizes {
+            master_bytes: size(all - indexes, MASTER_MIN_BYTES),
+            indexes_bytes: size(indexes, INDEXES_MIN_BYTES),
+        })
+    }
+}
+
+/// The memory of the machine whose files are below `root`, or the lowest limit of this process's control groups; `None`: it cannot be read.
+fn memory_bytes(root: &Path) -> Option<u64> {
+    let read = |path: &Path| std::fs::read_to_string(root.join(path)).unwrap_or_default();
+    let meminfo = read(Path::new("proc/meminfo"));
+    let total = meminfo.lines().find_map(|line| line.strip_prefix("MemTotal:")?.split_whitespace().next());
+    let mut limits = vec![total?.parse::<u64>().ok()?.saturating_mul(1024)];
+    for line in read(Path::new("proc/self/cgroup")).lines() {
+        let (mount, files, group): (_, &[&str], _) = match line.splitn(3, ':').collect::<Vec<_>>()[..] {
+            [_, "", group] => ("sys/fs/cgroup", &["memory.max", "memory.high"], group),
+            [_, "memory", group] => ("sys/fs/cgroup/memory", &["memory.limit_in_bytes"], group),
+            _ => continue,
+        };
+        // A container may be told its group's path on the host, and have that group at the top of the mount.
+        for group in Path::new(group.trim_start_matches('/')).ancestors() {
+            let limit = |file: &&str| read(&Path::new(mount).join(group).join(file)).trim().parse::<u64>().ok();
+            limits.extend(files.iter().filter_map(limit));
+        }
+    }
+    limits.into_iter().min()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const GIB: u64 = 1 << 30;
+
+    #[test]
+    fn caches_follow_memory_and_roles_and_have_a_least_size() {
+        let mib = |(master, chunkserver), given, memory| {
+            let sizes = CacheSizes::within(Roles { master, chunkserver, gateway: true }, given, memory).unwrap();
+            (sizes.master_bytes >> 20, sizes.indexes_bytes >> 20)
+        };
+        assert_eq!(mib((true, true), None, Some(80 * GIB)), (3072, 2048));
+        assert_eq!(mib((true, false), None, Some(80 * GIB)).0, 5120);
+        assert_eq!(mib((false, true), None, Some(80 * GIB)).1, 5120);
+        assert_eq!(mib((true, true), Some(5 * GIB), Some(8 * GIB)), (3072, 2048));
+        for (given, memory) in [(None, Some(GIB / 2)), (None, None), (Some(0), Some(GIB)), (Some(40 << 20), None)] {
+            assert_eq!(mib((true, true), given, memory), (24, 16), "{given:?} of {memory:?}");
+        }
+        let refused = CacheSizes::within(Roles::default(), Some(2 * GIB), Some(GIB)).unwrap_err().to_string();
+        assert!(refused.contains("2048 MiB") && refused.contains("1024 MiB"), "{refused}");
+    }
+
+    #[test]
+    fn memory_is_the_lowest_limit_above_the_process() {
+        let with = |files: &[(&str, &str)]| {
+            let root = tempfile::tempdir().unwrap();
+            for (path, text) in [("proc/meminfo", "MemTotal:        8388608 kB\nMemFree: 1 kB\n")].iter().chain(files) {
+                let path = root.path().join(path);
+                std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+                std::fs::write(path, text).unwrap();
+            }
+            memory_bytes(root.path())
+        };
+        let (service, unlimited) = (("proc/self/cgroup", "0::/a/b:c\n"), ("sys/fs/cgroup/a/b:c/memory.max", "max\n"));
+        assert_eq!(with(&[]), Some(8 * GIB));
+        assert_eq!(with(&[service, unlimited]), Some(8 * GIB));
+        assert_eq!(with(&[service, unlimited, ("sys/fs/cgroup/a/memory.max", "1073741824\n")]), Some(GIB));
+        assert_eq!(with(&[service, ("sys/fs/cgroup/a/b:c/memory.high", "2147483648\n")]), Some(2 * GIB));
+        let container = ("proc/self/cgroup", "5:cpu:/x\n4:memory:/docker/x\n");
+        assert_eq!(with(&[container, ("sys/fs/cgroup/memory/memory.limit_in_bytes", "1073741824\n")]), Some(GIB));
+        assert_eq!(
+            with(&[container, ("sys/fs/cgroup/memory/memory.limit_in_bytes", "9223372036854771712\n")]),
+            Some(8 * GIB)
+        );
+        assert_eq!(with(&[("proc/meminfo", "")]), None);
+    }
+}
