@@ -1,11 +1,12 @@
 //! Where the rules of lifecycles have something to end: looked for by the leader, a batch of keys at a time.
 
 use super::common_prefix::CommonPrefixes;
-use super::{QueryError, bucket, walk};
+use super::walk::{self, FileWalk};
+use super::{QueryError, bucket};
 use crate::state::{ended, lifecycle_rules};
 use crate::store::key::decode_row;
 use crate::store::key::{BucketKey, BucketRow, CurrentKey, MultipartKey, NoncurrentKey, Record, RowKey, SettingKey};
-use crate::store::{KeyRange, MetaView, ScanDirection, StoreError, Table, successor};
+use crate::store::{Cursor, KeyRange, MetaView, ScanDirection, StoreError, Table, successor};
 use cairn_common::bucket_setting::SettingKind;
 use cairn_common::ids::{BucketId, Stamp, UploadId};
 use cairn_common::lifecycle::EvaluationTime;
@@ -46,6 +47,9 @@ pub fn lifecycle_buckets(view: &dyn MetaView) -> Result<Vec<BucketName>, QueryEr
 }
 
 /// Looks at up to `limit` keys of a bucket after `after`. Skips ranges of keys that no rule expires.
+///
+/// The batch ends before it would fill a command, unless one key does that alone. A full command may have left something, so its batch is
+/// looked at again, past all the rows that were removed since it first was.
 pub fn lifecycle_work(
     view: &dyn MetaView,
     name: &BucketName,
@@ -62,17 +66,22 @@ pub fn lifecycle_work(
     if after.is_none() {
         work.uploads = uploads(view, bucket.id, &rules, at)?;
     }
-    let mut last = after.map(str::to_owned);
+    let (mut last, mut versions) = (after.map(str::to_owned), 0);
+    let mut open: Option<AllKeys<'_>> = None;
     for _ in 0..limit {
         let Some(from) = resume_at(&rules, last.as_deref()) else { return Ok(work) };
-        let Some(key) = next_key(view, &bucket, from)? else { return Ok(work) };
-        if !ended(view, &bucket, &rules, &key, at)?.is_empty() {
+        let goes_on = |keys: &AllKeys<'_>| matches!(from, Bound::Excluded(_)) && keys.files.ended_early().is_none();
+        let keys = open.take().filter(goes_on).map_or_else(|| AllKeys::new(view, &bucket, from), Ok)?;
+        let Some(key) = open.insert(keys).next_key()? else { return Ok(work) };
+        let due = ended(view, &bucket, &rules, &key, at)?.len();
+        versions += due;
+        if versions >= EXPIRED_AT_ONCE_MAX && !work.keys.is_empty() {
+            break;
+        }
+        if due > 0 {
             work.keys.push(Key::new(key.clone()).map_err(|_| damaged())?);
         }
         last = Some(key);
-        if work.keys.len() == EXPIRED_AT_ONCE_MAX {
-            break;
-        }
     }
     work.next = last;
     Ok(work)
@@ -90,31 +99,53 @@ fn resume_at<'a>(rules: &'a [TieredRule], last: Option<&'a str>) -> Option<Bound
     }
 }
 
-/// The first key from `from` on that has any version.
-fn next_key(view: &dyn MetaView, bucket: &BucketRow, from: Bound<&str>) -> Result<Option<String>, StoreError> {
-    let mut files = walk::now(view, bucket, "".into(), CommonPrefixes::new("", None))?;
-    let mut history = KeyRange::prefix(NoncurrentKey::prefix(bucket.id, ""));
-    match from {
-        Bound::Unbounded | Bound::Included("") => files.start()?,
-        Bound::Included(prefix) => {
-            files.seek(prefix)?;
-            history.start = NoncurrentKey::prefix(bucket.id, prefix);
-        }
-        Bound::Excluded(after) => {
-            files.behind(after)?;
-            match successor(&NoncurrentKey::of(bucket.id, after)) {
-                Some(behind) => history.start = behind,
-                None => return Ok(None),
+/// A walk over the keys of a bucket that have any version.
+struct AllKeys<'a> {
+    bucket: BucketId,
+    files: Box<dyn FileWalk + 'a>,
+    history: Box<dyn Cursor + 'a>,
+}
+
+impl<'a> AllKeys<'a> {
+    fn new(view: &'a dyn MetaView, bucket: &BucketRow, from: Bound<&str>) -> Result<AllKeys<'a>, StoreError> {
+        let mut files = walk::now(view, bucket, "".into(), CommonPrefixes::new("", None))?;
+        let mut history = KeyRange::prefix(NoncurrentKey::prefix(bucket.id, ""));
+        match from {
+            Bound::Unbounded | Bound::Included("") => files.start()?,
+            Bound::Included(prefix) => {
+                files.seek(prefix)?;
+                history.start = NoncurrentKey::prefix(bucket.id, prefix);
+            }
+            Bound::Excluded(after) => {
+                files.behind(after)?;
+                history.start = behind_versions(bucket.id, after)?;
             }
         }
+        let history = view.scan(NoncurrentKey::TABLE, history, ScanDirection::Forward)?;
+        Ok(AllKeys { bucket: bucket.id, files, history })
     }
-    // Where the walk ended early there is a key to continue after.
-    let current = files.here()?.map(|(key, _)| key).or_else(|| files.ended_early().map(str::to_owned));
-    let history = decode_row::<NoncurrentKey>(&*view.scan(NoncurrentKey::TABLE, history, ScanDirection::Forward)?)?;
-    Ok(match (current, history.map(|(place, _)| place.key)) {
-        (Some(current), Some(history)) => Some(current.min(history)),
-        (current, history) => current.or(history),
-    })
+
+    /// Of a walk over files that has ended early, it gives one more key. Then a new one must go on after that.
+    fn next_key(&mut self) -> Result<Option<String>, StoreError> {
+        let file = self.files.here()?.map(|(key, _)| key);
+        let current = file.as_deref().or_else(|| self.files.ended_early());
+        let noncurrent = decode_row::<NoncurrentKey>(&*self.history)?.map(|(place, _)| place.key);
+        let Some(key) = current.into_iter().chain(noncurrent.as_deref()).min().map(str::to_owned) else {
+            return Ok(None);
+        };
+        if file.as_ref() == Some(&key) {
+            self.files.advance()?;
+        }
+        if noncurrent.as_ref() == Some(&key) {
+            self.history.seek(&behind_versions(self.bucket, &key)?)?;
+        }
+        Ok(Some(key))
+    }
+}
+
+/// Where the noncurrent versions of all later keys begin.
+fn behind_versions(bucket: BucketId, key: &str) -> Result<Vec<u8>, StoreError> {
+    successor(&NoncurrentKey::of(bucket, key)).ok_or_else(damaged)
 }
 
 fn uploads(

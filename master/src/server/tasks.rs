@@ -3,7 +3,6 @@
 
 use crate::group_plan::{self, GroupStep};
 use crate::query;
-use crate::server::lifecycle::LifecycleWalk;
 use crate::server::master_metrics;
 use crate::server::{MasterServer, periodic};
 use cairn_common::iam::IamCommand;
@@ -28,14 +27,12 @@ const SESSIONS_AT_ONCE: usize = 1000;
 /// Runs until the master stops.
 pub(crate) async fn run(server: Weak<MasterServer>) {
     let mut looks = 0_u32;
-    let mut walk = LifecycleWalk::default();
     while let Some(server) = periodic::next_tick(&server, PAUSE).await {
         master_metrics::note(&server);
         if let Err(error) = server.check_inline_budget() {
             tracing::debug!(%error, "the inline bodies are not compared with their budget");
         }
         if !server.status().leading {
-            walk = LifecycleWalk::default();
             server.figures.clear();
             continue;
         }
@@ -54,9 +51,6 @@ pub(crate) async fn run(server: Weak<MasterServer>) {
             && let Err(error) = server.raise_level().await
         {
             tracing::debug!(%error, "the feature level is not raised yet");
-        }
-        if let Err(error) = walk.go_on(&server).await {
-            tracing::debug!(%error, "what a lifecycle ends is not ended yet");
         }
     }
 }

@@ -8,7 +8,6 @@
 mod confirmed;
 mod decide;
 mod misplaced;
-mod released;
 mod room;
 
 use crate::query;
@@ -108,7 +107,7 @@ fn is_among(alarm: &str, alarms: &[String]) -> bool {
 
 /// Runs until the master stops.
 pub(crate) async fn run(server: Weak<MasterServer>) {
-    let (mut misplaced, mut released) = (misplaced::Sweep::default(), released::ReleasedSweep::default());
+    let mut misplaced = misplaced::Sweep::default();
     let (mut room, mut majority) = (room::RoomKeeper::default(), None);
     while let Some(server) = periodic::next_tick(&server, PAUSE).await {
         note_majority(server.missing_majority(), &mut majority);
@@ -121,9 +120,6 @@ pub(crate) async fn run(server: Weak<MasterServer>) {
         }
         if let Err(error) = misplaced.go_on(&server).await {
             tracing::debug!(%error, "misplaced chunks are not looked at now");
-        }
-        if let Err(error) = released.go_on(&server).await {
-            tracing::debug!(%error, "chunks released long ago are not forgotten yet");
         }
         if let Err(error) = room.go_on(&server).await {
             tracing::debug!(%error, "cannot free space now");

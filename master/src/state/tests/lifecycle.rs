@@ -233,6 +233,23 @@ fn the_scan_skips_keys_that_no_rule_expires() {
     assert_eq!((work.keys.len(), work.next), (21, None));
 }
 
+/// Or the leader would look at the same batch again and again, each time past more removed rows.
+#[test]
+fn one_walk_ends_everything_and_fills_no_command() {
+    const KEYS: u64 = 400;
+    let mut world = versioned();
+    for number in 0..KEYS * 4 {
+        world.put_inline(&format!("{:03}", number % KEYS), b"x");
+    }
+    let noncurrent = Some(NoncurrentExpiration { days: 1, keep: 0 });
+    rules(&mut world, vec![LifecycleRule { noncurrent, ..rule("old") }]);
+    world.wait_ms(3 * DAY_MS);
+    let at = EvaluationTime { now: world.now, day: DayLength::default() };
+    let first = query::lifecycle_work(world.view(), &name("one"), None, 1000, at).unwrap();
+    assert_eq!((first.keys.len(), first.next.as_deref()), (333, Some("332")));
+    assert_eq!((walk(&mut world, 1000), walk(&mut world, 1000)), (KEYS * 3, 0));
+}
+
 #[test]
 fn versions_get_the_coldest_class_that_is_due_and_never_a_warmer_one() {
     let mut world = versioned();

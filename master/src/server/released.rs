@@ -2,6 +2,7 @@
 
 use crate::query;
 use crate::server::MasterServer;
+use crate::server::sweep::{Step, Sweep};
 use cairn_common::chunk::ChunkAddress;
 use cairn_common::limits::{RELEASED_FORGOTTEN_MAX, RELEASED_KEPT_MS};
 use cairn_common::wire::command::Command;
@@ -20,11 +21,13 @@ pub(super) struct ReleasedSweep {
     not_before: Duration,
 }
 
-impl ReleasedSweep {
-    pub(super) async fn go_on(&mut self, server: &MasterServer) -> Result<(), MasterError> {
+impl Sweep for ReleasedSweep {
+    const UNDONE: &'static str = "chunks released long ago are not forgotten yet";
+
+    async fn go_on(&mut self, server: &MasterServer) -> Result<Step, MasterError> {
         let now = server.clock.monotonic();
         if now < self.not_before {
-            return Ok(());
+            return Ok(Step::Idle);
         }
         let (after, before) = (self.after, server.stamp_now().minus_ms(RELEASED_KEPT_MS));
         let limits = (LOOKS, RELEASED_FORGOTTEN_MAX);
@@ -34,9 +37,10 @@ impl ReleasedSweep {
         if next.is_none() {
             self.not_before = now + PAUSE;
         }
-        if !chunks.is_empty() {
-            server.execute(Command::ForgetReleased { chunks }).await?;
+        if chunks.is_empty() {
+            return Ok(Step::Searched);
         }
-        Ok(())
+        server.execute(Command::ForgetReleased { chunks }).await?;
+        Ok(Step::Removed)
     }
 }
