@@ -167,10 +167,7 @@ async fn reach_quorum(
         let Some(ring) = view.ring() else {
             return Err(MasterError::Unavailable("no chunkserver serves yet".to_owned()).into());
         };
-        let mut tokens = window.tokens(inner, &target.asker, &target.scope, false).await?;
-        if !ring.spec().members.iter().all(|member| tokens.contains_key(&member.node)) {
-            tokens = window.tokens(inner, &target.asker, &target.scope, true).await?;
-        }
+        let tokens = window.tokens(inner, &target.asker, &target.scope, Some(ring)).await?;
         let form = match stripe {
             Some(stripe) => WrittenForm::KnownStripe(stripe.clone().into()),
             None if job.chunk().is_some() && target.writes_stripes(&view) => {

@@ -40,7 +40,7 @@ impl Client {
         self.inner.scout.as_ref().filter(|_| by_content)?;
         let window = self.inner.sessions.window(&self.inner).await.ok()?;
         let tokens =
-            window.tokens(&self.inner, &self.asker, &TokenScope::Bucket(path.bucket.clone()), false).await.ok()?;
+            window.tokens(&self.inner, &self.asker, &TokenScope::Bucket(path.bucket.clone()), None).await.ok()?;
         if !tokens.values().any(|token| token.allows_dedup) {
             return None;
         }

@@ -5,9 +5,10 @@ use crate::abandoned::Abandoned;
 use crate::client::{Asker, Backoff, ClientInner, is_transient};
 use cairn_common::auth::WriteToken;
 use cairn_common::chunk::ChunkAddress;
-use cairn_common::ids::{Domain, NodeId, SessionId, WindowId};
+use cairn_common::ids::{Domain, Epoch, NodeId, SessionId, WindowId};
 use cairn_common::limits::{SESSION_TTL_MS, SESSION_UNANSWERED_MAX, WINDOW_CHUNKS_MAX, WINDOW_REPLACE_MS};
 use cairn_common::name::BucketName;
+use cairn_common::ring::Ring;
 use cairn_common::wire::Extensible;
 use cairn_common::wire::coding::GetRecodeTokens;
 use cairn_common::wire::command::{Command, CommandOutput, Refusal, SessionSequence};
@@ -58,10 +59,26 @@ pub(crate) struct Window {
     session: SessionId,
     opened: Duration,
     chunks: AtomicU64,
-    tokens: tokio::sync::Mutex<BTreeMap<TokenScope, Arc<BTreeMap<NodeId, WriteToken>>>>,
+    tokens: tokio::sync::Mutex<BTreeMap<TokenScope, ScopeTokens>>,
     /// Chunks that were written under it, and that no command has referred to yet.
     uncommitted: Mutex<BTreeSet<ChunkAddress>>,
     abandoned: Arc<Abandoned>,
+}
+
+/// The write tokens of one scope.
+struct ScopeTokens {
+    by_node: Arc<BTreeMap<NodeId, WriteToken>>,
+    /// A ring of which every member has one. Checking that for each chunk would cost more than placing it.
+    complete_for: Option<Epoch>,
+}
+
+impl ScopeTokens {
+    fn covers(&mut self, ring: &Ring) -> bool {
+        let has_all = || ring.spec().members.iter().all(|member| self.by_node.contains_key(&member.node));
+        let covers = self.complete_for == Some(ring.epoch()) || has_all();
+        self.complete_for = covers.then_some(ring.epoch());
+        covers
+    }
 }
 
 /// What write tokens are asked for.
@@ -324,7 +341,8 @@ async fn write_in(
 impl Drop for Window {
     fn drop(&mut self) {
         let chunks = std::mem::take(self.uncommitted.get_mut().unwrap_or_else(PoisonError::into_inner));
-        self.abandoned.note(chunks, self.tokens.get_mut().values().filter_map(|tokens| tokens.first_key_value()));
+        self.abandoned
+            .note(chunks, self.tokens.get_mut().values().filter_map(|tokens| tokens.by_node.first_key_value()));
     }
 }
 
@@ -345,17 +363,19 @@ impl Window {
         self.uncommitted.lock().unwrap_or_else(PoisonError::into_inner).remove(address);
     }
 
-    /// Tokens for all chunkservers. `newest`: ask again even if some are known (a node has joined).
+    /// Tokens for all chunkservers. They are asked for again if a member of `ring` has none.
     pub(crate) async fn tokens(
         &self,
         inner: &ClientInner,
         asker: &Asker,
         scope: &TokenScope,
-        newest: bool,
+        ring: Option<&Ring>,
     ) -> Result<Arc<BTreeMap<NodeId, WriteToken>>, MasterError> {
         let mut known = self.tokens.lock().await;
-        if let Some(tokens) = known.get(scope).filter(|_| !newest) {
-            return Ok(Arc::clone(tokens));
+        if let Some(tokens) = known.get_mut(scope)
+            && ring.is_none_or(|ring| tokens.covers(ring))
+        {
+            return Ok(Arc::clone(&tokens.by_node));
         }
         let window = self.id;
         let tokens = match scope.clone() {
@@ -365,7 +385,7 @@ impl Window {
             }
         };
         let tokens: Arc<BTreeMap<_, _>> = Arc::new(tokens.into_iter().collect());
-        known.insert(scope.clone(), Arc::clone(&tokens));
+        known.insert(scope.clone(), ScopeTokens { by_node: Arc::clone(&tokens), complete_for: None });
         Ok(tokens)
     }
 }
