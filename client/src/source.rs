@@ -32,6 +32,8 @@ impl<R: AsyncRead + Unpin + Send> ByteSource for R {
 pub struct FileSource {
     file: Arc<File>,
     pool: Pool,
+    /// The last read has met the end, so a small file takes one turn on the pool.
+    is_at_end: bool,
 }
 
 /// Bytes asked for in one read of a file.
@@ -40,12 +42,15 @@ const FILE_READ_BYTES: usize = 1 << 20;
 impl FileSource {
     /// The rest of `file`, read on `pool`.
     pub fn new(file: File, pool: Pool) -> FileSource {
-        FileSource { file: Arc::new(file), pool }
+        FileSource { file: Arc::new(file), pool, is_at_end: false }
     }
 }
 
 impl ByteSource for FileSource {
     async fn next(&mut self) -> io::Result<Option<Bytes>> {
+        if self.is_at_end {
+            return Ok(None);
+        }
         let file = Arc::clone(&self.file);
         let read = self.pool.run(move || {
             let mut bytes = Vec::with_capacity(FILE_READ_BYTES);
@@ -53,6 +58,7 @@ impl ByteSource for FileSource {
             io::Result::Ok(bytes)
         });
         let bytes = read.await?;
+        self.is_at_end = bytes.len() < FILE_READ_BYTES;
         Ok((!bytes.is_empty()).then(|| bytes.into()))
     }
 }

@@ -53,10 +53,10 @@ pub(crate) struct Cli {
     /// What is printed.
     #[command(flatten)]
     pub(crate) output: OutputArgs,
-    /// Number of files to process in parallel
-    #[arg(short, long, global = true, default_value_t = 8, value_name = "N")]
+    /// Number of files to process in parallel; without it, put, get and sync take up to 48 small ones [default: 8]
+    #[arg(short, long, global = true, value_name = "N")]
     #[arg(value_parser = clap::value_parser!(u16).range(1..=i64::from(JOBS_MAX)))]
-    pub(crate) jobs: u16,
+    pub(crate) jobs: Option<u16>,
     /// Limit file transfers to this many bytes per second in total: 50M, 512K
     #[arg(long, global = true, value_name = "SIZE", value_parser = parse_rate)]
     pub(crate) limit_rate: Option<u64>,
@@ -487,6 +487,6 @@ mod tests {
     fn jobs_are_bounded() {
         assert!(Cli::try_parse_from(["cairn", "ls", "-j", "0"]).is_err());
         assert!(Cli::try_parse_from(["cairn", "ls", "-j", "257"]).is_err());
-        assert_eq!(Cli::try_parse_from(["cairn", "-j", "256", "ls"]).unwrap().jobs, 256);
+        assert_eq!(Cli::try_parse_from(["cairn", "-j", "256", "ls"]).unwrap().jobs, Some(256));
     }
 }

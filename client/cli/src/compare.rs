@@ -16,7 +16,7 @@ use cairn_common::manifest::{Entry, Extent, Root, RootHasher};
 use cairn_common::name::FilePath;
 use cairn_common::seam::Pool;
 use std::fs::File;
-use std::io::{self, BufReader};
+use std::io::{self, BufReader, Read as _};
 use std::path::Path;
 
 /// Bytes of a local file that are read at a time.
@@ -39,9 +39,17 @@ pub(crate) struct LocalRoots {
 impl LocalRoots {
     /// Reads a file once. Memory: a few chunks.
     pub(crate) fn read(mut file: impl io::Read) -> io::Result<LocalRoots> {
+        let mut head = Vec::with_capacity(CHUNK_MIN_BYTES as usize);
+        let mut length = file.by_ref().take(CHUNK_MIN_BYTES.into()).read_to_end(&mut head)? as u64;
+        if length < u64::from(CHUNK_MIN_BYTES) {
+            // Both ways make one chunk of it, and a file that masters keep whole has the root of that too.
+            let root = RootHasher::of((length > 0).then(|| entry_of(&head)).as_slice());
+            return Ok(LocalRoots { length, content: root, fixed: root });
+        }
         let (mut content, mut fixed) = (Rooter::new(Chunking::CONTENT), Rooter::new(Chunking::FIXED));
+        content.push(&head);
+        fixed.push(&head);
         let mut buffer = vec![0; READ_BYTES];
-        let mut length = 0;
         loop {
             let read = match file.read(&mut buffer) {
                 Ok(0) => break,
@@ -53,7 +61,6 @@ impl LocalRoots {
             content.push(&buffer[..read]);
             fixed.push(&buffer[..read]);
         }
-        // A file that masters keep whole has the root of its one chunk, and both ways make one chunk of it.
         Ok(LocalRoots { length, content: content.finish(), fixed: fixed.finish() })
     }
 
@@ -61,6 +68,11 @@ impl LocalRoots {
     pub(crate) fn are(&self, length: u64, root: Root) -> bool {
         self.length == length && (self.content == root || self.fixed == root)
     }
+}
+
+/// A root does not name the domain.
+fn entry_of(chunk: &[u8]) -> Entry {
+    Entry::chunk(ChunkAddress::of(Domain(0), chunk), chunk.len() as u32)
 }
 
 /// The root of a stream under one way of cutting.
@@ -83,8 +95,7 @@ impl Rooter {
     }
 
     fn chunk(&mut self, bytes: &[u8]) {
-        // A root does not name the domain.
-        self.segment.push(Entry::chunk(ChunkAddress::of(Domain(0), bytes), bytes.len() as u32));
+        self.segment.push(entry_of(bytes));
         if self.segment.len() == SEGMENT_ENTRIES {
             self.hasher.segment(&self.segment);
             self.segment.clear();
@@ -191,7 +202,8 @@ mod tests {
 
     #[test]
     fn roots_are_those_of_the_chunkers() {
-        for length in [0, 1, 16 << 10, (16 << 10) + 1, 3 << 20] {
+        let least = CHUNK_MIN_BYTES as usize;
+        for length in [0, 1, 16 << 10, (16 << 10) + 1, least - 1, least, least + 1, 3 << 20] {
             let bytes = noise(length);
             let roots = LocalRoots::read(&bytes[..]).unwrap();
             assert_eq!(roots.length, length as u64);

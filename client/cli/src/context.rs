@@ -4,6 +4,7 @@ use crate::clients::Clients;
 use crate::failure::Failure;
 use crate::filter::Filter;
 use crate::gateway_client::GatewayClient;
+use crate::jobs::Jobs;
 use crate::local::DiskFull;
 use crate::output::Output;
 use crate::profile::{ConnectionArgs, ConnectionSettings, Credential, KeySource};
@@ -29,7 +30,7 @@ pub(crate) struct CommandContext {
     /// How fast bytes of files may flow.
     pub(crate) pace: RateLimiter,
     /// Concurrent items.
-    pub(crate) jobs: usize,
+    pub(crate) jobs: Jobs,
     /// Whether no address is a pattern.
     pub(crate) literal: bool,
     /// Its `--include` and `--exclude`, once they are read.
@@ -54,7 +55,7 @@ impl CommandContext {
         (verb, dry_run): (&'static str, bool),
         out: Output,
         connection: ConnectionArgs,
-        jobs: usize,
+        jobs: Jobs,
     ) -> CommandContext {
         CommandContext {
             verb,
@@ -63,11 +64,11 @@ impl CommandContext {
             clients: Clients::new(connection, dry_run),
             routes: Mutex::default(),
             pace: RateLimiter::new(None),
-            jobs,
             literal: false,
             filter: OnceLock::new(),
             disk: DiskFull::default(),
-            pool: Pool::new(jobs + 1),
+            pool: Pool::new(jobs.files_max() + 1),
+            jobs,
         }
     }
 
@@ -93,7 +94,7 @@ impl CommandContext {
     #[cfg(test)]
     pub(crate) fn for_tests() -> CommandContext {
         let flags = crate::output::OutputArgs { quiet: true, ..Default::default() };
-        CommandContext::new(("test", false), Output::new(flags, false), ConnectionArgs::default(), 2)
+        CommandContext::new(("test", false), Output::new(flags, false), ConnectionArgs::default(), Jobs::new(Some(2)))
     }
 }
 

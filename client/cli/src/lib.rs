@@ -18,6 +18,7 @@ mod failure;
 mod files_above;
 mod filter;
 mod gateway_client;
+mod jobs;
 mod listing;
 mod local;
 mod merge;

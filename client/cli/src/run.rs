@@ -3,6 +3,7 @@
 use crate::args::{Cli, Verb};
 use crate::context::CommandContext;
 use crate::failure::{Exit, Failure};
+use crate::jobs::Jobs;
 use crate::output::{Output, OutputArgs, Summary, error_json};
 use crate::transfer::Tally;
 use cairn_client::RateLimiter;
@@ -56,7 +57,7 @@ async fn run(cli: Cli, name: &'static str, dry_run: bool) -> Exit {
     let session = CommandContext {
         pace: RateLimiter::new(limit_rate),
         literal,
-        ..CommandContext::new((name, dry_run), out, connection, usize::from(jobs))
+        ..CommandContext::new((name, dry_run), out, connection, Jobs::new(jobs))
     };
     let clock = SystemClock::new();
     let watches = matches!(verb, Verb::Watch(_));

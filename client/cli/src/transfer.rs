@@ -147,12 +147,42 @@ pub(crate) async fn each<J, F>(
 where
     F: Future<Output = Result<ItemOutcome, Failure>>,
 {
+    at_once(session, session.jobs.count(), items, work).await
+}
+
+/// The same for files that are transferred, of which more are in flight while their `length` in bytes is small.
+pub(crate) async fn each_file<J, F>(
+    session: &CommandContext,
+    items: impl Stream<Item = Result<J, Failure>>,
+    length: impl Fn(&J) -> Option<u64>,
+    work: impl Fn(J) -> F,
+) -> Result<Tally, Failure>
+where
+    F: Future<Output = Result<ItemOutcome, Failure>>,
+{
+    let (length, work) = (&length, &work);
+    let admitted = |item: J| async move {
+        let _turn = session.jobs.admit(length(&item)).await;
+        work(item).await
+    };
+    at_once(session, session.jobs.files_max(), items, admitted).await
+}
+
+async fn at_once<J, F>(
+    session: &CommandContext,
+    count: usize,
+    items: impl Stream<Item = Result<J, Failure>>,
+    work: impl Fn(J) -> F,
+) -> Result<Tally, Failure>
+where
+    F: Future<Output = Result<ItemOutcome, Failure>>,
+{
     if session.disk.is_set() {
         return Ok(Tally::default());
     }
     let work = &work;
     let run = |item: Result<J, Failure>| async move { work(item?).await };
-    let mut results = std::pin::pin!(items.map(run).buffer_unordered(session.jobs));
+    let mut results = std::pin::pin!(items.map(run).buffer_unordered(count));
     let mut tally = Tally::default();
     let mut in_a_row = 0;
     while let Some(result) = results.next().await {

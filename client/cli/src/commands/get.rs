@@ -19,7 +19,7 @@ use crate::platform;
 use crate::sink::{is_sink, is_standard_output, write_into};
 use crate::targets::{Targets, refuse_shared_names};
 use crate::time_spec::AtArgs;
-use crate::transfer::{ItemOutcome, Tally, each};
+use crate::transfer::{ItemOutcome, Tally, each_file};
 use bytes::Bytes;
 use cairn_client::{Client, FileReader, GetError, GetOptions};
 use cairn_common::error::ErrorKind;
@@ -96,7 +96,7 @@ pub(crate) async fn run(session: &CommandContext, mut args: GetArgs) -> Result<T
             Ok(download) => download.items(session, &filter),
             Err(failure) => stream::iter([Err(failure)]).boxed(),
         };
-        tally.add(each(session, items, |item| one(session, item)).await?);
+        tally.add(each_file(session, items, |(_, length)| *length, |(item, _)| one(session, item)).await?);
     }
     Ok(tally)
 }
@@ -162,8 +162,12 @@ impl Download {
         self.source.targets(&self.client, filter, start.unwrap_or_default(), move |name| path_of(&places, name, false))
     }
 
-    /// Its files with their places.
-    fn items(self, session: &CommandContext, filter: &Filter) -> BoxStream<'static, Result<DownloadItem, Failure>> {
+    /// Its files with their places, and their lengths if a listing gave them.
+    fn items(
+        self,
+        session: &CommandContext,
+        filter: &Filter,
+    ) -> BoxStream<'static, Result<(DownloadItem, Option<u64>), Failure>> {
         let Download { source, client, places } = self;
         let (from, bar) = (source.at.clone(), session.out.bar().clone());
         let files = source.files(client.clone(), filter.clone());
@@ -180,7 +184,7 @@ impl Download {
                 PathStatus::Below(file) => return Err(files_above::below(&file).at(from)),
             }
             bar.inc_length(file.length.unwrap_or(0));
-            Ok(Some(DownloadItem { client: client.clone(), from, place }))
+            Ok(Some((DownloadItem { client: client.clone(), from, place }, file.length)))
         };
         files.filter_map(move |file| future::ready(file.and_then(&mut item).transpose())).boxed()
     }

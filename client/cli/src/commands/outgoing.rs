@@ -19,6 +19,7 @@ pub(super) enum UploadItem {
     File {
         path: PathBuf,
         key: String,
+        length: u64,
     },
     /// Without a path it is standard input.
     Stream {
@@ -26,6 +27,17 @@ pub(super) enum UploadItem {
         key: String,
     },
     Skip(PathBuf, &'static str),
+}
+
+impl UploadItem {
+    /// Its bytes, as they were when it was found; `None`: a stream.
+    pub(super) fn length(&self) -> Option<u64> {
+        match self {
+            UploadItem::File { length, .. } => Some(*length),
+            UploadItem::Stream { .. } => None,
+            UploadItem::Skip(..) => Some(0),
+        }
+    }
 }
 
 /// A bucket exists whether or not the directory uploaded as it has files.
@@ -129,7 +141,7 @@ impl Source {
         let (path, prefix) = match self {
             Source::File { path, key, length } => {
                 bar.inc_length(length);
-                return stream::iter([Ok(UploadItem::File { path, key })]).boxed();
+                return stream::iter([Ok(UploadItem::File { path, key, length })]).boxed();
             }
             Source::Stream { path, key } => return stream::iter([Ok(UploadItem::Stream { path, key })]).boxed(),
             Source::Folder { path, prefix } => (path, prefix),
@@ -146,7 +158,7 @@ impl Source {
                 }
                 WalkEntry::File(file) => {
                     bar.inc_length(file.length);
-                    Ok(UploadItem::File { key: format!("{prefix}{}", file.name), path: file.path })
+                    Ok(UploadItem::File { key: format!("{prefix}{}", file.name), path: file.path, length: file.length })
                 }
             });
         found.boxed()

@@ -13,7 +13,7 @@ use crate::filter::FilterArgs;
 use crate::gateway_client::NewFile;
 use crate::route::must_encrypt;
 use crate::targets::refuse_shared_names;
-use crate::transfer::{ItemOutcome, Tally, each};
+use crate::transfer::{ItemOutcome, Tally, each_file};
 use crate::units::printable;
 use crate::walk::Links;
 use bytes::Bytes;
@@ -94,7 +94,7 @@ pub(crate) async fn run(session: &CommandContext, mut args: PutArgs) -> Result<T
         })
         .flatten();
     let (sending, client, destination) = (&args.store, &client, &destination);
-    each(session, items, |item| async move {
+    each_file(session, items, UploadItem::length, |item| async move {
         match item {
             UploadItem::Skip(path, why) => {
                 session.out.note(&format!("skipped {}: {why}", path.display()));
@@ -103,7 +103,7 @@ pub(crate) async fn run(session: &CommandContext, mut args: PutArgs) -> Result<T
             UploadItem::Stream { path, key } => {
                 put_stream::store(session, sending, client, path.as_deref(), destination.with_key(key)).await
             }
-            UploadItem::File { path, key } => {
+            UploadItem::File { path, key, .. } => {
                 let to = destination.with_key(key);
                 from_file(session, sending, client, &path, to).await.at(path.display())
             }

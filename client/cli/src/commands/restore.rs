@@ -158,7 +158,7 @@ impl<'a> Rollback<'a> {
     /// All files that are meant, as they were and as they are.
     async fn both(&self) -> Result<BoxStream<'static, Result<Pair, Failure>>, Failure> {
         if let Some(only) = &self.only {
-            let files = stream::iter(only).map(|key| self.file(key)).buffered(self.session.jobs);
+            let files = stream::iter(only).map(|key| self.file(key)).buffered(self.session.jobs.count());
             let files: Vec<Option<Pair>> = files.try_collect().await?;
             return Ok(stream::iter(files.into_iter().flatten().map(Ok)).boxed());
         }

@@ -128,7 +128,7 @@ impl Pass<'_> {
     ) -> Result<(), Failure> {
         let Pass { session, args, .. } = self;
         let pass = ImportPass {
-            jobs: u16::try_from(session.jobs).unwrap_or(u16::MAX),
+            jobs: u16::try_from(session.jobs.count()).unwrap_or(u16::MAX),
             bytes_per_second: session.pace.bytes_per_second(),
             hours: self.hours(),
             sample: args.sample,
@@ -204,7 +204,7 @@ impl Pass<'_> {
 
     async fn report(&self, importer: &Importer, tally: &mut Tally) -> Result<(), Failure> {
         let Importer { source, target, .. } = importer;
-        let compared = importer.report(self.args.sample.into(), self.session.jobs).await;
+        let compared = importer.report(self.args.sample.into(), self.session.jobs.count()).await;
         let (report, different) = compared.map_err(|failure| failure.at(report::COMPARING))?;
         for key in different {
             tally.tell(self.session, S3Failure::other_bytes().at(format!("{target}/{key}")))?;

@@ -137,7 +137,7 @@ pub(super) async fn expected(
         remarks.iter().try_for_each(|text| remark(session, &format!("{source}/{key}"), text)).map(|()| bytes)
     };
     let in_time = futures::stream::iter(sample).take_while(|_| std::future::ready(clock.monotonic() < MEASURED));
-    let read: Vec<Option<u64>> = in_time.map(read).buffer_unordered(session.jobs).try_collect().await?;
+    let read: Vec<Option<u64>> = in_time.map(read).buffer_unordered(session.jobs.count()).try_collect().await?;
     // Every request costs as much as some bytes do.
     let weight = |bytes: u64, requests: u64| bytes as f64 + requests as f64 * 100_000.0;
     let measured = weight(read.iter().flatten().sum(), read.len().max(1) as u64);

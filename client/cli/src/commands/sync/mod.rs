@@ -26,7 +26,7 @@ use crate::failure::{AtPath as _, Exit, Failure};
 use crate::merge::{self, FileLocation, Pair, TreeEntry, TreeFile, pairs};
 use crate::plaintext_checksum::PlaintextCheck;
 use crate::spelling;
-use crate::transfer::{ItemOutcome, Tally, each};
+use crate::transfer::{ItemOutcome, Tally, each_file};
 use crate::walk::Links;
 use attributes::Synced;
 use cairn_client::Client;
@@ -116,7 +116,7 @@ pub(crate) async fn run(session: &CommandContext, args: SyncArgs) -> Result<Tall
             pair => pair,
         })
     });
-    let mut tally = each(session, items, |pair| sync.bring(pair)).await?;
+    let mut tally = each_file(session, items, length_of, |pair| sync.bring(pair)).await?;
     if !args.delete {
         return Ok(tally);
     }
@@ -143,9 +143,17 @@ pub(crate) async fn run(session: &CommandContext, args: SyncArgs) -> Result<Tall
     if later {
         let sync = SyncRun { makes_way: false, ..sync };
         let items = both().filter(|pair| future::ready(matches!(pair, Err(_) | Ok(Pair::Left(_)))));
-        tally.add(each(session, items, |pair| sync.bring(pair)).await?);
+        tally.add(each_file(session, items, length_of, |pair| sync.bring(pair)).await?);
     }
     Ok(tally)
+}
+
+/// Bytes that bringing a pair may move or compare.
+fn length_of(pair: &Pair) -> Option<u64> {
+    match pair {
+        Pair::Left(source) | Pair::Both(source, _) => Some(source.length),
+        Pair::Right(_) | Pair::Skipped(..) | Pair::Unread(..) => Some(0),
+    }
 }
 
 /// Refuses what makes no sense before anything is done.
