@@ -287,7 +287,7 @@ def join_master(cluster):
         masters = [json.loads(line) for line in cluster.cli("--json", "admin", "master", "ls").splitlines()]
         if any(master.get("name") == "master-1" and master["matched"] and not master["lag"] for master in masters):
             return
-        time.sleep(1)
+        time.sleep(0.2)
 
 
 def nodes(folder, _, table):
@@ -398,10 +398,46 @@ def removed(folder, nodes, table):
         cluster.wipe()
 
 
+def expired(folder: str, nodes: int, table: Table) -> None:
+    for total in table.steps:
+        print(f"{total} files", file=sys.stderr)
+        os.makedirs(folder)
+        with open(os.path.join(folder, "config.toml"), "w") as settings:
+            settings.write("test-lifecycle-day = 1\n")
+        cluster = Cluster(folder, nodes)
+        new_bucket(cluster)
+        fill(cluster, 1, total)
+        cluster.settle()
+        begin, before = time.perf_counter(), cluster.cpu_ms()
+        cluster.ask("PATCH", "buckets/growth/rules", {"lifecycle": [{"id": "all", "prefix": "", "expire_days": 1}]})
+        while json.loads(cluster.ask("GET", "buckets/growth"))["files"]:
+            time.sleep(0.2)
+        table.note("files/s", total / (time.perf_counter() - begin), digits=0)
+        table.note("CPU µs for each", (cluster.cpu_ms() - before) * 1000 / total, digits=0)
+        cluster.wipe()
+
+
+def joined(folder: str, nodes: int, table: Table) -> None:
+    for total in table.steps:
+        print(f"{total} files", file=sys.stderr)
+        cluster, backup = Cluster(folder, nodes), os.path.join(folder, "backup")
+        new_bucket(cluster)
+        fill(cluster, 1, total)
+        for what, work in (("a backup", lambda: cluster.cli("admin", "backup", backup)), ("a master joins", lambda: join_master(cluster))):
+            cluster.settle()
+            begin, before = time.perf_counter(), cluster.cpu_ms()
+            work()
+            table.note(f"{what}, s", time.perf_counter() - begin, digits=1)
+            table.note(f"{what}, CPU s", (cluster.cpu_ms() - before) / 1000, digits=1)
+        table.note("the backup, MiB", os.path.getsize(backup) >> 20, digits=0)
+        cluster.wipe()
+
+
 def main():
     what, folder, count, file, *steps = sys.argv[1:]
     table = Table({"sizes": "KiB"}.get(what, what), sorted(map(int, steps)))
-    {"files": files, "nodes": nodes, "sizes": sizes, "clients": clients, "removed": removed}[what](folder, int(count), table)
+    measurements = {"files": files, "nodes": nodes, "sizes": sizes, "clients": clients, "removed": removed, "expired": expired, "joined": joined}
+    measurements[what](folder, int(count), table)
     table.show()
     if file:
         table.plot(file)
