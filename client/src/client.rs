@@ -222,7 +222,7 @@ impl Client {
         directory: ChunkserverConnections,
         config: &ClientConfig,
     ) -> Result<Client, ConnectError> {
-        let membership = newer_membership(master.as_ref(), &caller, 0).await?;
+        let membership = newer_membership(master.as_ref(), &caller, None).await?;
         let membership = membership.ok_or_else(MasterError::wrong_reply)?;
         let view = ClusterView::new(membership, None).map_err(|error| ConnectError::Config(error.to_string()))?;
         let pool = Pool::for_computing();
@@ -518,7 +518,7 @@ impl ClientInner {
     /// Fetches the membership if there is a newer one.
     pub(crate) async fn refresh(&self) -> Result<(), MasterError> {
         let before = self.view();
-        let newer = newer_membership(self.master.as_ref(), &self.caller, before.membership().revision).await?;
+        let newer = newer_membership(self.master.as_ref(), &self.caller, Some(before.known())).await?;
         let Some(newer) = newer else { return Ok(()) };
         match ClusterView::new(newer, Some(&before)) {
             Ok(view) => {

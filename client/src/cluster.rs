@@ -48,6 +48,11 @@ impl ClusterView {
         self.membership.epoch()
     }
 
+    /// What a newer view can be made from.
+    pub(crate) fn known(&self) -> (&Membership, Option<Arc<Coding>>) {
+        (&self.membership, self.coding.clone())
+    }
+
     /// Base URLs of the masters.
     pub(crate) fn masters(&self) -> Vec<String> {
         let nodes = self.membership.nodes.values();

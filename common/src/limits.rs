@@ -375,6 +375,8 @@ pub const COMPARED_SLOTS_MAX: u16 = 64;
 pub const UNREFERENCED_MAX: usize = 4096;
 /// Chunks whose placement is asked for at a time.
 pub const PLACEMENT_MAX: usize = 256;
+/// Nodes that are asked for a replica before all others are.
+pub const LIKELY_NODES_MAX: usize = 9;
 /// Chunks that a chunkserver fetches from others at the same time; with several disks, two for each.
 pub const FETCHES_MAX: usize = 4;
 /// Bytes that a chunkserver fetches in a second for each of its disks, so that its clients come first.

@@ -124,7 +124,10 @@ impl Heartbeats {
 
     /// Fetches the newest membership.
     async fn learn(&self) {
-        match newer_membership(&*self.master, &Caller::Node(self.node), self.view.revision()).await {
+        // Only this task changes the view, so both are of one revision.
+        let (before, coding) = (self.view.membership(), self.view.coding());
+        let known = before.as_deref().map(|membership| (membership, coding));
+        match newer_membership(&*self.master, &Caller::Node(self.node), known).await {
             Ok(Some((membership, coding))) => {
                 let disks = membership.nodes.get(&self.node).map(|node| node.volumes.clone()).unwrap_or_default();
                 for volume in self.service.store().volumes().iter() {

@@ -18,9 +18,11 @@ use cairn_common::wire::repair::ReferencedChunk;
 pub(super) enum FetchOutcome {
     /// It is here, durably.
     Stored,
-    /// Some node does not answer, or this one has no space: try again.
+    /// Some node does not answer: try again.
     Deferred,
-    /// Every node has reported that it does not have it, or that its replica is bad.
+    /// This node cannot store it now, whichever has it.
+    NotStored,
+    /// Every node that was named has reported that it does not have it, or that its replica is bad.
     Lost,
 }
 
@@ -102,7 +104,7 @@ impl Context {
             }
             Err(error) => {
                 tracing::warn!(%address, %error, "a fetched chunk was not stored");
-                FetchOutcome::Deferred
+                FetchOutcome::NotStored
             }
         }
     }

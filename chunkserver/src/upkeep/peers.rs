@@ -9,7 +9,7 @@ use cairn_common::seam::{Clock, Random, Transport};
 use cairn_common::wire::Extensible;
 use cairn_common::wire::chunk::ChunkService;
 use cairn_common::wire::coding::GetLostChunks;
-use cairn_common::wire::master::{Call, Caller, Master, MasterError, call};
+use cairn_common::wire::master::{Actor, Call, CallContext, Caller, Master, MasterCall, MasterError, call};
 use cairn_common::wire::repair::{CompareSlots, GetUnreferenced, Placement, ReferencePage, SlotsDiff};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -103,9 +103,22 @@ impl Peers {
         self.call(call::References { slot, after }).await
     }
 
+    /// Where chunks belong. An owner is told the nodes that are likely to have them.
     pub(super) async fn placement(&self, chunks: Vec<ChunkAddress>) -> Result<Placement, MasterError> {
-        let wanted = chunks.len();
-        let placement = self.call(call::Placement { chunks }).await?;
+        let mut context = CallContext::default();
+        context.options.likely_nodes = true;
+        self.place(chunks, Some(Actor::Context(context))).await
+    }
+
+    /// The same with all nodes.
+    pub(super) async fn placement_everywhere(&self, chunks: Vec<ChunkAddress>) -> Result<Placement, MasterError> {
+        self.place(chunks, None).await
+    }
+
+    async fn place(&self, chunks: Vec<ChunkAddress>, actor: Option<Actor>) -> Result<Placement, MasterError> {
+        let (wanted, request) = (chunks.len(), call::Placement { chunks }.into());
+        let reply = self.master.call(&Caller::Node(self.node), MasterCall { actor, request }).await?;
+        let placement = call::Placement::reply(reply)?;
         if placement.chunks.len() == wanted { Ok(placement) } else { Err(MasterError::wrong_reply()) }
     }
 

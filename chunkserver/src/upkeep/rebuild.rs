@@ -103,7 +103,7 @@ impl Context {
         };
         let candidates = everywhere(stripe, self.view.node());
         match gather(stripe.id.code(), None, candidates, has, |_| self.clock.sleep(PATIENCE)).await {
-            Ok(_) => FetchOutcome::Deferred,
+            Ok(_) => FetchOutcome::NotStored,
             Err(failures) => lost_or_deferred(stripe.id.address(), &failures),
         }
     }

@@ -13,7 +13,7 @@ use crate::store::index::IndexError;
 use cairn_common::backup::pieces;
 use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::{Epoch, Slot, Stamp};
-use cairn_common::limits::{FETCHES_MAX, INVENTORY_PAGE_MAX, LOST_NAMED_MAX, PLACEMENT_MAX};
+use cairn_common::limits::{FETCHES_MAX, INVENTORY_PAGE_MAX, LIKELY_NODES_MAX, LOST_NAMED_MAX, PLACEMENT_MAX};
 use cairn_common::ring::Ring;
 use cairn_common::stripe::StripeId;
 use cairn_common::wire::chunk::HeldChunk;
@@ -26,6 +26,9 @@ use std::time::Duration;
 
 /// Fetches at a time, however many disks the node has: each holds a chunk in memory, and about half of them wait for a sync.
 const FETCHES_OF_MANY_DISKS_MAX: usize = 24;
+
+/// Chunks that are looked for on all nodes of a large cluster at a time: the answer has a token for each chunk and node.
+const SEARCHED_MAX: usize = 16;
 
 /// A round that did not come to its end.
 #[derive(Debug, thiserror::Error)]
@@ -40,6 +43,9 @@ pub(super) enum RoundError {
     #[error("the ring has changed")]
     Epoch,
 }
+
+/// What became of each chunk of a batch.
+type Fetched = Vec<(ReferencedChunk, FetchOutcome)>;
 
 /// What a round has found so far.
 #[derive(Debug, Default)]
@@ -222,22 +228,12 @@ impl Context {
         }
         let rate = self.set_fetch_rate();
         self.progress.change(|upkeep| upkeep.fetch_bytes_per_second = rate);
-        let placement = self.peers.placement(batch.iter().map(|chunk| chunk.address).collect()).await?;
-        if placement.epoch != round.epoch {
-            return Err(RoundError::Epoch);
-        }
-        let fetching = batch.iter().zip(placement.chunks).filter_map(|(chunk, place)| {
-            let place = place.filter(|place| place.owner)?;
-            Some(async { (*chunk, self.fetch(*chunk, place.nodes).await) })
-        });
-        let at_once = (4 * self.store.disks()).clamp(FETCHES_MAX, FETCHES_OF_MANY_DISKS_MAX);
-        let fetched: Vec<(ReferencedChunk, FetchOutcome)> =
-            futures::stream::iter(fetching.collect::<Vec<_>>()).buffer_unordered(at_once).collect().await;
+        let fetched = self.fetch_from_anywhere(&batch, round.epoch).await?;
         let mut lost = Vec::new();
         for (chunk, fetched) in fetched {
             match fetched {
                 FetchOutcome::Stored => {}
-                FetchOutcome::Deferred => round.defer(&chunk),
+                FetchOutcome::Deferred | FetchOutcome::NotStored => round.defer(&chunk),
                 // A restored state refers to backups that were removed since. The leader reads the newest back, and replaces it.
                 FetchOutcome::Lost if chunk.address.domain == pieces::domain() => {}
                 FetchOutcome::Lost => lost.push(chunk.address),
@@ -252,6 +248,39 @@ impl Context {
             }
         }
         Ok(())
+    }
+
+    /// A large cluster is searched as a whole only for the chunks that their likely nodes do not give.
+    async fn fetch_from_anywhere(&self, batch: &[ReferencedChunk], epoch: Epoch) -> Result<Fetched, RoundError> {
+        let addresses = |chunks: &[ReferencedChunk]| chunks.iter().map(|chunk| chunk.address).collect();
+        if self.view.ring().is_none_or(|ring| ring.spec().members.len() <= LIKELY_NODES_MAX) {
+            return self.fetch_placed(batch, self.peers.placement_everywhere(addresses(batch)).await?, epoch).await;
+        }
+        let mut fetched = self.fetch_placed(batch, self.peers.placement(addresses(batch)).await?, epoch).await?;
+        let not_found = fetched.extract_if(.., |(_, it)| matches!(it, FetchOutcome::Deferred | FetchOutcome::Lost));
+        for searched in Vec::from_iter(not_found.map(|(chunk, _)| chunk)).chunks(SEARCHED_MAX) {
+            let placement = self.peers.placement_everywhere(addresses(searched)).await?;
+            fetched.extend(self.fetch_placed(searched, placement, epoch).await?);
+        }
+        Ok(fetched)
+    }
+
+    /// Fetches those of the chunks that this node owns by their placement.
+    async fn fetch_placed(
+        &self,
+        batch: &[ReferencedChunk],
+        placement: Placement,
+        epoch: Epoch,
+    ) -> Result<Fetched, RoundError> {
+        if placement.epoch != epoch {
+            return Err(RoundError::Epoch);
+        }
+        let fetching = batch.iter().zip(placement.chunks).filter_map(|(chunk, place)| {
+            let place = place.filter(|place| place.owner)?;
+            Some(async { (*chunk, self.fetch(*chunk, place.nodes).await) })
+        });
+        let at_once = (4 * self.store.disks()).clamp(FETCHES_MAX, FETCHES_OF_MANY_DISKS_MAX);
+        Ok(futures::stream::iter(fetching.collect::<Vec<_>>()).buffer_unordered(at_once).collect().await)
     }
 
     async fn shed_batch(&self, batch: &[ReferencedChunk], round: &mut Round) -> Result<(), RoundError> {

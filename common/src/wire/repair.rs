@@ -105,8 +105,9 @@ pub struct ChunkPlacement {
     pub copies: u8,
     /// Whether the node that asks is an owner.
     pub owner: bool,
-    /// To an owner: every other node, in the order in which to ask them, with the right to read the chunk there. To any other
-    /// node: the owners, with the right to have them [confirm](crate::wire::chunk::ChunkService::confirm) their replicas.
+    /// To an owner: every other node or the [likely ones](crate::wire::master::CallOptions::likely_nodes), in the order in which to ask
+    /// them, with the right to read the chunk there. To any other node:
+    /// the owners, with the right to have them [confirm](crate::wire::chunk::ChunkService::confirm) their replicas.
     /// Of a fragment its owner comes first, then the owners of the others, with the right to ask them whether they have theirs.
     pub nodes: Vec<(NodeId, ReadToken)>,
 }

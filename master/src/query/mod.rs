@@ -67,7 +67,8 @@ pub use old_store::{
 pub use page::{ExtentPage, FileExtent, PageLimits, page};
 pub use parts::file_parts;
 pub use repair::{
-    ChunkOwners, CollectHorizon, collection, compare, misplaced, place_chunks, rebalance, references, unreferenced,
+    ChunkOwners, CollectHorizon, Search, collection, compare, misplaced, place_chunks, rebalance, references,
+    unreferenced,
 };
 pub use room::{
     HeldByBucket, held_by_buckets, history_to_give_up, holds_back, kept_history, released, released_before,

@@ -10,7 +10,7 @@ use crate::store::key::{
 use crate::store::{Holding, KeyRange, MetaView, ScanDirection, Table, successor};
 use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::{Epoch, NodeId, Slot, Stamp};
-use cairn_common::limits::{REPLICAS_MAX, UNREFERENCED_MAX};
+use cairn_common::limits::{LIKELY_NODES_MAX, REPLICAS_MAX, UNREFERENCED_MAX};
 use cairn_common::ring::{Ring, SLOTS};
 use cairn_common::stripe::StripeId;
 use cairn_common::wire::repair::{CompareSlots, GetUnreferenced, Rebalance, ReferencePage, ReferencedChunk, SlotsDiff};
@@ -34,6 +34,15 @@ impl CollectHorizon {
     }
 }
 
+/// Which nodes are named as those that may have a chunk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Search {
+    /// A few, however many there are: its owners now and before, and the next ones of its list.
+    Likely,
+    /// All.
+    Everywhere,
+}
+
 /// Where a chunk belongs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChunkOwners {
@@ -41,7 +50,7 @@ pub struct ChunkOwners {
     pub copies: u8,
     /// Its owners in the newest ring.
     pub owners: Vec<NodeId>,
-    /// Every node, in the order in which to ask for it.
+    /// The nodes of the [`Search`], in the order in which to ask for it.
     pub nodes: Vec<NodeId>,
     /// Of a fragment: the owners of the others of its stripe.
     pub siblings: Vec<NodeId>,
@@ -151,21 +160,25 @@ pub fn place_chunks(
     view: &dyn MetaView,
     members: &MembershipIndex,
     chunks: &[ChunkAddress],
+    search: Search,
 ) -> Result<(CollectHorizon, Vec<Option<ChunkOwners>>), QueryError> {
     let places = ReplicaLocator::new(view, members)?;
     let place = |address: &ChunkAddress| -> Result<Option<ChunkOwners>, QueryError> {
         if address.is_fragment() {
             let Some((id, number)) = StripeId::split(address) else { return Ok(None) };
             let Some(row) = view.row(&StripeKey(id))? else { return Ok(None) };
-            let (own, others): (Vec<_>, Vec<_>) =
-                places.stripe(id, row.fragment_length).owners.into_iter().partition(|it| it.0 == number);
+            let stripe = places.stripe(id, row.fragment_length);
+            let (own, others): (Vec<_>, Vec<_>) = stripe.owners.iter().partition(|it| it.0 == number);
             let nodes = |places: Vec<(u8, NodeId)>| {
                 BTreeSet::from_iter(places.into_iter().map(|(_, node)| node)).into_iter().collect()
             };
             return Ok(Some(ChunkOwners {
                 copies: 1,
                 owners: nodes(own),
-                nodes: members.chunkservers().collect(),
+                nodes: match search {
+                    Search::Likely => nodes([stripe.owners, stripe.earlier].concat()),
+                    Search::Everywhere => members.chunkservers().collect(),
+                },
                 siblings: nodes(others),
             }));
         }
@@ -177,7 +190,11 @@ pub fn place_chunks(
         Ok(Some(ChunkOwners {
             copies,
             owners,
-            nodes: places.nodes(*address, copies, usize::MAX)?,
+            nodes: places.nodes(
+                *address,
+                copies,
+                if search == Search::Likely { LIKELY_NODES_MAX } else { usize::MAX },
+            )?,
             siblings: Vec::new(),
         }))
     };

@@ -50,9 +50,7 @@ impl<'a> ReplicaLocator<'a> {
             self.add(&mut nodes, limit, ring.owners(slot, usize::from(replicas)));
         }
         self.add(&mut nodes, limit, self.misplaced(slot, address)?);
-        if nodes.len() < limit
-            && let Some(newest) = self.members.ring()
-        {
+        if let Some(newest) = self.members.ring() {
             self.add(&mut nodes, limit, newest.places(slot));
         }
         Ok(nodes)
@@ -84,15 +82,11 @@ impl<'a> ReplicaLocator<'a> {
         PlacedStripe { id, fragment_length, owners, earlier, tokens: Vec::new() }
     }
 
+    /// `more` names no node twice, and is read no further than needed.
     fn add(&self, nodes: &mut Vec<NodeId>, limit: usize, more: impl IntoIterator<Item = NodeId>) {
-        for node in more {
-            if nodes.len() >= limit {
-                return;
-            }
-            if !nodes.contains(&node) && self.may_answer(node) {
-                nodes.push(node);
-            }
-        }
+        let is_new = |node: &NodeId| !nodes.contains(node) && self.may_answer(*node);
+        let new = Vec::from_iter(more.into_iter().filter(is_new).take(limit - nodes.len()));
+        nodes.extend(new);
     }
 
     fn may_answer(&self, node: NodeId) -> bool {

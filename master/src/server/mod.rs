@@ -20,6 +20,7 @@ mod log_retention;
 mod machine;
 mod majority;
 mod master_metrics;
+mod membership_steps;
 mod monitor;
 mod node_alarms;
 mod node_reports;
@@ -156,6 +157,7 @@ pub struct MasterServer {
     pub(crate) upgrade: UpgradeHold,
     pub(crate) inline_budget: InlineBudget,
     members: Arc<ArcSwapOption<MembershipIndex>>,
+    membership_steps: Mutex<membership_steps::MembershipSteps>,
     group: Arc<RaftMember>,
     /// See [`MasterServer::keep_log_from`].
     log_kept_from: Mutex<Option<u64>>,
@@ -278,6 +280,7 @@ impl MasterServer {
             inline_budget: InlineBudget::new(inline_budget),
             upgrade,
             members,
+            membership_steps: Mutex::default(),
             group,
             log_kept_from: Mutex::default(),
             peers,

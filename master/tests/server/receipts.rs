@@ -12,9 +12,9 @@ use cairn_common::wire::command::{
     ChunkReceipts, Command, CommandOutput, CommitFile, Grant, NewChunks, NewContent, Refusal, Rights,
 };
 
-const LENGTH: u32 = 1000;
+pub(super) const LENGTH: u32 = 1000;
 
-fn file_of(path: &str, address: ChunkAddress, receipts: Vec<Receipt>) -> Command {
+pub(super) fn file_of(path: &str, address: ChunkAddress, receipts: Vec<Receipt>) -> Command {
     let tail = vec![Entry::chunk(address, LENGTH)];
     let (root, receipts) = (RootHasher::of(&tail), vec![ChunkReceipts { address, receipts }]);
     Command::CommitFile(Box::new(CommitFile {

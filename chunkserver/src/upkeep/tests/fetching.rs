@@ -77,6 +77,27 @@ async fn a_chunk_that_no_node_has_is_named_and_one_whose_holder_is_down_is_waite
 }
 
 #[tokio::test]
+async fn a_large_cluster_is_searched_as_a_whole_before_a_chunk_counts_as_lost() {
+    let world = World::new(12, &Vec::from_iter(1..=12)).await;
+    let ring = Arc::clone(&world.state().ring);
+    let of_first = chunks(200).into_iter().filter(|chunk| ring.owners(chunk.address().slot(), 1).eq([NodeId(1)]));
+    let [near, far, gone] = &Vec::from_iter(of_first.take(3))[..] else { panic!("a twelfth of them is node 1's") };
+    // These masters take the first nodes for the likely ones.
+    world.put(2, near, 5).await;
+    world.put(12, far, 5).await;
+    for chunk in [near, far, gone] {
+        world.refer(chunk, 1);
+    }
+    let away = world.near.0.lock().unwrap().remove(&NodeId(11)).unwrap();
+    world.round(1).await;
+    assert!(world.has(1, near).await && world.has(1, far).await);
+    assert_eq!((world.upkeep(1).missing.chunks, world.upkeep(1).lost), (1, Vec::new()), "node 11 may have it");
+    world.near.0.lock().unwrap().insert(NodeId(11), away);
+    world.round(1).await;
+    assert_eq!(world.upkeep(1).lost, [gone.address()]);
+}
+
+#[tokio::test]
 async fn what_only_moves_waits_while_moves_are_paused_and_what_was_lost_is_made_again() {
     let world = World::new(3, &[1, 2]).await;
     let chunks = chunks(20);

@@ -6,14 +6,14 @@ use async_trait::async_trait;
 use cairn_common::auth::TokenKeys;
 use cairn_common::chunk::{ChunkAddress, ChunkId, IdKind};
 use cairn_common::ids::{BootCount, ClusterId, Domain, Epoch, Generation, KeyId, NodeId, Slot, Stamp};
-use cairn_common::limits::INVENTORY_PAGE_MAX;
+use cairn_common::limits::{INVENTORY_PAGE_MAX, LIKELY_NODES_MAX};
 use cairn_common::membership::{Membership, Node, NodeState, Roles};
 use cairn_common::ring::{Member, Ring, RingSpec};
 use cairn_common::seam::{OsRandom, Random as _};
 use cairn_common::wire::Extensible;
 use cairn_common::wire::chunk::SlotDigest;
 use cairn_common::wire::encode;
-use cairn_common::wire::master::{Caller, Master, MasterCall, MasterError, MasterReply, MasterRequest};
+use cairn_common::wire::master::{CallContext, Caller, Master, MasterCall, MasterError, MasterReply, MasterRequest};
 use cairn_common::wire::repair::UnreferencedChunks;
 use cairn_common::wire::repair::{ChunkPlacement, Placement, ReferencePage, ReferencedChunk, SlotsDiff};
 use std::collections::{BTreeMap, BTreeSet};
@@ -130,7 +130,12 @@ impl Master for References {
         if let Some(before) = before {
             before.await;
         }
-        let reply = self.state.lock().unwrap().answer(*node, call.request);
+        let mut reply = self.state.lock().unwrap().answer(*node, call.request);
+        if let MasterReply::Placement(placement) = &mut reply
+            && CallContext::from(call.actor).options.likely_nodes
+        {
+            placement.chunks.iter_mut().flatten().for_each(|place| place.nodes.truncate(LIKELY_NODES_MAX));
+        }
         let after = if asks_for_some { self.after_placement.lock().unwrap().take() } else { None };
         if let Some(after) = after {
             after.await;

@@ -75,6 +75,13 @@ pub struct CallOptions {
     /// An access check is not on the way to doing anything, so its refusal is nothing for the audit log.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub only_asks: bool,
+    /// A placement names only the nodes that are likely to have each chunk. That none of them has it does not mean that it is lost.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub likely_nodes: bool,
+    /// The caller has the membership of the revision that it names, and takes
+    /// [`MasterReply::MembershipChanges`](super::MasterReply::MembershipChanges).
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub membership_changes: bool,
 }
 
 impl CallContext {

@@ -42,8 +42,16 @@ impl CallContext {
         // A new option does not compile here. If leaving it out could allow more than was asked, the call must fail instead.
         // `unseen_object` is the exception: under a leader of 0.2.0 a switched bucket goes on as in that release.
         // `system` goes into the command: see `request_to_earlier`.
-        let CallOptions { acl_note, listing_details, unseen_object: _, system: _, encryption_checked: _, only_asks: _ } =
-            self.options;
+        let CallOptions {
+            acl_note,
+            listing_details,
+            unseen_object: _,
+            system: _,
+            encryption_checked: _,
+            only_asks: _,
+            likely_nodes: _,
+            membership_changes: _,
+        } = self.options;
         let context = |served: &ServedRequest| {
             let mut context = served.context.clone();
             context.facts.retain(|(fact, _)| fact.is_released() && !INVENTED.iter().any(|name| is_header(fact, name)));

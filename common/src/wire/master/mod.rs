@@ -8,6 +8,7 @@ mod dry_run;
 mod earlier_context;
 mod error;
 mod listing_details;
+mod membership;
 mod notes;
 mod reply;
 mod report;
@@ -31,7 +32,8 @@ pub use call::MasterRequest;
 pub use context::{CallContext, CallOptions, ServedRequest, Subject};
 pub use error::MasterError;
 pub use listing_details::{EntryDetails, ListingDetails, ListingPage};
-pub use notes::{NotedReply, ReplyNotes, newer_membership};
+pub use membership::{MembershipChanges, newer_membership};
+pub use notes::{NotedReply, ReplyNotes};
 pub use reply::{
     BackupPage, BucketAccess, BucketInfo, BucketsPage, ChangesPage, ChunkLocation, ChunkLocationsPage, EventsPage,
     FileContent, FileEvent, FilePartsPage, FilesPage, GatewayEncryption, KeptHistory, ListedFile, ManifestPage,

@@ -1,9 +1,6 @@
 //! What masters say beside a reply whose type is closed. Only callers of level 4 get it; others get the reply in its released form.
 
-use super::{
-    Actor, Call as _, CallContext, Caller, ChunkLocationsPage, ManifestPage, Master, MasterCall, MasterError,
-    MasterReply, Opened, ReadOutcome, call,
-};
+use super::{ChunkLocationsPage, ManifestPage, MasterReply, Opened, ReadOutcome};
 use crate::auth::ReadToken;
 use crate::coding::Coding;
 use crate::file::FileInfo;
@@ -42,17 +39,6 @@ pub struct ReplyNotes {
 impl ReplyNotes {
     /// The feature level that brought them.
     pub const LEVEL: u16 = 4;
-}
-
-/// Asks for the membership and the coding that belongs to it, once. `None`: there is none newer than `revision`.
-pub async fn newer_membership(
-    master: &dyn Master,
-    caller: &Caller,
-    revision: u64,
-) -> Result<Option<(Membership, Option<Arc<Coding>>)>, MasterError> {
-    let (actor, request) = (Some(Actor::Context(CallContext::default())), call::Membership { revision }.into());
-    let (reply, notes) = master.call(caller, MasterCall { actor, request }).await?.without_notes();
-    Ok(call::Membership::reply(reply)?.map(|membership| (*membership, notes.and_then(|notes| notes.coding))))
 }
 
 /// The replies that can have notes. As any [`MasterReply`], one could be nested in another without end.

@@ -221,6 +221,8 @@ pub enum MasterReply {
     Iam(Box<Extensible<crate::iam::IamReply>>),
     /// To `AuditLog`.
     AuditLog(Extensible<crate::audit_log::AuditLogPage>),
+    /// To `Membership`, with [`CallOptions::membership_changes`](super::CallOptions::membership_changes).
+    MembershipChanges(Extensible<super::MembershipChanges>),
 }
 
 /// How far the history of a bucket goes back.

@@ -76,6 +76,7 @@ impl MasterReply {
             | MasterReply::Delegations(_)
             | MasterReply::Figures(_)
             | MasterReply::AuditLog(_)
+            | MasterReply::MembershipChanges(_)
             | MasterReply::References(_)
             | MasterReply::Placement(_)
             | MasterReply::Audited(_)

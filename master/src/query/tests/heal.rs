@@ -67,7 +67,10 @@ fn a_node_should_hold_what_it_owns_and_nothing_else() {
 fn a_bucket_that_asks_for_more_copies_gets_them_and_the_number_does_not_fall_while_the_chunk_is_needed() {
     let mut world = world();
     let (tenant, two) = (cairn_common::ids::TenantId::FIRST, crate::state::tests::name("two"));
-    let copies = |world: &World| place_chunks(world.view(), &members(world), &[address(1)]).unwrap().1[0].clone();
+    let copies = |world: &World| {
+        place_chunks(world.view(), &members(world), &[address(1)], crate::query::Search::Everywhere).unwrap().1[0]
+            .clone()
+    };
     assert_eq!(copies(&world).unwrap().copies, 3);
     world.bare(Command::CreateBucket { name: two.clone(), tenant, replicas: Some(5), lock: false }).unwrap();
     let new = world.chunks(None, &[entry(1)]);
@@ -78,7 +81,9 @@ fn a_bucket_that_asks_for_more_copies_gets_them_and_the_number_does_not_fall_whi
     assert_eq!((five.copies, five.owners.len()), (5, 5));
     world.bare(Command::SetReplicas { replicas: 4, rise: false }).unwrap();
     assert_eq!(copies(&world).unwrap().copies, 5);
-    let other = place_chunks(world.view(), &members(&world), &[address(2)]).unwrap().1[0].clone();
+    let other =
+        place_chunks(world.view(), &members(&world), &[address(2)], crate::query::Search::Everywhere).unwrap().1[0]
+            .clone();
     assert_eq!(other.unwrap().copies, 4, "follows the cluster");
 }
 
@@ -86,7 +91,10 @@ fn a_bucket_that_asks_for_more_copies_gets_them_and_the_number_does_not_fall_whi
 fn placement_is_of_one_moment_and_its_horizon_is_the_oldest_open_window() {
     let mut world = world();
     let window = world.window;
-    let place = |world: &World| place_chunks(world.view(), &members(world), &[address(1), address(99)]).unwrap();
+    let place = |world: &World| {
+        place_chunks(world.view(), &members(world), &[address(1), address(99)], crate::query::Search::Everywhere)
+            .unwrap()
+    };
     let (moment, placed) = place(&world);
     assert_eq!((moment.stamp, moment.horizon), (world.now, Stamp(window.0)));
     assert!(placed[0].is_some() && placed[1].is_none());

@@ -178,7 +178,7 @@ impl AuditRun<'_> {
             let page = query::references(view, &members, slot, after, limit)?;
             let asked: Vec<ChunkAddress> =
                 page.references.iter().flat_map(|chunk| chunk.pieces()).map(|it| it.address).collect();
-            let mut placed = query::place_chunks(view, &members, &asked)?.1;
+            let mut placed = query::place_chunks(view, &members, &asked, query::Search::Likely)?.1;
             for (piece, owners) in asked.iter().zip(&mut placed).filter(|_| members.coding.is_some()) {
                 // Nothing depends on a form that is retired.
                 *owners = owners.take().filter(|_| !matches!(query::listed_chunk(view, piece), Ok(None)));

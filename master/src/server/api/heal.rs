@@ -1,7 +1,7 @@
 //! Answers to chunkservers about where chunks belong: the state's answer, and tokens to act on it with.
 
 use super::request::Request;
-use crate::query::{self, ChunkOwners};
+use crate::query::{self, ChunkOwners, Search};
 use crate::server::MasterServer;
 use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::{NodeId, Slot};
@@ -64,8 +64,9 @@ impl MasterServer {
         let members = self.members()?;
         let epoch = members.membership.epoch();
         let asked = chunks.clone();
+        let search = if request.call.options.likely_nodes { Search::Likely } else { Search::Everywhere };
         let (moment, owned) =
-            self.read_on(&self.upkeep, move |view| query::place_chunks(view, &members, &asked)).await?;
+            self.read_on(&self.upkeep, move |view| query::place_chunks(view, &members, &asked, search)).await?;
         let expires_ms = self.clock.wall_ms() + READ_TOKEN_TTL_MS;
         let place = |(address, owned): (&ChunkAddress, Option<ChunkOwners>)| {
             let ChunkOwners { copies, owners, nodes, siblings } = owned?;

@@ -38,6 +38,12 @@ impl MasterServer {
     pub(super) fn membership(&self, request: &Request<'_>, revision: u64) -> Result<MasterReply, MasterError> {
         let members = self.members()?;
         let newer = members.membership.revision > revision;
+        let mut steps = self.membership_steps.lock().unwrap_or_else(PoisonError::into_inner);
+        steps.note(&members);
+        if let Some(changes) = request.call.options.membership_changes.then(|| steps.since(revision)).flatten() {
+            return Ok(MasterReply::MembershipChanges(Extensible(changes)));
+        }
+        drop(steps);
         let (reply, mut notes) =
             (MasterReply::Membership(newer.then(|| Box::new(members.membership.clone()))), ReplyNotes::default());
         notes.coding = members.coding.clone().filter(|_| newer && request.call.level >= ReplyNotes::LEVEL);

@@ -94,6 +94,7 @@ fn version_in(reply: &mut MasterReply) -> Option<(&mut FileInfo, Option<&mut Opt
         | MasterReply::Figures(_)
         | MasterReply::Iam(_)
         | MasterReply::AuditLog(_)
+        | MasterReply::MembershipChanges(_)
         | MasterReply::References(_)
         | MasterReply::Placement(_)
         | MasterReply::Audited(_)

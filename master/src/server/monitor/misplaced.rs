@@ -46,7 +46,9 @@ impl Sweep {
             self.not_before = server.clock.monotonic() + PAUSE;
         }
         let (looked_up, asked) = (Arc::clone(&members), chunks.clone());
-        let (_, placed) = server.read_on_pool(move |view| query::place_chunks(view, &looked_up, &asked)).await?;
+        let (_, placed) = server
+            .read_on_pool(move |view| query::place_chunks(view, &looked_up, &asked, query::Search::Likely))
+            .await?;
         self.links = members
             .membership
             .nodes
