@@ -49,6 +49,11 @@ impl RowPage {
         })
     }
 
+    /// Whether its rows are in the order of tables and keys, each once.
+    pub fn is_sorted(&self) -> bool {
+        self.rows().map(|(table, key, _)| (table, key)).is_sorted_by(|one, next| one < next)
+    }
+
     /// For rows in the order of tables and keys, the [digest](WriteBatch::digest) of the batch that sets them.
     pub fn digest(&self, previous: &[u8; 32]) -> [u8; 32] {
         *hasher_after(previous).update(&self.bytes).finalize().as_bytes()

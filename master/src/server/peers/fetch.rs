@@ -29,7 +29,7 @@ pub(crate) enum FetchError {
     #[error("the other master no longer keeps the snapshot")]
     Gone,
     /// It was altered in transit.
-    #[error("the hash over the snapshot is wrong: it was altered on the way")]
+    #[error("the hash over the snapshot, or the order of its rows, is wrong: it was altered on the way")]
     Damaged,
     /// Another release, or altered.
     #[error("an answer cannot be read: {0}")]
@@ -119,6 +119,8 @@ fn stage(
     let (mut loader, mut so_far) = (new.store.loader(), [0; 32]);
     loop {
         match replies.next() {
+            // The loader would refuse it too, as a failure of this node's store.
+            Some(PeerReply::Page { rows }) if !rows.is_sorted() => return Err(FetchError::Damaged),
             Some(PeerReply::Page { rows }) => {
                 so_far = rows.digest(&so_far);
                 loader.add(&rows)?;
@@ -184,7 +186,7 @@ mod tests {
         assert!(matches!(altered(&[("a", "new"), ("b", "neW"), ("c", "new")]), Err(FetchError::Damaged)));
         assert!(matches!(altered(&[("a", "new"), ("bb", "new"), ("c", "new")]), Err(FetchError::Damaged)));
         assert!(matches!(altered(&[("a", "new"), ("b", "new")]), Err(FetchError::Damaged)));
-        assert!(matches!(altered(&[("a", "new"), ("B", "new"), ("c", "new")]), Err(FetchError::Store(_))));
+        assert!(matches!(altered(&[("a", "new"), ("B", "new"), ("c", "new")]), Err(FetchError::Damaged)));
         assert!(matches!(stage(&taker, good[..1].iter().cloned(), tag.position), Err(FetchError::Gone)));
         assert_eq!(taker.current().get(Table::System, b"a").unwrap().unwrap(), &b"old"[..]);
         let staging = FetchedStates::default();

@@ -32,7 +32,7 @@ impl RocksStore {
 }
 
 impl<'a> Loader<'a> {
-    /// Adds rows. Fails if their keys are not in ascending order.
+    /// Adds rows, which must follow the earlier ones in the order of tables and keys.
     pub fn add(&mut self, page: &RowPage) -> Result<(), StoreError> {
         for (table, key, value) in page.rows() {
             self.writer_of(table)?.put(key, value).map_err(failed)?;
