@@ -84,9 +84,14 @@ impl<'a> ReplicaLocator<'a> {
 
     /// `more` names no node twice, and is read no further than needed.
     fn add(&self, nodes: &mut Vec<NodeId>, limit: usize, more: impl IntoIterator<Item = NodeId>) {
-        let is_new = |node: &NodeId| !nodes.contains(node) && self.may_answer(*node);
-        let new = Vec::from_iter(more.into_iter().filter(is_new).take(limit - nodes.len()));
-        nodes.extend(new);
+        let (earlier, mut more) = (nodes.len(), more.into_iter());
+        while nodes.len() < limit
+            && let Some(node) = more.next()
+        {
+            if !nodes[..earlier].contains(&node) && self.may_answer(node) {
+                nodes.push(node);
+            }
+        }
     }
 
     fn may_answer(&self, node: NodeId) -> bool {
