@@ -26,7 +26,7 @@ impl CacheSizes {
     fn within(roles: Roles, given: Option<u64>, memory: Option<u64>) -> anyhow::Result<CacheSizes> {
         if let Some((given, memory)) = given.zip(memory).filter(|(given, memory)| given > memory) {
             bail!(
-                "--cache-size is {} MiB, and this process may have {} MiB of memory in all",
+                "--cache-size is {} MiB, and this process may have {} MiB of memory in all: give less, or leave it out for a sixteenth",
                 given >> 20,
                 memory >> 20
             );
