@@ -95,7 +95,9 @@ pub(super) struct Core<L: LogStore> {
     voted: (u64, u64),
     /// For how many ticks members have been about to fetch the state.
     fetching: BTreeMap<u64, u32>,
-    /// Learners that were queried in a read round since the last tick.
+    /// The majority that ended the last read round.
+    quickest: BTreeSet<u64>,
+    /// Members that were queried in a read round since the last tick, although it did not need them.
     greeted: BTreeSet<u64>,
     /// Up to here this member does not need its log.
     spare: u64,
@@ -162,6 +164,7 @@ impl<L: LogStore> Core<L> {
             unsaved: None,
             voted,
             fetching: BTreeMap::new(),
+            quickest: BTreeSet::new(),
             greeted: BTreeSet::new(),
             spare: 0,
             retention: LogRetention::default(),
@@ -195,7 +198,11 @@ impl<L: LogStore> Core<L> {
     /// Takes a message of another member. An error ends the member: its log lacks what it has acknowledged.
     pub(super) fn step(&mut self, message: Message) -> Result<(), String> {
         if message.get_msg_type() == MessageType::MsgReadIndex && self.is_established() {
-            self.reads.join_from(message);
+            self.take_question(message);
+            return Ok(());
+        }
+        if message.get_msg_type() == MessageType::MsgHeartbeatResponse {
+            self.take_heartbeat_response(message);
             return Ok(());
         }
         // While a snapshot is requested raft-rs installs any that comes. A late one would drop entries that this member has acknowledged.

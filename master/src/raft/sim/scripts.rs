@@ -50,6 +50,54 @@ pub(super) fn elected_in_a_change_that_takes_it_out(seed: u64) -> Result<(), Str
     if world.leader() == Some(first) && by > 0 { Ok(()) } else { Err(world.describe()) }
 }
 
+/// A leader and one other of five voters are cut off, and their clocks stand still, so they never notice. `Ok`: while the other three
+/// went on, no read was answered from the old state.
+pub(super) fn two_of_five_sleep_through_an_election(seed: u64) -> Result<(), String> {
+    let mut world = Simulation::begin(SimRng::new(seed), 5, CALM);
+    world.membership.voters = 5;
+    let first = world.until("nobody is elected", |world| world.leader())?;
+    let settled_ms = world.now_ms + 500;
+    world.until("time stands still", |world| (world.now_ms >= settled_ms).then_some(()))?;
+    let sleepers = [first, first % 5 + 1];
+    for sleeper in sleepers {
+        world.rates[sleeper as usize] = 0;
+        for other in (1..=5).filter(|other| !sleepers.contains(other)) {
+            let (one, other) = (u64::from(sleeper), u64::from(other));
+            world.cut.extend([((one, other), FAULTY_MS), ((other, one), FAULTY_MS)]);
+        }
+    }
+    world.until("nobody else is elected", |world| world.leader().filter(|leader| *leader != first))?;
+    let writes = lock(&world.history).writes;
+    world.until("the three do not serve", |world| (lock(&world.history).writes > writes + 200).then_some(()))
+}
+
+/// Three members that have nothing else to do. Messages for `reads` reads, one after the other and between two ticks, at the leader or at
+/// another member.
+pub(super) fn messages_of_reads(reads: u64, at_leader: bool) -> Result<u64, String> {
+    let mut world = Simulation::begin(SimRng::new(0), 3, CALM);
+    let leader = world.until("nobody is elected", |world| world.leader())?;
+    (0..100).try_for_each(|_| world.step())?;
+    world.rates.fill(0);
+    (0..10).try_for_each(|_| world.step())?;
+    let (reader, sent) = (if at_leader { leader } else { leader % 3 + 1 }, world.sent);
+    for _ in 0..reads {
+        world.read_at(reader, 100)?;
+    }
+    Ok(world.sent - sent)
+}
+
+/// The member that confirms the reads of a leader crashes. `Ok`: the next read took at most `patience_ms`.
+pub(super) fn read_after_a_crash_of_a_follower(follower: u32, patience_ms: u64) -> Result<(), String> {
+    let mut world = Simulation::begin(SimRng::new(0), 3, CALM);
+    let leader = world.until("nobody is elected", |world| world.leader())?;
+    (0..100).try_for_each(|_| world.step())?;
+    (0..10).try_for_each(|_| world.read_at(leader, patience_ms))?;
+    let victim = (leader + follower - 1) % 3 + 1;
+    world.crash(victim);
+    world.down_until.insert(victim, FAULTY_MS);
+    (0..10).try_for_each(|_| world.read_at(leader, patience_ms))
+}
+
 /// Directions in which nothing comes through, of the leader and two others.
 pub(super) type Broken = fn(leader: u64, one: u64, other: u64) -> Vec<(u64, u64)>;
 
@@ -84,6 +132,20 @@ impl Simulation {
             self.step()?;
         }
         Err(format!("{or}: {}", self.describe()))
+    }
+
+    /// Runs, without other clients, until a read at this member is answered.
+    fn read_at(&mut self, id: u32, patience_ms: u64) -> Result<(), String> {
+        let (floor, end_ms) = (lock(&self.history).begin(), self.now_ms + patience_ms);
+        let before = lock(&self.history).reads;
+        self.members.get_mut(&id).and_then(|member| member.running.as_mut()).ok_or("it does not run")?.read(floor);
+        while lock(&self.history).reads == before {
+            if self.now_ms >= end_ms {
+                return Err(format!("a read has no answer after {patience_ms} ms: {}", self.describe()));
+            }
+            self.step()?;
+        }
+        Ok(())
     }
 
     /// The member that leads, and the latest of several that believe so.

@@ -69,6 +69,33 @@ fn there_are_few_elections_where_nothing_fails_or_one_connection() {
 }
 
 #[test]
+fn a_deposed_leader_and_one_other_of_five_answer_no_read() {
+    for seed in 0..10 {
+        scripts::two_of_five_sleep_through_an_election(seed).unwrap_or_else(|broken| panic!("seed {seed}: {broken}"));
+    }
+}
+
+#[test]
+fn a_read_that_a_minority_confirms_is_found() {
+    must_fail_without("two-are-always-a-majority", a_deposed_leader_and_one_other_of_five_answer_no_read);
+}
+
+#[test]
+fn a_read_of_three_members_takes_one_question_and_one_answer() {
+    assert_eq!(scripts::messages_of_reads(50, false), Ok(100));
+    // The first rounds ask both others.
+    let at_leader = scripts::messages_of_reads(50, true).unwrap();
+    assert!((100..=104).contains(&at_leader), "{at_leader}");
+}
+
+#[test]
+fn a_silent_follower_delays_a_read_by_one_heartbeat_at_most() {
+    for follower in [1, 2] {
+        assert_eq!(scripts::read_after_a_crash_of_a_follower(follower, 150), Ok(()));
+    }
+}
+
+#[test]
 fn a_commit_index_that_is_not_stored_is_found() {
     must_fail_without("forget-own-commit", a_group_of_one_that_has_grown_does_not_come_back_as_one);
 }
