@@ -236,13 +236,17 @@ async fn send(
     }
     let file = to.file()?;
     let local = |error: &io::Error| Failure::local(path, "read it", error);
-    let from = path.to_owned();
+    let (from, pool, dry_run) = (path.to_owned(), session.pool.clone(), session.dry_run);
     let opened = session.pool.run(move || {
         let file = File::open(from)?;
-        io::Result::Ok((file.metadata()?, file))
+        let metadata = file.metadata()?;
+        let body = match dry_run {
+            true => FileSource::new(file, pool),
+            false => FileSource::read_if_small(file, metadata.len(), pool)?,
+        };
+        io::Result::Ok((metadata, body))
     });
-    let (metadata, source) = opened.await.map_err(|error| local(&error))?;
-    let body = FileSource::new(source, session.pool.clone());
+    let (metadata, body) = opened.await.map_err(|error| local(&error))?;
     let record = ActionRecord::from("put", path.display(), &to, Some(metadata.len()));
     if session.dry_run {
         let (options, _) = options(session, sending, &to, Some(&metadata));
