@@ -65,9 +65,15 @@ pub(crate) struct Partial {
 }
 
 impl Partial {
+    /// [`Partial::open`] for `relative` below `root`, whose directories are created. Blocks on the disk.
+    pub(crate) fn below(root: &Path, relative: &Path, disk: &DiskFull) -> Result<Partial, Failure> {
+        let target = prepare(root, relative)?;
+        Partial::open(&target, disk).map_err(|error| Failure::local(&target, "write beside it", &error))
+    }
+
     /// The unfinished download to `target`, with what an earlier one left of it; a new file where that is another's. Blocks on the
     /// disk.
-    pub(crate) fn open(target: &Path, disk: &DiskFull) -> io::Result<Partial> {
+    fn open(target: &Path, disk: &DiskFull) -> io::Result<Partial> {
         // The name is made from the target's hash: that itself may be as long as a name can be.
         let name = target.file_name().unwrap_or_default().as_encoded_bytes();
         let number = blake3::hash(name).to_hex();
@@ -101,9 +107,20 @@ impl Partial {
         self.file.metadata().map_or(0, |metadata| metadata.len())
     }
 
+    /// [`write_file`] for bytes that are all there, in place of any that an earlier download left. Blocks on the disk.
+    pub(crate) fn write_whole(mut self, pieces: &[Bytes], attributes: LocalAttributes) -> Result<(), Failure> {
+        let target = self.target.clone();
+        let written = self.keep(0).and_then(|()| pieces.iter().try_for_each(|piece| self.write(piece)));
+        written
+            .and_then(|()| self.finish(attributes))
+            .map_err(|error| Failure::local(&target, "write the file", &error))
+    }
+
     /// Keeps only the first `length` bytes, and continues after them.
     fn keep(&mut self, length: u64) -> io::Result<()> {
-        self.file.set_len(length)?;
+        if self.file.metadata()?.len() != length {
+            self.file.set_len(length)?;
+        }
         self.file.seek(io::SeekFrom::Start(length)).map(drop)
     }
 
@@ -232,7 +249,7 @@ pub(crate) async fn write_file(
 }
 
 /// Creates the directories of `relative` below `root`, following no symbolic link there; returns the file's path.
-pub(crate) fn prepare(root: &Path, relative: &Path) -> Result<PathBuf, Failure> {
+fn prepare(root: &Path, relative: &Path) -> Result<PathBuf, Failure> {
     make_folders(root, relative.parent().unwrap_or(Path::new("")))?;
     let path = root.join(relative);
     // Before its bytes are fetched. It is checked again when it gets its name.
@@ -425,6 +442,17 @@ mod tests {
         assert_eq!(write_file(&pool, (partial, 10), pieces(&[Ok("end")]), LocalAttributes::default()).await, Ok(13));
         assert_eq!(std::fs::read(&target).unwrap(), format!("{}end", &half[..10]).as_bytes());
         assert_eq!(names(folder.path()), ["f"]);
+    }
+
+    #[test]
+    fn a_small_file_replaces_what_an_earlier_download_left() {
+        let folder = tempfile::tempdir().unwrap();
+        let open = || Partial::below(folder.path(), Path::new("a/f"), &DiskFull::default()).unwrap();
+        open().file.set_len(KEEP_MIN_BYTES).unwrap();
+        assert_eq!(open().length(), KEEP_MIN_BYTES);
+        assert_eq!(open().write_whole(&["ab".into(), "c".into()], LocalAttributes::default()), Ok(()));
+        assert_eq!(std::fs::read(folder.path().join("a/f")).unwrap(), b"abc");
+        assert_eq!(names(&folder.path().join("a")), ["f"]);
     }
 
     #[test]

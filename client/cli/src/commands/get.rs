@@ -14,7 +14,7 @@ use crate::failure::{AtPath as _, Exit, Failure};
 use crate::files_above::{self, FilesAbove, PathStatus};
 use crate::filter::{Filter, FilterArgs};
 use crate::gateway_client::verified;
-use crate::local::{Partial, make_folders, prepare, write_file};
+use crate::local::{Partial, make_folders, write_file};
 use crate::platform;
 use crate::sink::{is_sink, is_standard_output, write_into};
 use crate::targets::{Targets, refuse_shared_names};
@@ -221,18 +221,21 @@ async fn fetch(session: &CommandContext, item: DownloadItem) -> Result<ItemOutco
         Err(GetError::Encrypted { .. }) => return encrypted(session, &client, &from, (root, relative)).await,
         opened => opened.map_err(|error| told(error.into()))?,
     };
-    let info = file.info().clone();
-    let target = session.pool.run(move || prepare(&root, &relative)).await?;
-    // Small files come from the masters.
-    let from_chunkservers = file.manifest().is_some();
-    let (partial, kept, rest) = resume(session, (&client, &path), &target, file).await?;
-    let rest = match from_chunkservers {
-        true => either_way(session, &client, &from, (&info, kept), rest).await?,
-        false => rest.map_err(Failure::from).boxed(),
-    };
+    let (info, disk) = (file.info().clone(), session.disk.clone());
     let attributes = LocalAttributes::of(&info.attributes);
-    let bytes = write_file(&session.pool, (partial, kept), pin!(flowing(session, &from, rest)), attributes).await?;
-    let record = ActionRecord::from("get", &from, target.display(), Some(bytes));
+    let open = move || Partial::below(&root, &relative, &disk);
+    let (kept, bytes) = if file.manifest().is_none() {
+        // A small file came with the masters' answer, so one turn on the pool does all.
+        let pieces: Vec<Bytes> = flowing(session, &from, file.map_err(Failure::from)).try_collect().await?;
+        session.pool.run(move || open()?.write_whole(&pieces, attributes)).await?;
+        (0, info.length)
+    } else {
+        let partial = session.pool.run(open).await?;
+        let (kept, rest) = resume(session, (&client, &path), (&partial, &shown), file).await?;
+        let rest = either_way(session, &client, &from, (&info, kept), rest).await?;
+        (kept, write_file(&session.pool, (partial, kept), pin!(flowing(session, &from, rest)), attributes).await?)
+    };
+    let record = ActionRecord::from("get", &from, shown.display(), Some(bytes));
     let record = ActionRecord { found: (kept > 0).then_some(kept), ..record };
     record.version(&info).print(session)?;
     Ok(ItemOutcome::Done(bytes))
@@ -260,10 +263,8 @@ async fn encrypted(
 ) -> Result<ItemOutcome, Failure> {
     let read = decrypted(session, client, from.profile.as_deref(), &from.file()?).await;
     let (info, body) = read.at(from)?;
-    let target = session.pool.run(move || prepare(&root, &relative)).await?;
-    let (place, disk) = (target.clone(), session.disk.clone());
-    let partial = session.pool.run(move || Partial::open(&place, &disk)).await;
-    let partial = partial.map_err(|error| Failure::local(&target, "write beside it", &error))?;
+    let (target, disk) = (root.join(&relative), session.disk.clone());
+    let partial = session.pool.run(move || Partial::below(&root, &relative, &disk)).await?;
     let attributes = LocalAttributes::of(&info.attributes);
     let bytes = write_file(&session.pool, (partial, 0), pin!(flowing(session, from, body)), attributes).await?;
     let record = ActionRecord::from("get", from, target.display(), Some(bytes));
@@ -272,36 +273,33 @@ async fn encrypted(
 }
 
 /// Looks for what an earlier download left, and for how much of it is right: chunk by chunk against the manifest of the version that is
-/// wanted now, whatever it was when it was fetched. Returns the reader of the rest.
+/// wanted now, whatever it was when it was fetched. Returns those bytes, and the reader of the rest.
 async fn resume(
     session: &CommandContext,
     (client, path): (&Client, &FilePath),
-    target: &Path,
+    (partial, target): (&Partial, &Path),
     file: FileReader,
-) -> Result<(Partial, u64, BoxStream<'static, Result<Bytes, GetError>>), Failure> {
-    let (place, disk) = (target.to_owned(), session.disk.clone());
-    let local = |error: &std::io::Error| Failure::local(target, "write beside it", error);
-    let partial = session.pool.run(move || Partial::open(&place, &disk)).await.map_err(|error| local(&error))?;
+) -> Result<(u64, BoxStream<'static, Result<Bytes, GetError>>), Failure> {
     if partial.length() == 0 {
-        return Ok((partial, 0, file.boxed()));
+        return Ok((0, file.boxed()));
     }
-    let contents = partial.contents().map_err(|error| local(&error))?;
+    let contents = partial.contents().map_err(|error| Failure::local(target, "write beside it", &error))?;
     let (length, root, tag) = (file.info().length, file.info().tags.root, file.info().tags.native());
     let kept = same_until(client, &session.pool, contents, path, root).await?.unwrap_or(0).min(length);
     if kept == 0 {
-        return Ok((partial, 0, file.boxed()));
+        return Ok((0, file.boxed()));
     }
     session.out.bar().inc(kept);
     session.out.progress().found(kept);
     if kept == length {
-        return Ok((partial, kept, stream::empty().boxed()));
+        return Ok((kept, stream::empty().boxed()));
     }
     let condition = Condition { if_match: Some(ETagCondition::OneOf(vec![tag])), ..Condition::default() };
     let rest = client.get(path, GetOptions { range: GetRange::From(kept), condition, ..GetOptions::default() }).await;
     match rest.and_then(|outcome| outcome.into_file()) {
-        Ok(rest) => Ok((partial, kept, rest.boxed())),
+        Ok(rest) => Ok((kept, rest.boxed())),
         // Replaced meanwhile: the version that was opened can still be read, from its beginning.
-        Err(error) if error.kind() == ErrorKind::Conflict => Ok((partial, 0, file.boxed())),
+        Err(error) if error.kind() == ErrorKind::Conflict => Ok((0, file.boxed())),
         Err(error) => Err(error.into()),
     }
 }
