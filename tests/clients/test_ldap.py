@@ -154,6 +154,18 @@ def test_without_tls_or_the_service_account_nobody_signs_in(site, slapd, tmp_pat
         eventually(lambda: "provider" not in site.alarms(), 30)
 
 
+def test_the_user_of_a_disabled_directory_is_removed_as_the_refusal_says(site, slapd):
+    provider = slapd.register(site)
+    with slapd.running():
+        key_of(ask(site, provider, "leaver"))
+    site.cli("admin", "user", "set", "leaver", "--disable")
+    assert b"repeat this after five minutes" in site.cli("admin", "user", "rm", "leaver", "--force", check=False).stderr
+    site.cli("admin", "provider", "set", "office", "--disable")
+    assert b"then enable the user and remove it" in site.cli("admin", "user", "rm", "leaver", "--force", check=False).stderr
+    site.cli("admin", "user", "set", "leaver", "--enable")
+    site.cli("admin", "user", "rm", "leaver", "--force")
+
+
 def test_only_a_whole_answer_stops_the_keys_of_a_leaver(site, slapd):
     provider, log = slapd.register(site), site.folder / "node-1/log"
 
