@@ -252,7 +252,7 @@ pub(crate) async fn write_file(
 fn prepare(root: &Path, relative: &Path) -> Result<PathBuf, Failure> {
     make_folders(root, relative.parent().unwrap_or(Path::new("")))?;
     let path = root.join(relative);
-    // Before its bytes are fetched. It is checked again when it gets its name.
+    // Before any chunk is fetched. It is checked again when it gets its name.
     if spelling::is_other_spelling(&path) {
         return Err(Failure::local(&path, "write the file", &io::Error::other(OtherSpelling)));
     }

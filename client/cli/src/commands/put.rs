@@ -236,13 +236,14 @@ async fn send(
     }
     let file = to.file()?;
     let local = |error: &io::Error| Failure::local(path, "read it", error);
-    let (from, pool, dry_run) = (path.to_owned(), session.pool.clone(), session.dry_run);
+    let relay = if session.dry_run { None } else { session.route(&to, client).await? };
+    let (from, pool, reads) = (path.to_owned(), session.pool.clone(), !session.dry_run && relay.is_none());
     let opened = session.pool.run(move || {
         let file = File::open(from)?;
         let metadata = file.metadata()?;
-        let body = match dry_run {
-            true => FileSource::new(file, pool),
-            false => FileSource::read_if_small(file, metadata.len(), pool)?,
+        let body = match reads {
+            true => FileSource::read_if_small(file, metadata.len(), pool)?,
+            false => FileSource::new(file, pool),
         };
         io::Result::Ok((metadata, body))
     });
@@ -255,7 +256,7 @@ async fn send(
         record.print(session)?;
         return Ok(ItemOutcome::Done(metadata.len()));
     }
-    if let Some(relay) = session.route(&to, client).await? {
+    if let Some(relay) = relay {
         return via_gateway::put(session, (&relay, client), sending, (path, &to), record).await;
     }
     let (mut options, sent) = options(session, sending, &to, Some(&metadata));
