@@ -292,8 +292,10 @@ def test_a_provider_keeps_what_is_not_named_and_never_shows_its_secret(office):
     assert "a rule of" in office.admin("group", "rm", "staff", code=CONFLICT)
     assert "hunter2" not in json.dumps(shown) + office.admin("provider", "ls") + office.admin("audit-log", "--search", "provider")
     assert "their keys stop for good; to pause it" in office.admin("provider", "rm", "sso", "--force", "--dry-run")
+    for name in ("sso", "ad"):
+        office.admin("provider", "rm", name)
+    office.admin("provider", "create", "sso", "--issuer", ISSUER, *sign_in, "--rule", "dev=staff", "--disable")
     assert "their keys stop for good\n" in office.admin("provider", "rm", "sso", "--force")
-    office.admin("provider", "rm", "ad")
 
 
 def test_explain_names_the_statement_that_decides(office):
