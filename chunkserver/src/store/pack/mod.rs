@@ -17,7 +17,8 @@ mod scan;
 pub use header::PackHeader;
 pub(super) use header::PackHeaderError;
 pub(super) use reader::{RecordError, WholeRecord, read_record};
-pub(super) use record::{HEADER_BYTES, HeaderError, encode_head};
+pub(crate) use record::HEADER_BYTES;
+pub(super) use record::{HeaderError, encode_head};
 pub use record::{PackKey, RecordHeader, RecordKind};
 pub(super) use scan::{PackItem, Unreadable, scan};
 

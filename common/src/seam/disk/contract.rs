@@ -223,7 +223,12 @@ fn pages_replace_what_was_read_before(disk: &dyn Disk, root: &Path) {
     let cases: [&[usize]; 5] = [&[144, 4 << 20, 368], &[2 << 20], &[1, 0, 4095], &[5], &[]];
     for (case, lengths) in cases.into_iter().enumerate() {
         file.sync_data().unwrap();
-        let piece = |length: &usize| (0..*length).map(|at| (at % 251 + case) as u8).collect();
+        // So the first case is written from where it is, and the second is copied.
+        let piece = |length: &usize| {
+            let mut bytes = super::aligned_buffer(*length, 144);
+            bytes.extend((0..*length).map(|at| (at % 251 + case) as u8));
+            bytes.freeze()
+        };
         let pieces: Vec<bytes::Bytes> = lengths.iter().map(piece).collect();
         file.write_pages(&pieces, 8192).unwrap();
         let mut pages = pieces.concat();

@@ -3,15 +3,22 @@
 //! A direct read cannot be answered by a page that stayed in the cache. A direct write needs no new pages. Both need offsets, lengths and memory
 //! that are aligned to the device's blocks.
 
-use bytes::Bytes;
-use rustix::fs::OFlags;
+use bytes::{Buf as _, Bytes, BytesMut};
+use rustix::fs::{AtFlags, OFlags, StatxFlags};
 use std::fs::{File, OpenOptions};
-use std::io;
+use std::io::{self, IoSlice};
+use std::ops::Range;
 use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 
 /// No block of a disk in use is larger.
 const BLOCK_BYTES: usize = 4096;
+
+/// The block of most disks. They take memory that is aligned to this.
+const SECTOR_BYTES: usize = 512;
+
+/// Fewer bytes are copied even if they are aligned.
+const IN_PLACE_MIN_BYTES: usize = 64 << 10;
 
 /// Longest direct write: a read waits behind one. A chunk of 1 MiB with its head takes one.
 const WRITE_BYTES: usize = (1 << 20) + (16 << 10);
@@ -49,28 +56,197 @@ pub(super) fn read(file: &File, length: usize, offset: u64) -> io::Result<Option
     Ok(Some(Bytes::from(memory).slice(at + ahead..at + ahead + length)))
 }
 
-/// Hands `pieces` to `write` in aligned memory, filled up with zeros to a whole block, each time with the offset where it belongs.
+/// An empty buffer for `capacity` bytes that will be written `position` bytes after the start of a sector. On most disks
+/// [`DiskFile::write_pages`](super::DiskFile::write_pages) then needs no copy of them.
+pub fn aligned_buffer(capacity: usize, position: usize) -> BytesMut {
+    if capacity < IN_PLACE_MIN_BYTES {
+        return BytesMut::with_capacity(capacity);
+    }
+    let mut buffer = BytesMut::with_capacity(capacity + SECTOR_BYTES);
+    let skipped = position.wrapping_sub(buffer.as_ptr().addr()) % SECTOR_BYTES;
+    buffer.resize(skipped, 0);
+    buffer.advance(skipped);
+    buffer
+}
+
+/// To what the memory of a write is aligned.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Alignment {
+    /// Each write is one copy, which every disk takes.
+    Block,
+    /// Bytes that are aligned already stay where they are.
+    Sector,
+}
+
+impl Alignment {
+    /// Sectors only where the kernel says that they are enough for this file, which it can since Linux 6.1. Trying them is no way to find out:
+    /// a refusal may look like a broken disk, or the bytes may silently go through the cache.
+    pub(super) fn of(file: &File) -> Alignment {
+        let found = rustix::fs::statx(file, "", AtFlags::EMPTY_PATH, StatxFlags::DIOALIGN).ok();
+        let stated = found.filter(|found| found.stx_mask & StatxFlags::DIOALIGN.bits() != 0);
+        let is_enough = |bytes: u32| (1..=SECTOR_BYTES).contains(&(bytes as usize));
+        match stated.is_some_and(|it| is_enough(it.stx_dio_mem_align) && is_enough(it.stx_dio_offset_align)) {
+            true => Alignment::Sector,
+            false => Alignment::Block,
+        }
+    }
+}
+
+/// Hands `pieces` to `write` in aligned memory, filled up with zeros to a whole block, each time with the offset where they belong.
 pub(super) fn write_pages(
     pieces: &[Bytes],
     mut offset: u64,
-    write: impl Fn(&[u8], u64) -> io::Result<()>,
+    alignment: Alignment,
+    write: impl Fn(&mut [IoSlice<'_>], u64) -> io::Result<()>,
 ) -> io::Result<()> {
     assert!(offset.is_multiple_of(BLOCK_BYTES as u64), "pages at {offset}");
-    let room = pieces.iter().map(Bytes::len).sum::<usize>().next_multiple_of(BLOCK_BYTES).min(WRITE_BYTES);
-    let mut memory = Vec::<u8>::with_capacity(BLOCK_BYTES + room);
-    let start = memory.as_ptr().align_offset(BLOCK_BYTES);
-    memory.resize(start, 0);
-    for piece in pieces {
-        let mut rest = &piece[..];
-        while let Some((first, more)) = rest.split_at_checked(start + room - memory.len()).filter(|_| !rest.is_empty())
-        {
-            memory.extend_from_slice(first);
-            write(&memory[start..], offset)?;
-            memory.truncate(start);
-            (rest, offset) = (more, offset + room as u64);
+    let length = pieces.iter().map(Bytes::len).sum::<usize>();
+    let mut left = length.next_multiple_of(BLOCK_BYTES);
+    let zeros = &[0; BLOCK_BYTES][..left - length];
+    let mut next = AlignedWrite::new(left.min(WRITE_BYTES), alignment);
+    for mut rest in pieces.iter().map(|piece| &piece[..]).chain([zeros]) {
+        while !rest.is_empty() {
+            let (first, more) = rest.split_at(rest.len().min(WRITE_BYTES - next.length));
+            next.push(first);
+            rest = more;
+            if next.length == left.min(WRITE_BYTES) {
+                write(&mut next.slices(), offset)?;
+                (offset, left) = (offset + next.length as u64, left - next.length);
+                next.clear();
+            }
         }
-        memory.extend_from_slice(rest);
     }
-    memory.resize(start + (memory.len() - start).next_multiple_of(BLOCK_BYTES), 0);
-    if memory.len() == start { Ok(()) } else { write(&memory[start..], offset) }
+    Ok(())
+}
+
+/// Writes all of `slices` at `offset`.
+pub(super) fn write_all_at(file: &File, mut slices: &mut [IoSlice<'_>], mut offset: u64) -> io::Result<()> {
+    while !slices.is_empty() {
+        match rustix::io::pwritev(file, slices, offset) {
+            Err(rustix::io::Errno::INTR) => {}
+            Err(error) => return Err(error.into()),
+            Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
+            Ok(written) => {
+                IoSlice::advance_slices(&mut slices, written);
+                offset += written as u64;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// The bytes of one write, while they are put together.
+struct AlignedWrite<'a> {
+    alignment: Alignment,
+    /// Copied bytes, from `start` on. It never grows, so it stays aligned.
+    copies: Vec<u8>,
+    start: usize,
+    /// Copied bytes, and the bytes in place that follow them. All but the last copies are whole sectors.
+    runs: Vec<(Range<usize>, &'a [u8])>,
+    length: usize,
+}
+
+impl<'a> AlignedWrite<'a> {
+    fn new(capacity: usize, alignment: Alignment) -> AlignedWrite<'a> {
+        let mut copies = Vec::<u8>::with_capacity(BLOCK_BYTES + capacity);
+        let start = copies.as_ptr().align_offset(BLOCK_BYTES);
+        copies.resize(start, 0);
+        AlignedWrite { alignment, copies, start, runs: Vec::new(), length: 0 }
+    }
+
+    fn push(&mut self, bytes: &'a [u8]) {
+        let (head, rest) = bytes.split_at(bytes.len().min(self.length.wrapping_neg() % SECTOR_BYTES));
+        let (sectors, tail) = rest.split_at(rest.len() - rest.len() % SECTOR_BYTES);
+        let is_aligned = self.alignment == Alignment::Sector && sectors.as_ptr().addr().is_multiple_of(SECTOR_BYTES);
+        if is_aligned && sectors.len() >= IN_PLACE_MIN_BYTES {
+            self.copies.extend_from_slice(head);
+            self.runs.push((self.last_copies(), sectors));
+            self.copies.extend_from_slice(tail);
+        } else {
+            self.copies.extend_from_slice(bytes);
+        }
+        self.length += bytes.len();
+    }
+
+    fn last_copies(&self) -> Range<usize> {
+        self.runs.last().map_or(self.start, |(copied, _)| copied.end)..self.copies.len()
+    }
+
+    fn slices(&self) -> Vec<IoSlice<'_>> {
+        let runs = self.runs.iter().flat_map(|(copied, in_place)| [&self.copies[copied.clone()], *in_place]);
+        let all = runs.chain([&self.copies[self.last_copies()]]);
+        all.filter(|bytes| !bytes.is_empty()).map(IoSlice::new).collect()
+    }
+
+    fn clear(&mut self) {
+        self.copies.truncate(self.start);
+        self.runs.clear();
+        self.length = 0;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+    use std::cell::RefCell;
+
+    fn piece(length: usize, position: usize) -> Bytes {
+        let mut buffer = aligned_buffer(length, position);
+        buffer.extend((1..=251).cycle().skip(position % 251).take(length));
+        buffer.freeze()
+    }
+
+    /// All bytes that are written, and how many of them were not copied.
+    fn written(pieces: &[Bytes], alignment: Alignment) -> (Vec<u8>, usize) {
+        let unit = if alignment == Alignment::Block { BLOCK_BYTES } else { SECTOR_BYTES };
+        let found = RefCell::new((Vec::new(), 0));
+        let write = |slices: &mut [IoSlice<'_>], offset: u64| {
+            let (all, in_place) = &mut *found.borrow_mut();
+            let before = all.len();
+            assert_eq!(offset, 8192 + before as u64);
+            for slice in slices {
+                assert!(slice.as_ptr().addr().is_multiple_of(unit) && slice.len().is_multiple_of(unit));
+                all.extend_from_slice(slice);
+                if pieces.iter().any(|piece| piece.as_ptr_range().contains(&slice.as_ptr())) {
+                    *in_place += slice.len();
+                }
+            }
+            assert!(all.len().is_multiple_of(BLOCK_BYTES) && (1..=WRITE_BYTES).contains(&(all.len() - before)));
+            Ok(())
+        };
+        write_pages(pieces, 8192, alignment, write).unwrap();
+        found.into_inner()
+    }
+
+    #[test]
+    fn of_an_aligned_body_only_the_ends_are_copied() {
+        let record = [piece(656, 0), piece(1 << 20, 656), piece(368, 0)];
+        assert_eq!(written(&record, Alignment::Sector).1, (1 << 20) - SECTOR_BYTES);
+        assert_eq!(written(&record, Alignment::Block).1, 0);
+        assert_eq!(written(&[piece(656, 0), piece(1 << 20, 657)], Alignment::Sector).1, 0);
+    }
+
+    #[test]
+    fn what_states_no_alignment_gets_whole_blocks() {
+        assert_eq!(Alignment::of(&File::open("/dev/null").unwrap()), Alignment::Block);
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(24))]
+        #[test]
+        fn pieces_are_written_in_order_wherever_they_lie(
+            wanted in prop::collection::vec((prop_oneof![0..600usize, 60_000..1_200_000usize], 0..2usize), 0..5)
+        ) {
+            let mut pieces = Vec::<Bytes>::new();
+            for (length, off_by) in wanted {
+                pieces.push(piece(length, pieces.iter().map(Bytes::len).sum::<usize>() + off_by));
+            }
+            let mut expected = pieces.concat();
+            expected.resize(expected.len().next_multiple_of(BLOCK_BYTES), 0);
+            for alignment in [Alignment::Block, Alignment::Sector] {
+                prop_assert!(written(&pieces, alignment).0 == expected);
+            }
+        }
+    }
 }

@@ -8,12 +8,14 @@ mod direct;
 mod durability;
 mod shortage;
 
+pub use direct::aligned_buffer;
 pub use durability::DurabilityWarning;
 #[cfg(feature = "server")]
 pub(crate) use shortage::begin_counting;
 pub use shortage::{Shortage, patiently, raise_open_files, share_of_open_files};
 
 use bytes::Bytes;
+use direct::Alignment;
 use std::fs::{File, OpenOptions};
 use std::io;
 use std::num::NonZeroU64;
@@ -129,9 +131,9 @@ pub trait DiskFile: Send + Sync {
     /// Writes all of `bytes` at `offset`.
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
     /// Writes pieces one after the other at `offset`, a multiple of 4,096, and zeros up to the next multiple: past the page cache where the file system
-    /// can. Like every write, it is durable only after a sync. Nothing else of the file may be written and not synced.
+    /// can. Like every write, it is durable only after a sync. All other kinds of writes to the file must have been synced.
     fn write_pages(&self, pieces: &[Bytes], offset: u64) -> io::Result<()> {
-        direct::write_pages(pieces, offset, |pages, at| self.write_all_at(pages, at))
+        direct::write_pages(pieces, offset, Alignment::Block, |copy, at| self.write_all_at(&copy[0], at))
     }
     /// Makes everything written so far durable, with the length that is needed to read it (fdatasync).
     fn sync_data(&self) -> io::Result<()>;
@@ -371,11 +373,14 @@ impl DiskFile for RealFile {
     }
 
     fn write_pages(&self, pieces: &[Bytes], offset: u64) -> io::Result<()> {
-        direct::write_pages(pieces, offset, |pages, at| match self.direct().map(|file| file.write_all_at(pages, at)) {
-            Some(Err(error)) if error.kind() == io::ErrorKind::InvalidInput => self.write_all_at(pages, at),
-            Some(written) => written,
-            None => self.write_all_at(pages, at),
-        })
+        if let Some(file) = self.direct() {
+            let write = |slices: &mut [io::IoSlice<'_>], at| direct::write_all_at(file, slices, at);
+            match direct::write_pages(pieces, offset, Alignment::of(file), write) {
+                Err(error) if error.kind() == io::ErrorKind::InvalidInput => {}
+                written => return written,
+            }
+        }
+        direct::write_pages(pieces, offset, Alignment::Block, |copy, at| self.write_all_at(&copy[0], at))
     }
 
     fn sync_data(&self) -> io::Result<()> {
