@@ -4,6 +4,7 @@
 //! no receipt is ever given for a pack whose name a crash could lose.
 
 use super::super::pack::{PAGE_BYTES, PackHeader, PackKey, PackNumber, Position, round_up};
+use super::cold_runs::Extent;
 use super::folder::VolumeFolder;
 use super::identity::VolumeIdentity;
 use super::overcommit::in_allocated;
@@ -116,22 +117,23 @@ impl ActivePack {
         if purpose == Purpose::Chunk && self.is_for_backups { 0 } else { self.room() }
     }
 
-    /// Writes pieces one after the other from `end` on. They may be lost until a sync.
-    pub(super) fn write(&self, pieces: &[Bytes]) -> io::Result<()> {
-        self.write_all(pieces).map_err(in_allocated)
-    }
-
-    /// The same past the page cache, with zeros up to the next page: no record will begin there.
-    pub(super) fn write_uncached(&self, pieces: &[Bytes]) -> io::Result<()> {
-        let length = pieces.iter().map(|piece| piece.len() as u64).sum();
-        if round_up(length, PAGE_BYTES) > u64::from(self.room()) {
-            return self.write(pieces);
+    /// Writes the extents of a group from `end` on. They may be lost until a sync. If the last one is cold, zeros follow it up to the next page:
+    /// no record will begin there.
+    pub(super) fn write(&self, extents: &[Extent]) -> io::Result<()> {
+        let start = |extent: &Extent| u64::from(self.end + extent.offset);
+        let (uncached, cached): (Vec<&Extent>, Vec<&Extent>) = extents.iter().partition(|extent| {
+            let length: u64 = extent.pieces.iter().map(|piece| piece.len() as u64).sum();
+            extent.is_cold && round_up(start(extent) + length, PAGE_BYTES) <= u64::from(self.size)
+        });
+        // These first: they must meet no dirty pages.
+        for extent in uncached {
+            self.file.write_pages(&extent.pieces, start(extent)).map_err(in_allocated)?;
         }
-        self.file.write_pages(pieces, u64::from(self.end)).map_err(in_allocated)
+        cached.into_iter().try_for_each(|extent| self.write_all(&extent.pieces, start(extent))).map_err(in_allocated)
     }
 
-    fn write_all(&self, pieces: &[Bytes]) -> io::Result<()> {
-        let mut out = Coalesced { file: &*self.file, at: u64::from(self.end), bytes: Vec::new() };
+    fn write_all(&self, pieces: &[Bytes], at: u64) -> io::Result<()> {
+        let mut out = Coalesced { file: &*self.file, at, bytes: Vec::new() };
         for piece in pieces {
             if piece.len() < COPIED_MAX { out.small(piece)? } else { out.large(piece)? }
         }

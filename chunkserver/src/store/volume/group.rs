@@ -3,6 +3,7 @@
 use super::super::pack::{PackKey, Position, RecordHeader, SECTOR_BYTES, encode_head};
 use super::active::{ActivePack, Synced};
 use super::changes::Changes;
+use super::cold_runs::ColdRuns;
 use super::inflight::InflightWrite;
 use super::job::{Answer, AppendError};
 use super::stage::Purpose;
@@ -11,8 +12,6 @@ use cairn_common::chunk::{ChunkAddress, VerifiedChunk};
 use cairn_common::ids::Stamp;
 use std::io;
 
-/// Fewest cold bytes that are written past the page cache. For less, waiting for the disk twice costs more than the cache does.
-const UNCACHED_MIN_BYTES: u32 = 256 << 10;
 /// What fills a record up to a sector.
 static PADDING: [u8; SECTOR_BYTES as usize] = [0; SECTOR_BYTES as usize];
 
@@ -33,8 +32,8 @@ struct GroupPosition {
 pub(super) struct CommitGroup {
     place: Option<GroupPosition>,
     pieces: Vec<Bytes>,
-    /// Bytes of its chunks that are not expected to be read soon.
-    cold_bytes: u32,
+    /// Its chunks that are not expected to be read soon.
+    cold: ColdRuns,
     pub(super) changes: Changes,
     acknowledge: Vec<Acknowledge>,
     /// Whether an answer promises durability.
@@ -58,7 +57,7 @@ impl CommitGroup {
         CommitGroup {
             place,
             pieces: Vec::new(),
-            cold_bytes: 0,
+            cold: ColdRuns::default(),
             changes,
             acknowledge: Vec::new(),
             promises: false,
@@ -83,10 +82,13 @@ impl CommitGroup {
 
     /// Adds the record of a chunk, which fits; returns its position.
     pub(super) fn append_chunk(&mut self, chunk: &VerifiedChunk, touched: Stamp) -> Position {
-        self.cold_bytes += if chunk.is_cold() { chunk.length() } else { 0 };
-        self.append(chunk.proof(), Some(chunk.data()), |offset, start| {
-            RecordHeader::chunk(chunk, touched, offset, start)
-        })
+        let before = self.bytes();
+        let header = |offset, start| RecordHeader::chunk(chunk, touched, offset, start);
+        let position = self.append(chunk.proof(), Some(chunk.data()), header);
+        if chunk.is_cold() {
+            self.cold.add(before..self.bytes());
+        }
+        position
     }
 
     /// Adds the record of a removal, which fits; returns its position.
@@ -144,10 +146,8 @@ impl CommitGroup {
         assert_eq!(pack.end(), Position { pack: place.key.number(), offset: place.start }, "a group for another place");
         if self.pieces.is_empty() {
             pack.write_pulse()?;
-        } else if self.cold_bytes >= UNCACHED_MIN_BYTES.max(self.bytes() / 2) {
-            pack.write_uncached(&self.pieces)?;
         } else {
-            pack.write(&self.pieces)?;
+            pack.write(&self.cold.split(&self.pieces, self.bytes()))?;
         }
         let synced = pack.sync()?;
         pack.advance(place.end, &synced);

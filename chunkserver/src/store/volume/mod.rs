@@ -12,6 +12,7 @@ mod append;
 mod backups;
 mod changes;
 mod classify;
+mod cold_runs;
 mod compact;
 mod folder;
 mod fragments;

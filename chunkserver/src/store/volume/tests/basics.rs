@@ -285,3 +285,20 @@ fn when_slots_were_read_back_is_known_after_a_restart() {
     sim.rig.disk.remove(&sim.rig.root.join("scrubbed")).unwrap();
     assert_eq!(sim.start().oldest_slot_ms(), 0, "nobody knows when its chunk was read back");
 }
+
+#[test]
+fn cold_and_other_chunks_that_come_together_are_durable() {
+    on_both(|rig| {
+        let kinds = [(MIB + 17, true), (300 << 10, false), (MIB, true), (368, true), (1, false), (256 << 10, true)];
+        let made = kinds.into_iter().zip(0..).map(|((bytes, is_cold), number)| (chunk(number, bytes), is_cold));
+        let chunks: Vec<_> = made.map(|(chunk, is_cold)| if is_cold { chunk.cold() } else { chunk }).collect();
+        let volume = rig.start().unwrap();
+        let prepared: Vec<_> = chunks.iter().map(|chunk| volume.prepare(&chunk.address()).unwrap()).collect();
+        let puts = chunks.iter().zip(prepared).map(|(chunk, prepared)| volume.put(chunk.clone(), Stamp(10), prepared));
+        block_on(futures::future::try_join_all(puts)).unwrap();
+        let all_right = |volume: &super::Volume| chunks.iter().all(|chunk| read(volume, chunk) == Read::Right);
+        assert!(all_right(&volume));
+        drop(volume);
+        assert!(all_right(&rig.start().unwrap()));
+    });
+}
