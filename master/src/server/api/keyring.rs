@@ -18,7 +18,7 @@ use cairn_common::net::handshake::SecretSlot;
 use cairn_common::seam::Random;
 use cairn_common::wire::command::{SealedClusterKeys, SecretPlace};
 use std::collections::BTreeMap;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 
 /// What the cluster's keys are sealed for in the state. No id of an access key has a space.
 const NEXT: &[u8] = b"next cluster key";
@@ -50,12 +50,22 @@ struct KeySet {
     masters: Secret,
     at_rest: Secret,
     nodes: RwLock<BTreeMap<NodeId, Arc<TokenKeys>>>,
+    /// The certificate of its authority. Every node asks for it every few seconds, and making it takes milliseconds.
+    authority_pem: OnceLock<String>,
 }
 
 impl KeySet {
     fn new(cluster_key: ClusterKey, generation: Generation) -> Arc<KeySet> {
         let (masters, at_rest) = (cluster_key.masters(generation), cluster_key.at_rest());
-        Arc::new(KeySet { cluster_key, masters, at_rest, nodes: RwLock::default() })
+        Arc::new(KeySet { cluster_key, masters, at_rest, nodes: RwLock::default(), authority_pem: OnceLock::new() })
+    }
+
+    fn authority_pem(&self) -> Result<&str, IssueError> {
+        if let Some(pem) = self.authority_pem.get() {
+            return Ok(pem);
+        }
+        let pem = CertificateAuthority::of(&self.cluster_key).certificate_pem()?;
+        Ok(self.authority_pem.get_or_init(|| pem))
     }
 }
 
@@ -172,11 +182,7 @@ impl Keyring {
     pub(crate) fn authorities_pem(&self) -> Result<String, IssueError> {
         let keys = self.keys.load();
         let next = keys.next.iter();
-        [&keys.present]
-            .into_iter()
-            .chain(next)
-            .map(|keys| CertificateAuthority::of(&keys.cluster_key).certificate_pem())
-            .collect()
+        [&keys.present].into_iter().chain(next).map(|keys| keys.authority_pem()).collect()
     }
 
     /// The key of a node; and its next one, while the cluster's key is being replaced.
