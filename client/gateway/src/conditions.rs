@@ -3,6 +3,7 @@
 use cairn_common::file::{Condition, ETagCondition, FileInfo};
 use cairn_common::wire::master::GetRange;
 use http::{HeaderMap, HeaderName, HeaderValue, header};
+use std::borrow::Cow;
 use std::time::UNIX_EPOCH;
 
 /// The headers that state conditions.
@@ -61,7 +62,7 @@ impl ConditionHeaders {
 
     /// An HTTP date, in milliseconds since 1970. One that is none is no condition (RFC 9110, 13.1.3).
     fn date(self, headers: &HeaderMap, name: &HeaderName) -> Option<u64> {
-        parse_date(headers.get(self.name(name))?.to_str().ok()?)
+        parse_date(headers.get(&*self.name(name))?.to_str().ok()?)
     }
 
     fn tags(
@@ -72,9 +73,9 @@ impl ConditionHeaders {
     ) -> Result<Option<ETagCondition>, MalformedTags> {
         let name = self.name(name);
         let mut list: Option<Vec<String>> = None;
-        for value in headers.get_all(&name) {
+        for value in headers.get_all(&*name) {
             let text = value.to_str().ok().map(str::trim);
-            if text == Some("*") && headers.get_all(&name).iter().count() == 1 {
+            if text == Some("*") && headers.get_all(&*name).iter().count() == 1 {
                 return Ok(Some(ETagCondition::Any));
             }
             if text == Some("") && self.of_s3 {
@@ -82,7 +83,7 @@ impl ConditionHeaders {
             }
             let tags = text.and_then(|text| parse_tags(text, comparison, self.of_s3));
             let tags = tags.ok_or_else(|| MalformedTags {
-                name: name.clone(),
+                name: name.to_string(),
                 value: String::from_utf8_lossy(value.as_bytes()).into_owned(),
             })?;
             list.get_or_insert_default().extend(tags);
@@ -90,8 +91,11 @@ impl ConditionHeaders {
         Ok(list.map(ETagCondition::OneOf))
     }
 
-    fn name(self, name: &HeaderName) -> String {
-        format!("{}{name}", self.prefix)
+    fn name(self, name: &HeaderName) -> Cow<'_, HeaderName> {
+        match self.prefix {
+            "" => Cow::Borrowed(name),
+            prefix => Cow::Owned([prefix, name.as_str()].concat().try_into().expect("both are parts of names")),
+        }
     }
 }
 
@@ -176,7 +180,7 @@ pub(crate) fn if_range_holds(headers: &HeaderMap, info: &FileInfo) -> bool {
 
 /// A header's value in double quotes.
 pub(crate) fn quoted(tag: &str) -> Option<HeaderValue> {
-    HeaderValue::from_str(&format!("\"{tag}\"")).ok()
+    HeaderValue::try_from(["\"", tag, "\""].concat()).ok()
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@
 
 use super::buckets::{look, set};
 use super::error::{self, custom, error, unsupported};
+use super::head::has_prefix;
 use super::service::{Answer, Caller};
 use crate::sse::{CustomerKey, EncryptionRequest};
 use base64::Engine as _;
@@ -39,6 +40,9 @@ pub(crate) fn wish(caller: &Caller) -> S3Result<EncryptionRequest> {
 
 /// The customer's key that came with a request for an existing object. A read does not say how it is to be encrypted.
 pub(crate) fn key(caller: &Caller) -> S3Result<Option<CustomerKey>> {
+    if !has_prefix(&caller.headers, CLUSTER) {
+        return Ok(None);
+    }
     if caller.headers.contains_key(CLUSTER) || names_key(&caller.headers) {
         let message = "x-amz-server-side-encryption header is not supported for this operation";
         return Err(error(S3ErrorCode::InvalidArgument, message));
@@ -53,9 +57,12 @@ pub(crate) fn source_key(caller: &Caller) -> S3Result<Option<CustomerKey>> {
 
 /// The same, of headers that came over TLS or not.
 pub(crate) fn wish_of(headers: &HeaderMap, secure: bool) -> S3Result<EncryptionRequest> {
-    if !headers.contains_key("x-amz-copy-source") && headers.keys().any(|name| name.as_str().starts_with(SOURCE)) {
+    if has_prefix(headers, SOURCE) && !headers.contains_key("x-amz-copy-source") {
         let message = "A key of the source of a copy came with a request that copies nothing";
         return Err(error(S3ErrorCode::InvalidArgument, message));
+    }
+    if !has_prefix(headers, CLUSTER) {
+        return Ok(EncryptionRequest::BucketDefault);
     }
     let customer = customer(headers, CUSTOMER, secure)?;
     let algorithm = headers.get(CLUSTER).map(|value| value.to_str().unwrap_or_default());

@@ -1,7 +1,7 @@
 //! What the head of a request says its body is: `Content-MD5`, `x-amz-checksum-*`, `x-amz-trailer`, and the signed hash.
 
 use super::error::{custom, error};
-use super::head::Payload;
+use super::head::{Payload, has_prefix};
 use crate::checksum::Algorithm;
 use crate::upload::{ExpectedChecksum, ExpectedDigests};
 use base64::Engine as _;
@@ -15,7 +15,8 @@ pub(crate) fn read(headers: &HeaderMap, payload: Payload) -> S3Result<ExpectedDi
     if let Payload::Hash(hash) = payload {
         expected.payload = Some(hash);
     }
-    for algorithm in Algorithm::ALL {
+    let has_checksum = has_prefix(headers, "x-amz-checksum-");
+    for algorithm in Algorithm::ALL.into_iter().filter(|_| has_checksum) {
         let mut values = headers.get_all(algorithm.header()).iter();
         if let Some(value) = values.next() {
             let value =

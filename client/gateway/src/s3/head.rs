@@ -377,6 +377,11 @@ pub(super) fn only<'a>(headers: &'a HeaderMap, name: &str) -> S3Result<Option<&'
     first.map(text).transpose()
 }
 
+/// Whether the name of any header begins so. Most requests have none of a family, and this takes less than to look up one long name.
+pub(super) fn has_prefix(headers: &HeaderMap, prefix: &str) -> bool {
+    headers.keys().any(|name| name.as_str().starts_with(prefix))
+}
+
 fn invalid(name: &str) -> S3Error {
     error(S3ErrorCode::InvalidArgument, format!("The {name} header is not ASCII"))
 }

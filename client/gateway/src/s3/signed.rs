@@ -181,14 +181,19 @@ fn without_signature(uri: &Uri) -> Uri {
 /// A URL without the parameters whose names match `is_meant`.
 pub(super) fn without(uri: &Uri, is_meant: impl Fn(&str) -> bool) -> Uri {
     let is_meant = |pair: &str| {
-        let name = pair.split_once('=').map_or(pair, |(name, _)| name);
-        is_meant(&percent_decode_str(name).decode_utf8_lossy())
+        let name = &pair[..memchr::memchr(b'=', pair.as_bytes()).unwrap_or(pair.len())];
+        match memchr::memchr(b'%', name.as_bytes()) {
+            None => is_meant(name),
+            Some(_) => is_meant(&percent_decode_str(name).decode_utf8_lossy()),
+        }
     };
     let Some(query) = uri.query().filter(|query| query.split('&').any(is_meant)) else { return uri.clone() };
-    let kept: Vec<&str> = query.split('&').filter(|pair| !is_meant(pair)).collect();
-    let query = if kept.is_empty() { String::new() } else { format!("?{}", kept.join("&")) };
+    let mut kept = uri.path().to_owned();
+    for (index, pair) in query.split('&').filter(|pair| !is_meant(pair)).enumerate() {
+        kept.extend([if index == 0 { "?" } else { "&" }, pair]);
+    }
     // A part of an address is one.
-    format!("{}{query}", uri.path()).parse().unwrap_or_else(|_| uri.clone())
+    Uri::try_from(kept).unwrap_or_else(|_| uri.clone())
 }
 
 /// The headers that `s3s` reads as they are meant.
