@@ -12,6 +12,7 @@ const MARGIN: Duration = Duration::from_secs(30);
 impl Relay {
     /// Asks for the key of a file. Repeating it is harmless.
     pub(crate) async fn key(&self, call: &relay::KeyCall) -> Result<Option<relay::FileKey>, MasterError> {
+        let _turn = self.calls.acquire().await.expect("it is never closed");
         self.post(http::Request::post(relay::KEY), encode(call).into(), MARGIN).await.unwrap_or_else(|error| {
             Err(match error {
                 RelayError::Denied => MasterError::Denied,
@@ -28,6 +29,7 @@ impl Relay {
 impl Master for Relay {
     /// `caller` is ignored: the access key says who calls.
     async fn call(&self, _caller: &Caller, call: MasterCall) -> Result<MasterReply, MasterError> {
+        let _turn = self.calls.acquire().await.expect("it is never closed");
         let patience = Duration::from_millis(call.request.answer_ms()) + MARGIN;
         let post = || self.post(http::Request::post(relay::MASTER), encode(&call).into(), patience);
         let mut answer = post().await;

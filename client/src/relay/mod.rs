@@ -33,6 +33,8 @@ use tokio::sync::{OnceCell, Semaphore};
 
 /// Chunks that are on their way through the relay at a time. With more, each would crawl on a slow line.
 const TRANSFERS_MAX: usize = 12;
+/// Calls to the masters at a time. Each takes a connection, and a gateway that may open 1,024 files allows a peer 85.
+const CALLS_MAX: usize = 64;
 /// Slowest that one of them may be sent, in bytes a second.
 const PACE_BYTES: u64 = 2 << 10;
 /// How long an answer that has begun may pause.
@@ -81,6 +83,7 @@ pub(crate) struct Relay {
     transport: HttpTransport,
     clock: Arc<dyn Clock>,
     transfers: Semaphore,
+    calls: Semaphore,
     /// Whether a proxy has refused a chunk for its size.
     is_limited: AtomicBool,
     mode: DirectMode,
@@ -132,6 +135,7 @@ impl Relay {
             transport: endpoint_transport(&config.tls).map_err(ConnectError::Config)?,
             clock,
             transfers: Semaphore::new(TRANSFERS_MAX),
+            calls: Semaphore::new(CALLS_MAX),
             is_limited: AtomicBool::new(false),
             mode,
             is_bypassed: AtomicBool::new(mode == DirectMode::Always),
