@@ -3,14 +3,19 @@
 //! A small file spends its time waiting for syncs, which the masters, the chunkservers and a local file system share among all that wait
 //! together. So more of them are in flight than of large ones, unless a number was given.
 
+use crate::platform;
 use cairn_common::limits::INLINE_MAX_BYTES;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 const JOBS_DEFAULT: usize = 8;
-/// Small files that take the place of one job. With a connection to each replica they stay below the 256 open files of macOS.
-const SMALL_PER_JOB: u32 = 6;
+/// Small files that take the place of one job, at most.
+const SMALL_PER_JOB_MAX: usize = 18;
+/// Open files that are set aside for each small one: itself, a connection to each replica, and a share of all else.
+const OPEN_PER_FILE: usize = 5;
 /// Up to this length a file takes the place of two small ones.
-const MEDIUM_MAX_BYTES: u64 = 1 << 20;
+const MEDIUM_MAX_BYTES: u64 = 256 << 10;
+/// Up to this length it takes a third of a job.
+const LARGE_MAX_BYTES: u64 = 1 << 20;
 
 /// The bound of one command.
 #[derive(Debug)]
@@ -24,7 +29,12 @@ pub(crate) struct Jobs {
 impl Jobs {
     /// `given`: by `--jobs`, which holds for files of every length.
     pub(crate) fn new(given: Option<u16>) -> Jobs {
-        let (count, per_job) = given.map_or((JOBS_DEFAULT, SMALL_PER_JOB), |count| (usize::from(count), 1));
+        Jobs::within(given, platform::open_files_max())
+    }
+
+    fn within(given: Option<u16>, open_files_max: usize) -> Jobs {
+        let small = (open_files_max / OPEN_PER_FILE / JOBS_DEFAULT).clamp(1, SMALL_PER_JOB_MAX) as u32;
+        let (count, per_job) = given.map_or((JOBS_DEFAULT, small), |count| (usize::from(count), 1));
         Jobs { count, per_job, places: Semaphore::new(count * per_job as usize) }
     }
 
@@ -43,6 +53,7 @@ impl Jobs {
         let places = match length {
             Some(..=INLINE_MAX_BYTES) => 1,
             Some(..=MEDIUM_MAX_BYTES) => self.per_job.min(2),
+            Some(..=LARGE_MAX_BYTES) => self.per_job.div_ceil(3),
             _ => self.per_job,
         };
         self.places.acquire_many(places).await.expect("it is never closed")
@@ -56,12 +67,16 @@ mod tests {
 
     #[test]
     fn more_small_files_are_in_flight_unless_a_number_is_given() {
-        let in_flight = |given, length| {
-            let jobs = Jobs::new(given);
-            Vec::from_iter(std::iter::from_fn(|| jobs.admit(length).now_or_never())).len()
+        let lengths = [Some(0), Some(16 << 10), Some((16 << 10) + 1), Some(1 << 20), Some((1 << 20) + 1), None];
+        let in_flight = |given, open_files_max| {
+            lengths.map(|length| {
+                let jobs = Jobs::within(given, open_files_max);
+                Vec::from_iter(std::iter::from_fn(|| jobs.admit(length).now_or_never())).len()
+            })
         };
-        let lengths = [Some(0), Some(16 << 10), Some((16 << 10) + 1), Some((1 << 20) + 1), None];
-        assert_eq!(lengths.map(|length| in_flight(None, length)), [48, 48, 24, 8, 8]);
-        assert_eq!(lengths.map(|length| in_flight(Some(3), length)), [3; 5]);
+        assert_eq!(in_flight(None, 1024), [144, 144, 72, 24, 8, 8]);
+        assert_eq!(in_flight(None, 256), [48, 48, 24, 24, 8, 8], "as on macOS");
+        assert_eq!(in_flight(None, 20), [8; 6]);
+        assert_eq!(in_flight(Some(3), 1024), [3; 6]);
     }
 }

@@ -17,6 +17,12 @@ pub(crate) fn set_mode(file: &File, mode: u32) -> io::Result<()> {
     file.set_permissions(Permissions::from_mode(mode))
 }
 
+/// How many files and connections this process may have open.
+pub(crate) fn open_files_max() -> usize {
+    let limit = rustix::process::getrlimit(rustix::process::Resource::Nofile).current;
+    limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX)
+}
+
 /// The umask of this process.
 pub(crate) fn umask() -> u32 {
     static MASK: LazyLock<u32> = LazyLock::new(|| {

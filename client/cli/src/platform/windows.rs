@@ -82,3 +82,7 @@ pub(crate) fn read_at(file: &File, bytes: &mut [u8], offset: u64) -> io::Result<
 }
 
 pub(crate) fn keep_output_private() {}
+
+pub(crate) fn open_files_max() -> usize {
+    usize::MAX
+}
