@@ -284,6 +284,13 @@ impl Client {
         (Client { asker, ..self.clone() }, noted)
     }
 
+    /// The same client, whose listings come with the user metadata of these names.
+    pub(crate) fn listing_metadata(&self, names: &[&str]) -> Client {
+        let mut client = self.clone();
+        client.asker.context.options.listed_metadata = names.iter().map(|name| (*name).to_owned()).collect();
+        client
+    }
+
     /// The same client, whose [`Client::check_access`] assumes this of the object. For gateways that would ask an old store. Masters of
     /// 0.2.0 ignore it.
     pub fn for_unseen_object(&self, object: UnseenObject) -> Client {

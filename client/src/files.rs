@@ -13,9 +13,10 @@ use cairn_common::version::{VersionId, VersionSelector};
 use cairn_common::wire::chunk::{ChunkError, ChunkStat, StatChunk};
 use cairn_common::wire::command::{BatchItem, Command, CommandOutput, Committed, CopyFile, DeleteOutcome};
 use cairn_common::wire::master::{
-    ChunkLocation, ChunkLocationsPage, FilePartsPage, FilesPage, ListAfter, ListRequest, MasterError, ReadOutcome, call,
+    ChunkLocation, ChunkLocationsPage, FilePartsPage, FilesPage, ListAfter, ListRequest, ListedMetadata, MasterError,
+    ReadOutcome, call,
 };
-use futures::Stream;
+use futures::{Stream, TryStreamExt as _};
 
 impl Client {
     /// The current version of a file, or "not modified" by the condition. Linearizable (P2).
@@ -81,11 +82,24 @@ impl Client {
         &self,
         request: ListRequest,
     ) -> impl Stream<Item = Result<FilesPage, Error>> + Send + 'static + use<> {
-        futures::stream::try_unfold((self.clone(), Some(request)), |(client, request)| async move {
+        self.list_pages_with_metadata(request, &[]).map_ok(|(page, _)| page)
+    }
+
+    /// The same, and for each file of a page its user metadata of these `names`, of which there may be 16. That saves a [`Client::stat`]
+    /// for each. It is `None` where that call is still needed, as in all listings of the past and with masters of 0.2.0.
+    pub fn list_pages_with_metadata(
+        &self,
+        request: ListRequest,
+        names: &[&str],
+    ) -> impl Stream<Item = Result<(FilesPage, Vec<ListedMetadata>), Error>> + Send + 'static + use<> {
+        let request = ListRequest { at: request.at.or(self.as_of_stamp()), ..request };
+        futures::stream::try_unfold((self.listing_metadata(names), Some(request)), |(client, request)| async move {
             let Some(request) = request else { return Ok(None) };
-            let mut page = client.list(request.clone()).await?;
+            let (mut page, notes) = client.inner.call_noted(&client.asker, call::List(request.clone())).await?;
+            let mut metadata = notes.map(|notes| notes.metadata).unwrap_or_default();
+            metadata.resize(page.files.len(), None);
             let next = page.next.take().map(|next| ListRequest { after: ListAfter::Token(next), ..request });
-            Ok(Some((page, (client, next))))
+            Ok(Some(((page, metadata), (client, next))))
         })
     }
 

@@ -49,6 +49,10 @@ pub const GROWING_PARTS_MAX: u32 = 500;
 pub const APPENDED_MAX_BYTES: u64 = 1 << 40;
 /// Keys in one list page, one batch delete, one atomic rename or batch.
 pub const LIST_MAX_KEYS: u32 = 1000;
+/// Names of user metadata that a listing is asked for.
+pub const LISTED_METADATA_NAMES_MAX: usize = 16;
+/// Of those, the names and values that a listing has of one file.
+pub const LISTED_METADATA_MAX_BYTES: usize = 256;
 /// Names that one query checks for changes by applications: those of a page from each of two stores.
 pub const CHANGED_NAMES_MAX: usize = 2 * LIST_MAX_KEYS as usize;
 /// Imports that gateways run concurrently; others wait until one has ended.

@@ -1,10 +1,12 @@
 //! What the command line does to things on this machine that are no plain files, and how it reads filters.
 
 use crate::trees::{done, one_node, run, text, write};
+use cairn_tests::cluster::{Cluster, Plan, Shape};
 use cairn_tests::content::TestBody;
-use std::fs::OpenOptions;
-use std::os::unix::fs::{FileTypeExt as _, symlink};
+use std::fs::{OpenOptions, Permissions};
+use std::os::unix::fs::{FileTypeExt as _, PermissionsExt as _, symlink};
 use std::process::Command;
+use std::time::{Duration, UNIX_EPOCH};
 
 #[test]
 fn pipes_and_open_files_are_written_into_and_never_replaced() {
@@ -59,5 +61,36 @@ fn a_sync_removes_nothing_that_is_excluded_from_the_top() {
         assert!(site.join("secrets/id").exists(), "{pattern}");
         assert!(said.contains("nothing matches --exclude '*.{a,b}'\n"), "{said}");
     }
+    cluster.wipe().unwrap();
+}
+
+#[test]
+fn a_sync_asks_only_for_files_whose_mode_or_time_differs() {
+    let config = "audit-log = \"file:audit.log\"\n";
+    let cluster = Cluster::start(Plan { replicas: Some(1), config, ..Plan::new(Shape::Nodes(1)) }).unwrap();
+    let (source, copy) = (cluster.folder().join("source"), cluster.folder().join("copy"));
+    for (name, seed) in [("same", 1), ("mode", 2), ("time", 3)] {
+        write(source.join(name), seed, 100);
+    }
+    cluster.cli_json(&["mb", "abc"]).unwrap();
+    let (up, down) = (["sync", text(&source), "cairn://abc/"], ["sync", "cairn://abc/", text(&copy)]);
+    let sync = |arguments| done(&cluster, arguments).into_iter().map(|line| line[..3].to_owned()).collect::<Vec<_>>();
+    assert_eq!([sync(&up), sync(&down)], [["put"; 3], ["get"; 3]]);
+
+    let long_ago = UNIX_EPOCH + Duration::from_secs(1_000_000_000);
+    std::fs::set_permissions(source.join("mode"), Permissions::from_mode(0o700)).unwrap();
+    OpenOptions::new().write(true).open(source.join("time")).unwrap().set_modified(long_ago).unwrap();
+    for arguments in [&up, &down] {
+        let touched = done(&cluster, arguments);
+        assert!(touched.len() == 2 && touched.iter().all(|line| line.starts_with("touch ")), "{touched:?}");
+        assert_eq!(done(&cluster, arguments), [""; 0]);
+    }
+    assert_eq!(copy.join("mode").metadata().unwrap().permissions().mode() & 0o777, 0o700);
+    assert_eq!(copy.join("time").metadata().unwrap().modified().unwrap(), long_ago);
+
+    cluster.kill("node-1", "TERM").unwrap();
+    let log = std::fs::read_to_string(cluster.folder().join("node-1/audit.log")).unwrap();
+    let reads = log.lines().filter(|line| line.contains("\"GetObject\"") && line.contains("abc/same"));
+    assert_eq!(reads.count(), 1, "only its download reads it: {log}");
     cluster.wipe().unwrap();
 }

@@ -3,6 +3,7 @@
 use crate::platform;
 use crate::units::{MODE, MTIME, mtime_of, permissions_of};
 use cairn_common::file::Attributes;
+use std::collections::BTreeMap;
 use std::fs::{File, FileTimes};
 use std::io;
 use std::path::Path;
@@ -23,7 +24,12 @@ pub(crate) struct LocalAttributes {
 impl LocalAttributes {
     /// Those that were stored with a file.
     pub(crate) fn of(attributes: &Attributes) -> LocalAttributes {
-        let stored = |name: &str| attributes.user.get(name).map(String::as_str);
+        LocalAttributes::of_metadata(&attributes.user)
+    }
+
+    /// The same of its user metadata, of which [`MTIME`] and [`MODE`] count.
+    pub(crate) fn of_metadata(user: &BTreeMap<String, String>) -> LocalAttributes {
+        let stored = |name: &str| user.get(name).map(String::as_str);
         LocalAttributes {
             modified: stored(MTIME).and_then(mtime_of),
             permissions: stored(MODE).and_then(permissions_of),

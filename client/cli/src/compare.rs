@@ -119,13 +119,15 @@ pub(crate) async fn is_same(
     (length, root): (u64, Root),
 ) -> Result<bool, Failure> {
     let open = |path: &Path| File::open(path).map_err(|error| Failure::local(path, "read it", &error));
-    let file = open(local)?;
-    let metadata = file.metadata().map_err(|error| Failure::local(local, "look at it", &error))?;
-    if metadata.len() != length {
-        return Ok(false);
-    }
-    let roots = pool.run(move || LocalRoots::read(file)).await;
-    if roots.map_err(|error| Failure::local(local, "read it", &error))?.are(length, root) {
+    let path = local.to_owned();
+    let roots = pool.run(move || {
+        let file = open(&path)?;
+        let metadata = file.metadata().map_err(|error| Failure::local(&path, "look at it", &error))?;
+        let roots = (metadata.len() == length).then(|| LocalRoots::read(file)).transpose();
+        roots.map_err(|error| Failure::local(&path, "read it", &error))
+    });
+    let Some(roots) = roots.await? else { return Ok(false) };
+    if roots.are(length, root) {
         return Ok(true);
     }
     match PlaintextCheck::of(client, stored).await? {

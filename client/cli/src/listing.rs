@@ -4,7 +4,7 @@ use crate::failure::Failure;
 use cairn_client::Client;
 use cairn_common::limits::LIST_MAX_KEYS;
 use cairn_common::name::BucketName;
-use cairn_common::wire::master::{FilesPage, ListAfter, ListRequest, ListedFile};
+use cairn_common::wire::master::{FilesPage, ListAfter, ListRequest, ListedFile, ListedMetadata};
 use futures::{Stream, TryStreamExt as _};
 
 /// All pages of a listing. Memory: one page.
@@ -25,6 +25,22 @@ pub(crate) fn files(
     prefix: String,
 ) -> impl Stream<Item = Result<ListedFile, Failure>> {
     files_up_to(client, bucket, prefix, None)
+}
+
+/// The same, each with its user metadata of these `names` if the listing shows it.
+pub(crate) fn files_with_metadata(
+    client: &Client,
+    bucket: BucketName,
+    prefix: String,
+    names: &[&str],
+) -> impl Stream<Item = Result<(ListedFile, ListedMetadata), Failure>> + use<> {
+    let request =
+        ListRequest { bucket, prefix, delimiter: None, after: ListAfter::Start, limit: LIST_MAX_KEYS, at: None };
+    client
+        .list_pages_with_metadata(request, names)
+        .map_err(Failure::from)
+        .map_ok(|(page, metadata)| futures::stream::iter(page.files.into_iter().zip(metadata).map(Ok)))
+        .try_flatten()
 }
 
 /// Of those, the ones that have no `delimiter` after the prefix. Keys below one are not even listed.

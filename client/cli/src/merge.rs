@@ -3,6 +3,7 @@
 //! Both sides come in the order of keys, so one pass with one file of each in hand is enough, whatever their number.
 
 use crate::address::Remote;
+use crate::attributes::LocalAttributes;
 use crate::failure::{AtPath as _, Failure};
 use crate::files_above::{self, FilesAbove, PathStatus};
 use crate::filter::Filter;
@@ -28,6 +29,8 @@ pub(crate) struct TreeFile {
     pub(crate) length: u64,
     /// Where it is.
     pub(crate) place: FileLocation,
+    /// The mode and time that are stored with a remote file, if its listing has shown them.
+    pub(crate) stored: Option<LocalAttributes>,
 }
 
 /// Where a file is.
@@ -101,22 +104,24 @@ pub(crate) fn local(root: PathBuf, links: Links, filter: Filter, pool: Pool) -> 
                 name: file.name,
                 length: file.length,
                 place: FileLocation::Local(file.path),
+                stored: None,
             }))),
         })
     });
     seen.boxed()
 }
 
-/// The files below an address.
-pub(crate) fn remote(client: Client, root: Remote, filter: Filter) -> TreeStream {
+/// The files below an address. `metadata`: the names that [`TreeFile::stored`] is wanted of.
+pub(crate) fn remote(client: &Client, root: Remote, filter: Filter, metadata: &[&str]) -> TreeStream {
     let prefix = root.prefix();
     let strip = prefix.len();
     let bucket = root.bucket.clone();
-    let files = listing::files(client, bucket.clone(), prefix).filter_map(move |file| {
-        let seen = file.at(&root).map(|file| {
+    let files = listing::files_with_metadata(client, bucket.clone(), prefix, metadata).filter_map(move |file| {
+        let seen = file.at(&root).map(|(file, metadata)| {
             let (name, length) = (file.key.as_str()[strip..].to_owned(), file.length);
             let path = FilePath { bucket: bucket.clone(), key: file.key };
-            TreeFile { name, length, place: FileLocation::Remote(path, file.tags) }
+            let stored = metadata.as_ref().map(LocalAttributes::of_metadata);
+            TreeFile { name, length, place: FileLocation::Remote(path, file.tags), stored }
         });
         future::ready(match seen {
             Err(failure) => Some(Err(failure)),
@@ -203,6 +208,7 @@ mod tests {
                 Ok(TreeEntry::Unread(name.trim_end_matches('!').to_owned(), Failure::new(Exit::Other, "unread")))
             }
             name => Ok(TreeEntry::File(TreeFile {
+                stored: None,
                 name: name.to_owned(),
                 length: 1,
                 place: FileLocation::Local(name.into()),

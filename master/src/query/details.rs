@@ -1,4 +1,4 @@
-//! Owners and storage classes of what a listing shows. Both are among the attributes, which the rows of listings do not have.
+//! Owners, storage classes and user metadata of what a listing shows. They are among the attributes, which the rows of listings do not have.
 
 use super::{QueryError, bucket};
 use crate::store::key::{
@@ -6,9 +6,11 @@ use crate::store::key::{
 };
 use crate::store::{KeyRange, MetaView, ScanDirection, StoreError, Table, VersionLookup, locate};
 use cairn_common::ids::{Stamp, UploadId};
+use cairn_common::limits::LISTED_METADATA_MAX_BYTES;
 use cairn_common::name::{BucketName, Key};
 use cairn_common::version::VersionSelector;
-use cairn_common::wire::master::{EntryDetails, ListingDetails, ListingPage};
+use cairn_common::wire::master::{EntryDetails, ListedFile, ListedMetadata, ListingDetails, ListingPage};
+use std::collections::BTreeMap;
 
 /// The details of a page that was read from the same view, as of now. Those of parts are [`upload_details`].
 pub fn page_details(view: &dyn MetaView, name: &BucketName, page: &ListingPage) -> Result<ListingDetails, QueryError> {
@@ -39,6 +41,64 @@ pub fn upload_details(
     Ok(found.finish())
 }
 
+/// The user metadata of these `names`, for each current file of a page that was read from the same view. Whether the caller may see it is not
+/// checked here.
+pub fn listed_metadata(
+    view: &dyn MetaView,
+    name: &BucketName,
+    files: &[ListedFile],
+    names: &[String],
+) -> Result<Vec<ListedMetadata>, QueryError> {
+    let mut found = vec![Some(BTreeMap::new()); files.len()];
+    let keys: Vec<&Key> = files.iter().map(|file| &file.key).collect();
+    let each = |at: usize, attributes: VersionAttributes| {
+        let (mut given, _) = attributes.split();
+        given.user.retain(|name, _| names.contains(name));
+        let bytes: usize = given.user.iter().map(|(name, value)| name.len() + value.len()).sum();
+        // Who sees the metadata of an encrypted file depends on more than rights.
+        found[at] = (given.encryption.is_none() && bytes <= LISTED_METADATA_MAX_BYTES).then_some(given.user);
+    };
+    current_attributes(view, &bucket::find(view, name)?, &keys, |_| true, each)?;
+    Ok(found)
+}
+
+/// Calls `each` with the index and the attributes of those current files that have any, by one walk: a lookup for each would take as long as the
+/// listing. `keys` are in order. Rows that fail `is_wanted` may be left out.
+fn current_attributes(
+    view: &dyn MetaView,
+    bucket: &BucketRow,
+    keys: &[&Key],
+    is_wanted: impl Fn(&[u8]) -> bool,
+    mut each: impl FnMut(usize, VersionAttributes),
+) -> Result<(), StoreError> {
+    if bucket.forked {
+        for (index, key) in keys.iter().enumerate() {
+            if let VersionLookup::File(found) = locate(view, bucket, key.as_str(), VersionSelector::Current)? {
+                each(index, found.attributes);
+            }
+        }
+        return Ok(());
+    }
+    let place = |key: &Key| AttributesKey(CurrentKey { bucket: bucket.id, key: key.as_str() }).encode();
+    let Some((first, last)) = keys.first().zip(keys.last()) else { return Ok(()) };
+    let range = KeyRange { start: place(first).into_vec(), end: Some([&place(last)[..], &[0]].concat()) };
+    let mut cursor = view.scan(Table::Attributes, range, ScanDirection::Forward)?;
+    for (index, key) in keys.iter().enumerate() {
+        let Some((at, _)) = cursor.row() else { break };
+        let wanted = place(key);
+        if at < &wanted[..] {
+            cursor.seek(&wanted)?;
+        }
+        let Some((_, row)) = cursor.row().filter(|(at, _)| *at == &wanted[..]) else { continue };
+        if is_wanted(row) {
+            let damaged = |reason| StoreError::row(Table::Attributes, &wanted, reason);
+            each(index, VersionAttributes::from_slice(row).map_err(damaged)?);
+        }
+        cursor.advance()?;
+    }
+    Ok(())
+}
+
 struct Collector<'a> {
     view: &'a dyn MetaView,
     bucket: BucketRow,
@@ -53,35 +113,16 @@ impl<'a> Collector<'a> {
         Ok(Collector { view, bucket: bucket::find(view, name)?, has_acls, entries: Vec::new() })
     }
 
-    /// Current versions in the order of their keys, by one walk: a lookup for each would take as long as the listing.
-    fn current<'k>(
-        &mut self,
-        mut files: impl DoubleEndedIterator<Item = (&'k Key, Stamp)> + Clone,
-    ) -> Result<(), StoreError> {
-        if self.bucket.forked {
-            return files.try_for_each(|(key, stamp)| self.version(key, stamp, VersionSelector::Current));
-        }
-        let bucket = self.bucket.id;
-        let place = |key: &Key| AttributesKey(CurrentKey { bucket, key: key.as_str() }).encode();
-        let Some(((first, _), (last, _))) = files.clone().next().zip(files.clone().next_back()) else { return Ok(()) };
-        let range = KeyRange { start: place(first).into_vec(), end: Some([&place(last)[..], &[0]].concat()) };
-        let mut cursor = self.view.scan(Table::Attributes, range, ScanDirection::Forward)?;
+    /// Current versions in the order of their keys.
+    fn current<'k>(&mut self, files: impl Iterator<Item = (&'k Key, Stamp)>) -> Result<(), StoreError> {
+        let (keys, stamps): (Vec<&Key>, Vec<Stamp>) = files.unzip();
         // In the released form the names of both begin so. Other rows without system attributes need not be decoded.
         let mark = memchr::memmem::Finder::new("x-amz-");
-        for (key, stamp) in files {
-            let Some((at, _)) = cursor.row() else { break };
-            let wanted = place(key);
-            if at < &wanted[..] {
-                cursor.seek(&wanted)?;
-            }
-            let Some((_, row)) = cursor.row().filter(|(at, _)| *at == &wanted[..]) else { continue };
-            if VersionAttributes::has_system(row) || mark.find(row).is_some() {
-                let damaged = |reason| StoreError::row(Table::Attributes, &wanted, reason);
-                self.add(key, stamp.0, VersionAttributes::from_slice(row).map_err(damaged)?);
-            }
-            cursor.advance()?;
-        }
-        Ok(())
+        let is_wanted = |row: &[u8]| VersionAttributes::has_system(row) || mark.find(row).is_some();
+        let (view, bucket) = (self.view, self.bucket);
+        current_attributes(view, &bucket, &keys, is_wanted, |at, attributes| {
+            self.add(keys[at], stamps[at].0, attributes)
+        })
     }
 
     fn version(&mut self, key: &Key, stamp: Stamp, which: VersionSelector) -> Result<(), StoreError> {

@@ -7,6 +7,7 @@ mod denials;
 mod digests;
 mod drain;
 mod dry_run;
+mod listed_metadata;
 mod many_nodes;
 mod matrix;
 mod members;

@@ -165,7 +165,7 @@ impl<'a> Rollback<'a> {
         let is_own =
             |seen: &Result<TreeEntry, Failure>| matches!(seen, Ok(TreeEntry::File(file)) if file.name.is_empty());
         let side = |client: &Client| {
-            let below = remote(client.clone(), self.root.clone(), Filter::default());
+            let below = remote(client, self.root.clone(), Filter::default(), &[]);
             below.filter(move |seen| future::ready(!is_own(seen))).boxed()
         };
         // The file of exactly the address, and the directory marker, which is not below it.
@@ -202,7 +202,7 @@ impl<'a> Rollback<'a> {
             Err(error) => return Err(Failure::from(error).at(&self.root)),
         };
         let place = FileLocation::Remote(path.clone(), info.tags);
-        Ok(Some(TreeFile { name: path.key.to_string(), length: info.length, place }))
+        Ok(Some(TreeFile { name: path.key.to_string(), length: info.length, place, stored: None }))
     }
 
     /// Makes a file what it was. One whose bytes are the same stays as it is, unless what was stored beside them is the change that is taken back.

@@ -76,9 +76,20 @@ impl Tree {
 
     /// Its files, in order.
     pub(super) fn files(&self, session: &CommandContext, links: Links, filter: &Filter) -> TreeStream {
+        self.files_with_metadata(session, links, filter, &[])
+    }
+
+    /// The same, with the user metadata of these names.
+    pub(super) fn files_with_metadata(
+        &self,
+        session: &CommandContext,
+        links: Links,
+        filter: &Filter,
+        names: &[&str],
+    ) -> TreeStream {
         match self {
             Tree::Local(root) => merge::local(root.clone(), links, filter.clone(), session.pool.clone()),
-            Tree::Remote(root, client) => merge::remote(client.clone(), root.clone(), filter.clone()),
+            Tree::Remote(root, client) => merge::remote(client, root.clone(), filter.clone(), names),
         }
     }
 }

@@ -82,6 +82,9 @@ pub struct CallOptions {
     /// [`MasterReply::MembershipChanges`](super::MasterReply::MembershipChanges).
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub membership_changes: bool,
+    /// A listing of current files comes with their user metadata of these names, in [`ReplyNotes::metadata`](super::ReplyNotes::metadata).
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub listed_metadata: Vec<String>,
 }
 
 impl CallContext {

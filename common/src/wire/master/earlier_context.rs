@@ -51,6 +51,7 @@ impl CallContext {
             only_asks: _,
             likely_nodes: _,
             membership_changes: _,
+            listed_metadata: _,
         } = self.options;
         let context = |served: &ServedRequest| {
             let mut context = served.context.clone();

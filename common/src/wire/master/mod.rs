@@ -33,7 +33,7 @@ pub use context::{CallContext, CallOptions, ServedRequest, Subject};
 pub use error::MasterError;
 pub use listing_details::{EntryDetails, ListingDetails, ListingPage};
 pub use membership::{MembershipChanges, newer_membership};
-pub use notes::{NotedReply, ReplyNotes};
+pub use notes::{ListedMetadata, NotedReply, ReplyNotes};
 pub use reply::{
     BackupPage, BucketAccess, BucketInfo, BucketsPage, ChangesPage, ChunkLocation, ChunkLocationsPage, EventsPage,
     FileContent, FileEvent, FilePartsPage, FilesPage, GatewayEncryption, KeptHistory, ListedFile, ManifestPage,

@@ -1,6 +1,6 @@
 //! What masters say beside a reply whose type is closed. Only callers of level 4 get it; others get the reply in its released form.
 
-use super::{ChunkLocationsPage, ManifestPage, MasterReply, Opened, ReadOutcome};
+use super::{ChunkLocationsPage, FilesPage, ManifestPage, MasterReply, Opened, ReadOutcome};
 use crate::auth::ReadToken;
 use crate::coding::Coding;
 use crate::file::FileInfo;
@@ -12,6 +12,7 @@ use crate::wire::Extensible;
 use crate::wire::coding::PageStripes;
 use crate::wire::command::CommandOutput;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The notes. They follow the rules of [`Extensible`].
@@ -34,7 +35,14 @@ pub struct ReplyNotes {
     /// With entries of a manifest: the stripes of their chunks.
     #[serde(skip_serializing_if = "PageStripes::is_empty")]
     pub stripes: PageStripes,
+    /// With a page of files: the user metadata that was asked for, in the order of the files.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub metadata: Vec<ListedMetadata>,
 }
+
+/// What a listing shows of a file's user metadata. `None` says nothing: the caller may not read the file, it is encrypted, or the values
+/// are longer than [`LISTED_METADATA_MAX_BYTES`](crate::limits::LISTED_METADATA_MAX_BYTES).
+pub type ListedMetadata = Option<BTreeMap<String, String>>;
 
 impl ReplyNotes {
     /// The feature level that brought them.
@@ -58,6 +66,8 @@ pub enum NotedReply {
     ReadTokens(Vec<(NodeId, ReadToken)>),
     /// [`MasterReply::ChunkLocations`].
     ChunkLocations(Box<ChunkLocationsPage>),
+    /// [`MasterReply::Listed`].
+    Listed(FilesPage),
 }
 
 impl MasterReply {
@@ -71,6 +81,7 @@ impl MasterReply {
             MasterReply::Page(page) => NotedReply::Page(page),
             MasterReply::ReadTokens(tokens) => NotedReply::ReadTokens(tokens),
             MasterReply::ChunkLocations(page) => NotedReply::ChunkLocations(Box::new(page)),
+            MasterReply::Listed(page) => NotedReply::Listed(page),
             other => return other.with_released(&notes),
         };
         MasterReply::Noted(Box::new((reply, Extensible(notes))))
@@ -88,6 +99,7 @@ impl MasterReply {
             NotedReply::Page(page) => MasterReply::Page(page),
             NotedReply::ReadTokens(tokens) => MasterReply::ReadTokens(tokens),
             NotedReply::ChunkLocations(page) => MasterReply::ChunkLocations(*page),
+            NotedReply::Listed(page) => MasterReply::Listed(page),
         };
         (reply, Some(Box::new(notes)))
     }

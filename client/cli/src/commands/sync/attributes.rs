@@ -32,17 +32,15 @@ pub(super) enum Synced {
     NeedsUpload,
 }
 
+/// A stored file, with its mode and time if a listing has shown them. If they need no change, the masters are not asked.
+type Listed<'a> = (&'a FilePath, Option<LocalAttributes>);
+
 /// Gives the stored file the mode and time of the local one, as a new version that shares its bytes.
-pub(super) async fn upload(client: &Client, local: &Path, stored: &FilePath) -> Result<Synced, Failure> {
-    let Some((ObjectInfo { file, system }, metadata)) = both(client, local, stored).await? else {
+pub(super) async fn upload(client: &Client, local: &Path, listed: Listed<'_>) -> Result<Synced, Failure> {
+    let Some((ObjectInfo { file, system }, metadata)) = differing(client, local, listed, needs_upload).await? else {
         return Ok(Synced::Same);
     };
-    let LocalAttributes { modified, permissions, .. } = LocalAttributes::of(&file.attributes);
-    let mode = platform::mode(&metadata);
-    if permissions.zip(mode).is_none_or(|(stored, mode)| stored == mode & 0o777) && !is_other_time(modified, &metadata)
-    {
-        return Ok(Synced::Same);
-    }
+    let (stored, mode) = (listed.0, platform::mode(&metadata));
     if file.attributes.encryption.is_some() {
         return Ok(Synced::NeedsUpload);
     }
@@ -64,35 +62,51 @@ pub(super) async fn upload(client: &Client, local: &Path, stored: &FilePath) -> 
 }
 
 /// Gives the local file the mode and time of the stored one.
-pub(super) async fn download(client: &Client, stored: &FilePath, local: &Path) -> Result<Synced, Failure> {
-    let Some((object, metadata)) = both(client, local, stored).await? else { return Ok(Synced::Same) };
-    let LocalAttributes { modified, permissions, .. } = LocalAttributes::of(&object.file.attributes);
-    let mode = permissions.zip(platform::mode(&metadata)).and_then(|(stored, present)| {
-        let (mode, present) = (without_new_readers(stored & !platform::umask(), present & 0o777), present & 0o777);
-        (stored != present && mode != present).then_some(mode)
-    });
-    let time = modified.filter(|_| is_other_time(modified, &metadata));
+pub(super) async fn download(client: &Client, listed: Listed<'_>, local: &Path) -> Result<Synced, Failure> {
+    let differs = |stored, metadata: &Metadata| local_changes(stored, metadata) != (None, None);
+    let Some((object, metadata)) = differing(client, local, listed, differs).await? else { return Ok(Synced::Same) };
+    let (mode, time) = local_changes(LocalAttributes::of(&object.file.attributes), &metadata);
     let change = || {
         let file = platform::open_for_attributes(local)?;
         let set_time = |time| where_possible(file.set_times(FileTimes::new().set_modified(time)));
         let set_mode = |mode| where_possible(platform::set_mode(&file, mode));
         io::Result::Ok(time.map_or(Ok(false), set_time)? | mode.map_or(Ok(false), set_mode)?)
     };
-    let is_changed = match (mode, time) {
-        (None, None) => false,
-        _ if client.is_dry_run() => true,
-        _ => change().map_err(|error| Failure::local(local, "change its mode or time", &error))?,
-    };
+    let is_changed =
+        client.is_dry_run() || change().map_err(|error| Failure::local(local, "change its mode or time", &error))?;
     Ok(if is_changed { Synced::Changed } else { Synced::Same })
 }
 
-/// `None`: either is no file any more, or the key may only list and write.
-async fn both(client: &Client, local: &Path, stored: &FilePath) -> Result<Option<(ObjectInfo, Metadata)>, Failure> {
+/// Both files as they are now, if `differs` says so of them. `None` also if either is no file any more, or the key may only list and write.
+async fn differing(
+    client: &Client,
+    local: &Path,
+    (stored, listed): Listed<'_>,
+    differs: impl Fn(LocalAttributes, &Metadata) -> bool,
+) -> Result<Option<(ObjectInfo, Metadata)>, Failure> {
+    let Some(metadata) = std::fs::metadata(local).ok().filter(Metadata::is_file) else { return Ok(None) };
+    if listed.is_some_and(|listed| !differs(listed, &metadata)) {
+        return Ok(None);
+    }
     let object = match client.object(stored, VersionSelector::Current).await.map_err(Failure::from) {
         Err(failure) if matches!(failure.exit, Exit::Denied | Exit::NotFound) => return Ok(None),
         object => object?,
     };
-    Ok(std::fs::metadata(local).ok().filter(Metadata::is_file).map(|metadata| (object, metadata)))
+    Ok(differs(LocalAttributes::of(&object.file.attributes), &metadata).then_some((object, metadata)))
+}
+
+fn needs_upload(stored: LocalAttributes, local: &Metadata) -> bool {
+    let modes = stored.permissions.zip(platform::mode(local));
+    modes.is_some_and(|(stored, mode)| stored != mode & 0o777) || is_other_time(stored.modified, local)
+}
+
+/// The mode and the time that a local file is to get, where it has others.
+fn local_changes(stored: LocalAttributes, local: &Metadata) -> (Option<u32>, Option<SystemTime>) {
+    let mode = stored.permissions.zip(platform::mode(local)).and_then(|(stored, present)| {
+        let (mode, present) = (without_new_readers(stored & !platform::umask(), present & 0o777), present & 0o777);
+        (stored != present && mode != present).then_some(mode)
+    });
+    (mode, stored.modified.filter(|_| is_other_time(stored.modified, local)))
 }
 
 fn is_other_time(stored: Option<SystemTime>, local: &Metadata) -> bool {

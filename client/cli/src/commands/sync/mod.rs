@@ -27,6 +27,7 @@ use crate::merge::{self, FileLocation, Pair, TreeEntry, TreeFile, pairs};
 use crate::plaintext_checksum::PlaintextCheck;
 use crate::spelling;
 use crate::transfer::{ItemOutcome, Tally, each_file};
+use crate::units::{MODE, MTIME};
 use crate::walk::Links;
 use attributes::Synced;
 use cairn_client::Client;
@@ -91,10 +92,10 @@ pub(crate) async fn run(session: &CommandContext, args: SyncArgs) -> Result<Tall
     let filter = destination.rooted(source.rooted(args.compared.filter.build(session)?));
     let links = args.compared.links;
     // What is written to or removed from is never found through a link.
-    let both = || {
-        let wanted = source.files(session, links, &filter);
+    let both = |metadata: &[&str]| {
+        let wanted = source.files_with_metadata(session, links, &filter, metadata);
         let wanted = if let Tree::Local(_) = &destination { merge::on_disk(wanted) } else { wanted };
-        pairs(wanted, destination.files(session, Links::Skip, &filter))
+        pairs(wanted, destination.files_with_metadata(session, Links::Skip, &filter, metadata))
     };
     let sync = SyncRun {
         session,
@@ -103,8 +104,10 @@ pub(crate) async fn run(session: &CommandContext, args: SyncArgs) -> Result<Tall
         size_only: args.compared.size_only,
         makes_way: args.delete && !session.dry_run,
     };
+    let is_copy = matches!((&source, &destination), (Tree::Remote(..), Tree::Remote(..)));
+    let compared: &[&str] = if is_copy || sync.size_only { &[] } else { &[MODE, MTIME] };
     // What only the destination has is no item of this pass.
-    let items = both().filter(|pair| future::ready(!matches!(pair, Ok(Pair::Right(_)))));
+    let items = both(compared).filter(|pair| future::ready(!matches!(pair, Ok(Pair::Right(_)))));
     let damaged = &Mutex::new(sync.healable());
     let items = items.and_then(|pair| async move {
         let is_damaged = match damaged.lock().await.as_mut() {
@@ -126,7 +129,7 @@ pub(crate) async fn run(session: &CommandContext, args: SyncArgs) -> Result<Tall
     }
     let is_file = |seen| future::ready(matches!(seen, Ok(TreeEntry::File(side)) if !side.is_mark()));
     let may_remove = args.yes || source.files(session, links, &filter).any(is_file).await;
-    let removed = match delete::run(session, both(), (&source, &destination), may_remove).await {
+    let removed = match delete::run(session, both(&[]), (&source, &destination), may_remove).await {
         Ok(removed) => removed,
         Err(failure) => return tally.give_up(session, failure),
     };
@@ -142,7 +145,7 @@ pub(crate) async fn run(session: &CommandContext, args: SyncArgs) -> Result<Tall
     }
     if later {
         let sync = SyncRun { makes_way: false, ..sync };
-        let items = both().filter(|pair| future::ready(matches!(pair, Err(_) | Ok(Pair::Left(_)))));
+        let items = both(&[]).filter(|pair| future::ready(matches!(pair, Err(_) | Ok(Pair::Left(_)))));
         tally.add(each_file(session, items, length_of, |pair| sync.bring(pair)).await?);
     }
     Ok(tally)
@@ -232,10 +235,10 @@ impl SyncRun<'_> {
         match ((&self.source, &from.place), (&self.destination, &to.place)) {
             _ if self.size_only || from.is_mark() => Ok(Synced::Same),
             ((_, FileLocation::Local(local)), (Tree::Remote(_, client), FileLocation::Remote(stored, _))) => {
-                attributes::upload(client, local, stored).await.at(local.display())
+                attributes::upload(client, local, (stored, to.stored)).await.at(local.display())
             }
             ((Tree::Remote(_, client), FileLocation::Remote(stored, _)), (_, FileLocation::Local(local))) => {
-                attributes::download(client, stored, local).await.at(local.display())
+                attributes::download(client, (stored, from.stored), local).await.at(local.display())
             }
             _ => Ok(Synced::Same),
         }
