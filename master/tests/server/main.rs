@@ -8,6 +8,7 @@ mod digests;
 mod drain;
 mod dry_run;
 mod listed_metadata;
+mod many_files;
 mod many_nodes;
 mod matrix;
 mod members;

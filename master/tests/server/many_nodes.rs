@@ -28,10 +28,10 @@ const DISKS: usize = 12;
 const RESTARTS_AT_ONCE: usize = 20;
 
 /// What a chunkserver says to the masters, and what it remembers of their answers.
-struct Imitation {
-    node: NodeId,
-    boot: BootCount,
-    volumes: Vec<VolumeId>,
+pub(super) struct Imitation {
+    pub(super) node: NodeId,
+    pub(super) boot: BootCount,
+    pub(super) volumes: Vec<VolumeId>,
     revision: u64,
     epoch: Epoch,
 }
@@ -45,7 +45,7 @@ fn zone_of(number: u32) -> String {
 }
 
 impl Imitation {
-    async fn join(server: &MasterServer, number: u32) -> Imitation {
+    pub(super) async fn join(server: &MasterServer, number: u32) -> Imitation {
         let token = call::CreateJoinToken.send(server, &admin()).await.unwrap();
         let joiner = Caller::Joiner(token.parse::<JoinToken>().unwrap().id);
         let (name, roles) = (format!("node-{number}"), Roles { chunkserver: true, ..Roles::default() });
