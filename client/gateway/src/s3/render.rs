@@ -52,7 +52,7 @@ pub(crate) fn answer(answer: Result<HttpResponse, HttpError>, region: &str, log:
     let Some(body) = response.body().bytes().filter(|_| is_xml) else { return response.map(Body::new) };
     let Ok(document) = std::str::from_utf8(&body) else { return response.map(Body::new) };
     let is_error = status.is_client_error() || status.is_server_error();
-    if let Some((notes, code)) = log.notes().zip(code_of(document)).filter(|_| is_error) {
+    if is_error && let Some((notes, code)) = log.notes().zip(code_of(document)) {
         notes.set_error(code);
     }
     let changed = match is_error {
@@ -183,8 +183,11 @@ fn misread(document: &str) -> Option<String> {
 
 /// GetObjectAttributes has its tag without quotes, unlike all else in S3; `s3s` writes all tags alike.
 fn bare_tag(document: &str) -> Option<String> {
-    let root = memchr::memmem::find(document.as_bytes(), b"<GetObjectAttributesResponse")?;
-    let before = root + document[root..].find("<ETag>\"")? + "<ETag>".len();
+    // The root comes first, or after the declaration. A listing is long, and is not searched.
+    if !document.split('<').take(3).any(|element| element.starts_with("GetObjectAttributesResponse")) {
+        return None;
+    }
+    let before = document.find("<ETag>\"")? + "<ETag>".len();
     let after = before + 1 + document[before + 1..].find('"')?;
     Some([&document[..before], &document[before + 1..after], &document[after + 1..]].concat())
 }
@@ -241,6 +244,8 @@ mod tests {
         let written = "<GetObjectAttributesResponse xmlns=\"x\"><ETag>\"ab-1\"</ETag></GetObjectAttributesResponse>";
         let wanted = "<GetObjectAttributesResponse xmlns=\"x\"><ETag>ab-1</ETag></GetObjectAttributesResponse>";
         assert_eq!(bare_tag(written).as_deref(), Some(wanted));
+        let declared = |document| format!("<?xml version=\"1.0\" encoding=\"UTF-8\"?>{document}");
+        assert_eq!(bare_tag(&declared(written)), Some(declared(wanted)));
         assert_eq!(bare_tag("<CopyObjectResult><ETag>\"ab\"</ETag></CopyObjectResult>"), None);
         assert_eq!(bare_tag("<GetObjectAttributesResponse></GetObjectAttributesResponse>"), None);
     }
