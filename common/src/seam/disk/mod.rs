@@ -316,16 +316,16 @@ impl Disk for RealDisk {
 struct RealFile {
     file: File,
     /// The same file for direct reads and writes, from the first one on.
-    direct: OnceLock<Option<File>>,
+    direct: OnceLock<Option<(File, Alignment)>>,
 }
 
 impl RealFile {
-    /// The file for direct reads and writes, if its file system has such and there is a descriptor for it.
-    fn direct(&self) -> Option<&File> {
+    /// The file for direct reads and writes, with the alignment that it needs, if its file system has such and there is a descriptor for it.
+    fn direct(&self) -> Option<&(File, Alignment)> {
         if self.direct.get().is_none() {
             match direct::open_again(&self.file) {
                 Err(error) if Shortage::of(&error).is_some() => return None,
-                opened => drop(self.direct.set(opened.ok())),
+                opened => drop(self.direct.set(opened.ok().map(|file| (file, Alignment::of(&self.file))))),
             }
         }
         self.direct.get()?.as_ref()
@@ -360,7 +360,7 @@ impl DiskFile for RealFile {
     }
 
     fn read_from_disk(&self, length: usize, offset: u64) -> io::Result<Bytes> {
-        if let Some(file) = self.direct()
+        if let Some((file, _)) = self.direct()
             && let Some(bytes) = direct::read(file, length, offset)?
         {
             return Ok(bytes);
@@ -373,9 +373,9 @@ impl DiskFile for RealFile {
     }
 
     fn write_pages(&self, pieces: &[Bytes], offset: u64) -> io::Result<()> {
-        if let Some(file) = self.direct() {
+        if let Some((file, alignment)) = self.direct() {
             let write = |slices: &mut [io::IoSlice<'_>], at| direct::write_all_at(file, slices, at);
-            match direct::write_pages(pieces, offset, Alignment::of(file), write) {
+            match direct::write_pages(pieces, offset, *alignment, write) {
                 Err(error) if error.kind() == io::ErrorKind::InvalidInput => {}
                 written => return written,
             }
