@@ -8,8 +8,9 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
+use rustls_platform_verifier::Verifier;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 /// Which certificates are trusted.
 #[derive(Clone, Debug, Default)]
@@ -32,11 +33,12 @@ fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 
-fn system_verifier(provider: &Arc<CryptoProvider>) -> Result<rustls_platform_verifier::Verifier, String> {
-    rustls_platform_verifier::Verifier::new(Arc::clone(provider)).map_err(|error| error.to_string())
+fn system_verifier(provider: &Arc<CryptoProvider>) -> Result<Verifier, String> {
+    Verifier::new(Arc::clone(provider)).map_err(|error| error.to_string())
 }
 
-/// The settings of a TLS client that trusts these certificates. Fails if they cannot be read.
+/// The settings of a TLS client that trusts these certificates. Fails if named ones cannot be read. Without those of the system,
+/// handshakes fail.
 pub fn tls_config(trust: &TlsTrust) -> Result<ClientConfig, String> {
     let provider = provider();
     let verifier: Arc<dyn ServerCertVerifier> = match trust {
@@ -46,11 +48,7 @@ pub fn tls_config(trust: &TlsTrust) -> Result<ClientConfig, String> {
             Arc::new(Named::new(pem.as_bytes(), &provider).map_err(file)?)
         }
         TlsTrust::Pem(pem) => Arc::new(Named::new(pem, &provider)?),
-        TlsTrust::System => match system_verifier(&provider) {
-            Ok(verifier) => Arc::new(verifier),
-            // Plain HTTP needs none.
-            Err(reason) => Arc::new(Nobody { reason, provider: Arc::clone(&provider) }),
-        },
+        TlsTrust::System => Arc::new(System::new(Arc::clone(&provider), system_verifier)),
     };
     let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
     let builder = builder.map_err(|error| error.to_string())?;
@@ -126,53 +124,95 @@ impl ServerCertVerifier for Named {
     }
 }
 
-/// Trusts no certificate, and says why: the system has no certificates.
+/// Trusts what the system does. Its certificates are read for the first handshake: that takes longer than a short command, and plain HTTP needs none.
 #[derive(Debug)]
-struct Nobody {
-    reason: String,
+struct System {
     provider: Arc<CryptoProvider>,
+    load: LoadVerifier,
+    loaded: OnceLock<Verifier>,
 }
 
-impl Nobody {
-    fn refuse<T>(&self) -> Result<T, Error> {
-        Err(Error::General(format!(
-            "this system trusts no certificates ({}): install its package ca-certificates, or name the certificates to trust with --ca-file",
-            self.reason
-        )))
+type LoadVerifier = fn(&Arc<CryptoProvider>) -> Result<Verifier, String>;
+
+impl System {
+    fn new(provider: Arc<CryptoProvider>, load: LoadVerifier) -> System {
+        System { provider, load, loaded: OnceLock::new() }
+    }
+
+    /// Blocks on the disk, until it has succeeded once.
+    fn verifier(&self) -> Result<&Verifier, Error> {
+        if let Some(loaded) = self.loaded.get() {
+            return Ok(loaded);
+        }
+        let loaded = (self.load)(&self.provider).map_err(|reason| {
+            Error::General(format!(
+                "this system trusts no certificates ({reason}): install its package ca-certificates, or name the certificates to trust with --ca-file"
+            ))
+        })?;
+        Ok(self.loaded.get_or_init(|| loaded))
     }
 }
 
-impl ServerCertVerifier for Nobody {
+impl ServerCertVerifier for System {
     fn verify_server_cert(
         &self,
-        _: &CertificateDer<'_>,
-        _: &[CertificateDer<'_>],
-        _: &ServerName<'_>,
-        _: &[u8],
-        _: UnixTime,
+        shown: &CertificateDer<'_>,
+        chain: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+        ocsp: &[u8],
+        now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        self.refuse()
+        self.verifier()?.verify_server_cert(shown, chain, name, ocsp, now)
     }
 
     fn verify_tls12_signature(
         &self,
-        _: &[u8],
-        _: &CertificateDer<'_>,
-        _: &DigitallySignedStruct,
+        message: &[u8],
+        shown: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.refuse()
+        self.verifier()?.verify_tls12_signature(message, shown, signed)
     }
 
     fn verify_tls13_signature(
         &self,
-        _: &[u8],
-        _: &CertificateDer<'_>,
-        _: &DigitallySignedStruct,
+        message: &[u8],
+        shown: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.refuse()
+        self.verifier()?.verify_tls13_signature(message, shown, signed)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
         self.provider.signature_verification_algorithms.supported_schemes()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    #[test]
+    fn certificates_of_the_system_are_read_when_they_are_needed_and_until_that_works() {
+        static READS: AtomicUsize = AtomicUsize::new(0);
+        let system = System::new(provider(), |provider| match READS.fetch_add(1, Ordering::Relaxed) {
+            0 => Err("too many open files".to_owned()),
+            _ => system_verifier(provider),
+        });
+        assert!(!system.supported_verify_schemes().is_empty());
+        assert_eq!(READS.load(Ordering::Relaxed), 0);
+        let name = ServerName::try_from("localhost").unwrap();
+        let refusal = || {
+            let shown = CertificateDer::from(b"no certificate".as_slice());
+            system
+                .verify_server_cert(&shown, &[], &name, &[], UnixTime::since_unix_epoch(Default::default()))
+                .unwrap_err()
+        };
+        assert!(refusal().to_string().contains("(too many open files): install its package ca-certificates"));
+        for _ in 0..2 {
+            assert!(matches!(refusal(), Error::InvalidCertificate(_)));
+        }
+        assert_eq!(READS.load(Ordering::Relaxed), 2);
     }
 }
