@@ -252,12 +252,13 @@ pub(crate) async fn write_file(
 fn prepare(root: &Path, relative: &Path) -> Result<PathBuf, Failure> {
     make_folders(root, relative.parent().unwrap_or(Path::new("")))?;
     let path = root.join(relative);
+    let Ok(found) = path.symlink_metadata() else { return Ok(path) };
     // Before any chunk is fetched. It is checked again when it gets its name.
-    if spelling::is_other_spelling(&path) {
+    if !spelling::is_own_name(&path) {
         return Err(Failure::local(&path, "write the file", &io::Error::other(OtherSpelling)));
     }
     // A link is replaced, and what it leads to is left alone.
-    if !path.is_symlink() && is_sink(&path) {
+    if !found.is_symlink() && is_sink(&path) {
         let failure =
             Failure::new(Exit::Conflict, "it is a device or a pipe, which is not replaced").at(path.display());
         return Err(failure.advise("to write into it, name it as the destination of cairn get"));
@@ -267,13 +268,16 @@ fn prepare(root: &Path, relative: &Path) -> Result<PathBuf, Failure> {
 
 /// Creates `root` and the directories of `relative` below it, following no symbolic link below it.
 pub(crate) fn make_folders(root: &Path, relative: &Path) -> Result<(), Failure> {
-    if !root.as_os_str().is_empty() {
+    // This runs for each file, so most directories are there, and one look at each must do.
+    if !root.as_os_str().is_empty() && !root.is_dir() {
         make_folder(root, true)?;
     }
     let mut at = root.to_owned();
     for component in relative.components() {
         at.push(component);
-        make_folder(&at, false)?;
+        if !(at.symlink_metadata().is_ok_and(|found| found.is_dir()) && spelling::is_own_name(&at)) {
+            make_folder(&at, false)?;
+        }
     }
     Ok(())
 }

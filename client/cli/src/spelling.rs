@@ -38,17 +38,22 @@ pub(crate) struct OtherSpelling;
 
 /// Whether `path` leads to a file or directory that has another name. Blocks on the disk.
 pub(crate) fn is_other_spelling(path: &Path) -> bool {
-    is_unlisted(&mut lock(), path)
+    exists(path) && !is_own_name(path)
+}
+
+/// The opposite, for a `path` that was just found to lead to something. Blocks on the disk.
+pub(crate) fn is_own_name(path: &Path) -> bool {
+    !is_unlisted(&mut lock(), path)
 }
 
 /// Runs `create`, which gives something the name `path`, unless that is [`OtherSpelling`]. Blocks on the disk.
 pub(crate) fn create(path: &Path, create: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
     let mut listings = lock();
-    if is_unlisted(&mut listings, path) {
+    if exists(path) && is_unlisted(&mut listings, path) {
         return Err(io::Error::other(OtherSpelling));
     }
     create()?;
-    if let Some(listing) = listings.iter_mut().find(|listing| Some(listing.folder.as_path()) == path.parent()) {
+    if let Some(listing) = listings.iter_mut().rfind(|listing| Some(listing.folder.as_path()) == path.parent()) {
         listing.names.extend(path.file_name().map(OsString::from));
     }
     Ok(())
@@ -66,10 +71,14 @@ fn lock() -> MutexGuard<'static, VecDeque<Listing>> {
     LISTINGS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
+fn exists(path: &Path) -> bool {
+    path.symlink_metadata().is_ok()
+}
+
+/// For a path that exists.
 fn is_unlisted(listings: &mut VecDeque<Listing>, path: &Path) -> bool {
-    let exists = || path.symlink_metadata().is_ok();
-    let (Some(folder), Some(name), true) = (path.parent(), path.file_name(), exists()) else { return false };
-    let known = listings.iter().position(|listing| listing.folder == folder).and_then(|at| listings.remove(at));
+    let (Some(folder), Some(name)) = (path.parent(), path.file_name()) else { return false };
+    let known = listings.iter().rposition(|listing| listing.folder == folder).and_then(|at| listings.remove(at));
     let mut listing =
         known.unwrap_or_else(|| Listing { folder: folder.to_owned(), names: FastSet::default(), folds: false });
     // Twice: a listing may miss a name that is replaced while it is read.
@@ -80,7 +89,7 @@ fn is_unlisted(listings: &mut VecDeque<Listing>, path: &Path) -> bool {
             listing.names = entries.flatten().map(|entry| entry.file_name()).collect();
         }
     }
-    let is_unlisted = !listing.names.contains(name) && exists();
+    let is_unlisted = !listing.names.contains(name) && exists(path);
     listing.folds |= is_unlisted;
     WAS_MET.fetch_or(is_unlisted, Ordering::Relaxed);
     if listings.len() == LISTINGS_MAX {
