@@ -13,9 +13,9 @@ const SMALL_PER_JOB_MAX: usize = 18;
 /// Open files that are set aside for each small one: itself, a connection to each replica, and a share of all else.
 const OPEN_PER_FILE: usize = 5;
 /// Up to this length a file takes the place of two small ones.
-const MEDIUM_MAX_BYTES: u64 = 256 << 10;
+const TWO_PLACES_MAX_BYTES: u64 = 256 << 10;
 /// Up to this length it takes a third of a job.
-const LARGE_MAX_BYTES: u64 = 1 << 20;
+const THIRD_OF_JOB_MAX_BYTES: u64 = 1 << 20;
 
 /// The bound of one command.
 #[derive(Debug)]
@@ -52,8 +52,8 @@ impl Jobs {
     pub(crate) async fn admit(&self, length: Option<u64>) -> SemaphorePermit<'_> {
         let places = match length {
             Some(..=INLINE_MAX_BYTES) => 1,
-            Some(..=MEDIUM_MAX_BYTES) => self.per_job.min(2),
-            Some(..=LARGE_MAX_BYTES) => self.per_job.div_ceil(3),
+            Some(..=TWO_PLACES_MAX_BYTES) => self.per_job.min(2),
+            Some(..=THIRD_OF_JOB_MAX_BYTES) => self.per_job.div_ceil(3),
             _ => self.per_job,
         };
         self.places.acquire_many(places).await.expect("it is never closed")

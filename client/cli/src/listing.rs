@@ -14,8 +14,11 @@ pub(crate) fn pages(
     prefix: String,
     delimiter: Option<String>,
 ) -> impl Stream<Item = Result<FilesPage, Failure>> {
-    let (after, limit) = (ListAfter::Start, LIST_MAX_KEYS);
-    client.list_pages(ListRequest { bucket, prefix, delimiter, after, limit, at: None }).map_err(Failure::from)
+    client.list_pages(first_page(bucket, prefix, delimiter)).map_err(Failure::from)
+}
+
+fn first_page(bucket: BucketName, prefix: String, delimiter: Option<String>) -> ListRequest {
+    ListRequest { bucket, prefix, delimiter, after: ListAfter::Start, limit: LIST_MAX_KEYS, at: None }
 }
 
 /// All files whose keys start with `prefix`, in the order of their keys.
@@ -34,10 +37,8 @@ pub(crate) fn files_with_metadata(
     prefix: String,
     names: &[&str],
 ) -> impl Stream<Item = Result<(ListedFile, ListedMetadata), Failure>> + use<> {
-    let request =
-        ListRequest { bucket, prefix, delimiter: None, after: ListAfter::Start, limit: LIST_MAX_KEYS, at: None };
     client
-        .list_pages_with_metadata(request, names)
+        .list_pages_with_metadata(first_page(bucket, prefix, None), names)
         .map_err(Failure::from)
         .map_ok(|(page, metadata)| futures::stream::iter(page.files.into_iter().zip(metadata).map(Ok)))
         .try_flatten()
