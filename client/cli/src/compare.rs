@@ -4,6 +4,8 @@
 //! yes. Of an encrypted file that says nothing, and sums of its plain bytes answer ([`crate::plaintext_checksum`]). Else the stored manifest is
 //! fetched, and each of its chunks is compared with the same range of the local file: that answers for files cut in any other way, such as
 //! multipart uploads. What is left are parts of chunks, whose hash says nothing about the part: those count as different, and are moved.
+//!
+//! For a large file the manifest comes first: it takes a call, but one hash of each byte in place of two, and no search for cuts.
 
 use crate::failure::Failure;
 use crate::plaintext_checksum::PlaintextCheck;
@@ -21,6 +23,8 @@ use std::path::Path;
 
 /// Bytes of a local file that are read at a time.
 const READ_BYTES: usize = 1 << 20;
+/// From this length on, cutting a file takes longer than a call across a continent.
+const MANIFEST_FIRST_BYTES: u64 = 32 << 20;
 
 // A small file is one chunk, whichever way it is cut.
 const _: () = assert!(INLINE_MAX_BYTES <= CHUNK_MIN_BYTES as u64 && CHUNK_MIN_BYTES <= CHUNK_FIXED_BYTES);
@@ -119,6 +123,16 @@ pub(crate) async fn is_same(
     (length, root): (u64, Root),
 ) -> Result<bool, Failure> {
     let open = |path: &Path| File::open(path).map_err(|error| Failure::local(path, "read it", &error));
+    let by_manifest = async || {
+        let same = same_until(client, pool, open(local)?, stored, root).await?;
+        let metadata = local.metadata().map_err(|error| Failure::local(local, "look at it", &error))?;
+        Ok::<bool, Failure>(same == Some(length) && metadata.len() == length)
+    };
+    let compared = if length >= MANIFEST_FIRST_BYTES { Some(by_manifest().await) } else { None };
+    // A failure waits: a key that may list and not read gets no manifest, and roots answer for it.
+    if matches!(compared, Some(Ok(true))) {
+        return Ok(true);
+    }
     let path = local.to_owned();
     let roots = pool.run(move || {
         let file = open(&path)?;
@@ -131,10 +145,10 @@ pub(crate) async fn is_same(
         return Ok(true);
     }
     match PlaintextCheck::of(client, stored).await? {
-        PlaintextCheck::Chunks => {
-            let found = same_until(client, pool, open(local)?, stored, root).await?;
-            Ok(found.is_some_and(|bytes| bytes == length))
-        }
+        PlaintextCheck::Chunks => match compared {
+            Some(compared) => compared,
+            None => by_manifest().await,
+        },
         PlaintextCheck::Unknown => Ok(false),
         PlaintextCheck::Sum(mut sum) => {
             let mut file = BufReader::with_capacity(READ_BYTES, open(local)?);
