@@ -221,6 +221,34 @@ fn files_are_the_same_however_they_were_cut_and_a_byte_that_differs_is_found() {
 }
 
 #[test]
+fn a_large_file_is_compared_to_its_last_byte_also_by_a_key_that_may_not_read() {
+    let cluster = one_node();
+    let folder = new_folder().unwrap();
+    let (tree, file, key) = (folder.join("tree"), folder.join("tree/f"), folder.join("key"));
+    write(file.clone(), 7, 33 << 20);
+    cluster.cli_json(&["mb", "abc", "xyz"]).unwrap();
+    let grants = ["--grant", "abc=write,list", "--grant", "xyz=read,list"];
+    cluster.cli_json(&[&["admin", "key", "create", "backup", "--out", text(&key)], &grants[..]].concat()).unwrap();
+    let (sync, diff) = (["sync", text(&tree), "cairn://abc"], ["diff", text(&tree), "cairn://abc"]);
+    assert_eq!(done(&cluster, &sync).len(), 1);
+    for sync in [sync.to_vec(), [&["--key-file", text(&key)], &sync[..]].concat()] {
+        assert_eq!(done(&cluster, &sync), [""; 0]);
+        let mut bytes = std::fs::read(&file).unwrap();
+        *bytes.last_mut().unwrap() ^= 1;
+        std::fs::write(&file, bytes).unwrap();
+        assert_eq!(run(&cluster, &diff).0, Some(1));
+        assert_eq!(done(&cluster, &sync).len(), 1);
+        assert_eq!(run(&cluster, &diff).0, Some(0));
+    }
+    write(file, 8, 33 << 20);
+    assert_eq!(done(&cluster, &["sync", text(&tree), "cairn://xyz"]).len(), 1);
+    assert_eq!(done(&cluster, &["--key-file", text(&key), "sync", "cairn://xyz", "cairn://abc"]).len(), 1);
+    assert_eq!(run(&cluster, &diff).0, Some(0));
+    std::fs::remove_dir_all(folder).unwrap();
+    cluster.wipe().unwrap();
+}
+
+#[test]
 fn what_only_gateways_encrypt_goes_through_them_once_and_never_plain_to_a_disk() {
     let cluster = one_node();
     let folder = new_folder().unwrap();

@@ -260,18 +260,27 @@ impl SyncRun<'_> {
             (FileLocation::Local(local), FileLocation::Remote(path, tags))
             | (FileLocation::Remote(path, tags), FileLocation::Local(local)) => {
                 let client = stored(&self.source).or(stored(&self.destination)).ok_or_else(both_local)?;
-                is_same(&client, &self.session.pool, local, path, (one.length, tags.root)).await
+                match is_same(&client, &self.session.pool, local, path, (one.length, tags.root)).await {
+                    // A key for backups may list and write, and learns no more than the root. What that does not show to be the same is sent.
+                    Err(failure) if failure.exit == Exit::Denied && matches!(self.source, Tree::Local(_)) => Ok(false),
+                    same => same,
+                }
             }
             (FileLocation::Local(_), FileLocation::Local(_)) => Err(both_local()),
         }
     }
 
-    /// Whether a file of the destination is encrypted, and has the plain bytes of the source's. Those are read.
+    /// Whether a file of the destination is encrypted, and has the plain bytes of the source's. Those are read. `false` also if the key may not
+    /// read the destination.
     async fn is_encrypted_from(&self, from: &FilePath, to: &FilePath) -> Result<bool, Failure> {
         let (Tree::Remote(source, client), Tree::Remote(_, target)) = (&self.source, &self.destination) else {
             return Err(both_local());
         };
-        let PlaintextCheck::Sum(mut sum) = PlaintextCheck::of(target, to).await? else { return Ok(false) };
+        let mut sum = match PlaintextCheck::of(target, to).await {
+            Ok(PlaintextCheck::Sum(sum)) => sum,
+            Err(failure) if failure.exit != Exit::Denied => return Err(failure),
+            Ok(_) | Err(_) => return Ok(false),
+        };
         let (_, mut body) = read(self.session, client, source.profile.as_deref(), from).await?;
         while let Some(piece) = body.try_next().await? {
             self.session.pace.flow(piece.len()).await;
