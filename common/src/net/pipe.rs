@@ -3,7 +3,7 @@
 use super::handshake::AuthenticatedStream;
 use crate::limits::FRAME_MAX_BYTES;
 use crate::seam::BoxedIo;
-use crate::wire::frame::{Frame, FrameError};
+use crate::wire::frame::{Frame, FrameError, Kind};
 use bytes::BytesMut;
 use std::io;
 use std::sync::Arc;
@@ -50,6 +50,11 @@ impl Writer {
     pub(super) async fn run(mut self) -> io::Result<()> {
         let mut out = BytesMut::new();
         while let Some(frame) = self.queue.recv().await {
+            // The runtime runs this task right after the one that woke it. Others that are ready are about to queue their frames, and a
+            // write costs more than most calls. Raft gathers its messages itself, and every command waits for them.
+            if frame.kind != Kind::OneWay {
+                tokio::task::yield_now().await;
+            }
             frame.encode(&mut out);
             while out.len() < WRITE_BATCH_BYTES {
                 match self.queue.try_recv() {
