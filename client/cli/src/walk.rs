@@ -5,10 +5,13 @@ use crate::failure::{Exit, Failure};
 use crate::filter::Filter;
 use crate::platform;
 use cairn_common::seam::Pool;
-use futures::Stream;
+use futures::stream::{self, Stream, StreamExt as _};
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+
+/// Entries that one turn on the pool deals with. Most directories are read sooner than a thread is woken for them.
+const ENTRIES_PER_TURN: usize = 256;
 
 /// What to do with symbolic links inside a directory. A link named on the command line is always followed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, clap::ValueEnum)]
@@ -67,21 +70,14 @@ struct TreeWalk {
 /// slash; for `root`, that is the empty name.
 pub(crate) fn walk(root: PathBuf, links: Links, filter: Filter, pool: Pool) -> impl Stream<Item = WalkEntry> {
     let pending = vec![PendingEntry::Folder(Folder { path: root, name: String::new(), above: None })];
-    futures::stream::unfold((TreeWalk { links, filter, pending }, pool), |(mut walk, pool)| async move {
-        loop {
-            match walk.pending.pop()? {
-                PendingEntry::Item(found) => return Some((found, (walk, pool))),
-                PendingEntry::Folder(folder) => {
-                    walk = pool
-                        .run(move || {
-                            walk.read(&folder);
-                            walk
-                        })
-                        .await;
-                }
-            }
+    let turns = stream::unfold((TreeWalk { links, filter, pending }, pool), |(mut walk, pool)| async move {
+        if walk.pending.is_empty() {
+            return None;
         }
-    })
+        let (found, walk) = pool.run(move || (walk.advance(), walk)).await;
+        Some((stream::iter(found), (walk, pool)))
+    });
+    turns.flatten()
 }
 
 /// An entry of a directory.
@@ -91,6 +87,19 @@ enum PendingEntry {
 }
 
 impl TreeWalk {
+    /// What the next [`ENTRIES_PER_TURN`] files and directories bring. Blocks on the disk.
+    fn advance(&mut self) -> Vec<WalkEntry> {
+        let mut found = Vec::new();
+        for _ in 0..ENTRIES_PER_TURN {
+            match self.pending.pop() {
+                Some(PendingEntry::Item(entry)) => found.push(entry),
+                Some(PendingEntry::Folder(folder)) => self.read(&folder),
+                None => break,
+            }
+        }
+        found
+    }
+
     fn read(&mut self, folder: &Folder) {
         match names_in(&folder.path) {
             Err(error) => {
@@ -204,7 +213,6 @@ fn is_above(mut above: Option<&Arc<Ancestor>>, identity: (u64, u64)) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use futures::StreamExt as _;
     use std::os::unix::ffi::OsStringExt as _;
     use std::os::unix::fs::symlink;
 
