@@ -108,9 +108,9 @@ impl Partial {
     }
 
     /// [`write_file`] for bytes that are all there, in place of any that an earlier download left. Blocks on the disk.
-    pub(crate) fn write_whole(mut self, pieces: &[Bytes], attributes: LocalAttributes) -> Result<(), Failure> {
+    pub(crate) fn write_whole(mut self, bytes: &[u8], attributes: LocalAttributes) -> Result<(), Failure> {
         let target = self.target.clone();
-        let written = self.keep(0).and_then(|()| pieces.iter().try_for_each(|piece| self.write(piece)));
+        let written = self.keep(0).and_then(|()| self.write(bytes));
         written
             .and_then(|()| self.finish(attributes))
             .map_err(|error| Failure::local(&target, "write the file", &error))
@@ -454,7 +454,7 @@ mod tests {
         let open = || Partial::below(folder.path(), Path::new("a/f"), &DiskFull::default()).unwrap();
         open().file.set_len(KEEP_MIN_BYTES).unwrap();
         assert_eq!(open().length(), KEEP_MIN_BYTES);
-        assert_eq!(open().write_whole(&["ab".into(), "c".into()], LocalAttributes::default()), Ok(()));
+        assert_eq!(open().write_whole(b"abc", LocalAttributes::default()), Ok(()));
         assert_eq!(std::fs::read(folder.path().join("a/f")).unwrap(), b"abc");
         assert_eq!(names(&folder.path().join("a")), ["f"]);
     }

@@ -33,6 +33,9 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::pin::{Pin, pin};
 
+/// Up to this length a file is fetched whole, and then written in one turn on the pool.
+const WHOLE_MAX_BYTES: u64 = 256 << 10;
+
 /// Arguments of `get`.
 #[derive(Args, Debug)]
 #[command(override_usage = "cairn get [OPTIONS] SOURCE… [DESTINATION]")]
@@ -224,10 +227,19 @@ async fn fetch(session: &CommandContext, item: DownloadItem) -> Result<ItemOutco
     let (info, disk) = (file.info().clone(), session.disk.clone());
     let attributes = LocalAttributes::of(&info.attributes);
     let open = move || Partial::below(&root, &relative, &disk);
-    let (kept, bytes) = if file.manifest().is_none() {
-        // A small file came with the masters' answer, so one turn on the pool does all.
-        let pieces: Vec<Bytes> = flowing(session, &from, file.map_err(Failure::from)).try_collect().await?;
-        session.pool.run(move || open()?.write_whole(&pieces, attributes)).await?;
+    let (kept, bytes) = if info.length <= WHOLE_MAX_BYTES {
+        let body = match file.manifest().is_some() {
+            true => either_way(session, &client, &from, (&info, 0), file.boxed()).await?,
+            // It came with the masters' answer.
+            false => file.map_err(Failure::from).boxed(),
+        };
+        // Copied, as a piece that is kept counts against what the client may read ahead.
+        let append = |mut whole: Vec<u8>, piece: Bytes| {
+            whole.extend_from_slice(&piece);
+            future::ok(whole)
+        };
+        let whole = flowing(session, &from, body).try_fold(Vec::new(), append).await?;
+        session.pool.run(move || open()?.write_whole(&whole, attributes)).await?;
         (0, info.length)
     } else {
         let partial = session.pool.run(open).await?;
