@@ -63,8 +63,9 @@ pub(super) async fn upload(client: &Client, local: &Path, listed: Listed<'_>) ->
 
 /// Gives the local file the mode and time of the stored one.
 pub(super) async fn download(client: &Client, listed: Listed<'_>, local: &Path) -> Result<Synced, Failure> {
-    let differs = |stored, metadata: &Metadata| local_changes(stored, metadata) != (None, None);
-    let Some((object, metadata)) = differing(client, local, listed, differs).await? else { return Ok(Synced::Same) };
+    let Some((object, metadata)) = differing(client, local, listed, needs_download).await? else {
+        return Ok(Synced::Same);
+    };
     let (mode, time) = local_changes(LocalAttributes::of(&object.file.attributes), &metadata);
     let change = || {
         let file = platform::open_for_attributes(local)?;
@@ -95,7 +96,13 @@ async fn differing(
     Ok(differs(LocalAttributes::of(&object.file.attributes), &metadata).then_some((object, metadata)))
 }
 
-fn needs_upload(stored: LocalAttributes, local: &Metadata) -> bool {
+/// Whether the local file is to get another mode or time.
+pub(super) fn needs_download(stored: LocalAttributes, local: &Metadata) -> bool {
+    local_changes(stored, local) != (None, None)
+}
+
+/// Whether the stored file is to get another mode or time.
+pub(super) fn needs_upload(stored: LocalAttributes, local: &Metadata) -> bool {
     let modes = stored.permissions.zip(platform::mode(local));
     modes.is_some_and(|(stored, mode)| stored != mode & 0o777) || is_other_time(stored.modified, local)
 }

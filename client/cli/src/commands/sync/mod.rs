@@ -9,6 +9,7 @@
 mod attributes;
 mod damaged;
 mod delete;
+mod unchanged;
 
 use super::copy_file::{CopyEndpoints, copy};
 use super::get;
@@ -34,7 +35,7 @@ use cairn_client::Client;
 use cairn_common::name::FilePath;
 use clap::Args;
 use damaged::DamagedFiles;
-use futures::future;
+use futures::future::{self, Either};
 use futures::stream::{StreamExt as _, TryStreamExt as _};
 use std::ffi::OsString;
 use std::io::Write as _;
@@ -119,7 +120,13 @@ pub(crate) async fn run(session: &CommandContext, args: SyncArgs) -> Result<Tall
             pair => pair,
         })
     });
-    let mut tally = each_file(session, items, length_of, |pair| sync.bring(pair)).await?;
+    let items = unchanged::sift(items, &session.pool, sync.size_only);
+    let bring = |pair: Option<Pair>| match pair {
+        // Boxed: it is large, and most files do without it.
+        Some(pair) => Either::Left(Box::pin(sync.bring(pair))),
+        None => Either::Right(future::ok(ItemOutcome::Skipped)),
+    };
+    let mut tally = each_file(session, items, |pair| pair.as_ref().map_or(Some(0), length_of), bring).await?;
     if !args.delete {
         return Ok(tally);
     }
