@@ -43,6 +43,7 @@ mod rotation;
 mod rust_object_store;
 mod secrets;
 mod seeded_bugs;
+mod small_files;
 mod status;
 mod tidy;
 mod tls;

@@ -1,0 +1,94 @@
+//! Trees of more small files than the command line has in flight, or compares at a time.
+
+use crate::trees::{done, one_node, text, write};
+use cairn_tests::cluster::{Cluster, Plan, Shape, new_folder};
+use std::fs::{File, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+const FILES: u64 = 600;
+
+/// Files named by their numbers, in directories of seven. The first half have `chunked_bytes`, and the others are stored inline.
+fn write_tree(tree: &Path, chunked_bytes: u64) {
+    for number in 0..FILES {
+        write(tree.join(name(number)), number, if number < FILES / 2 { chunked_bytes } else { 4_000 });
+    }
+}
+
+fn name(number: u64) -> String {
+    format!("{:02}/{number:03}", number / 7)
+}
+
+fn modified(path: &Path) -> SystemTime {
+    path.metadata().unwrap().modified().unwrap()
+}
+
+fn set_modified(path: &Path, time: SystemTime) {
+    File::options().write(true).open(path).unwrap().set_modified(time).unwrap();
+}
+
+#[test]
+fn a_node_that_may_open_few_files_takes_and_gives_a_tree() {
+    let folder = new_folder().unwrap();
+    let (tree, back, limited) = (folder.join("tree"), folder.join("back"), folder.join("limited"));
+    let program = cairn_tests::settings::program().unwrap();
+    std::fs::write(&limited, format!("#!/bin/sh\nulimit -n 1024\nexec '{}' \"$@\"\n", text(&program))).unwrap();
+    std::fs::set_permissions(&limited, Permissions::from_mode(0o755)).unwrap();
+    write_tree(&tree, 100_000);
+    let plan = Plan { replicas: Some(1), disks: 6, program: Some(limited), ..Plan::new(Shape::Nodes(1)) };
+    let cluster = Cluster::start(plan).unwrap();
+    // Each chunk then takes six requests to the one node.
+    cluster.cli_json(&["admin", "code", "set", "4+2"]).unwrap();
+    cluster.cli_json(&["mb", "abc", "xyz"]).unwrap();
+
+    for command in [
+        &["sync", text(&tree), "cairn://abc"][..],
+        &["sync", "cairn://abc", text(&back)],
+        &["--endpoint", &cluster.api, "--direct=never", "sync", text(&tree), "cairn://xyz"],
+    ] {
+        assert_eq!(done(&cluster, command).len() as u64, FILES, "{command:?}");
+    }
+    for name in (0..FILES).map(name) {
+        assert!(std::fs::read(tree.join(&name)).unwrap() == std::fs::read(back.join(&name)).unwrap(), "{name}");
+    }
+    std::fs::remove_dir_all(folder).unwrap();
+    cluster.wipe().unwrap();
+}
+
+#[test]
+fn sync_finds_the_few_changes_among_many_files_in_both_directions() {
+    let cluster = one_node();
+    let folder = new_folder().unwrap();
+    let (tree, back) = (folder.join("tree"), folder.join("back"));
+    write_tree(&tree, 20_000);
+    cluster.cli_json(&["mb", "abc"]).unwrap();
+    let (up, down) = (["sync", text(&tree), "cairn://abc"], ["sync", "cairn://abc", text(&back)]);
+    for sync in [up, down] {
+        assert_eq!(done(&cluster, &sync).len() as u64, FILES);
+        assert_eq!(done(&cluster, &sync), [""; 0]);
+    }
+
+    // Neither length nor time betrays these.
+    let rewritten = [0, 255, 256, FILES - 1].map(name);
+    for path in rewritten.iter().map(|name| tree.join(name)) {
+        let time = modified(&path);
+        write(path.clone(), FILES, path.metadata().unwrap().len());
+        set_modified(&path, time);
+    }
+    let (touched, long_ago) = (name(400), UNIX_EPOCH + Duration::from_secs(1_000_000_000));
+    set_modified(&tree.join(&touched), long_ago);
+    for (sync, verb, root) in [(up, "put", "cairn://abc"), (down, "get", text(&back))] {
+        let mut found = done(&cluster, &sync);
+        found.sort();
+        let mut wanted = Vec::from_iter(rewritten.iter().map(|name| format!("{verb} {root}/{name}")));
+        wanted.push(format!("touch {root}/{touched}"));
+        assert_eq!(found, wanted);
+    }
+    for name in &rewritten {
+        assert!(std::fs::read(tree.join(name)).unwrap() == std::fs::read(back.join(name)).unwrap(), "{name}");
+    }
+    assert_eq!(modified(&back.join(&touched)), long_ago);
+    std::fs::remove_dir_all(folder).unwrap();
+    cluster.wipe().unwrap();
+}
