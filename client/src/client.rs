@@ -148,13 +148,6 @@ fn is_base_url(text: &str) -> bool {
     })
 }
 
-impl ClientConfig {
-    /// The network of a client that is no node. Bounded, as a chunk is read whole before anything else is asked for.
-    fn transport(&self) -> Result<Arc<dyn Transport>, ConnectError> {
-        Ok(Arc::new(HttpTransport::new(&self.tls).map_err(ConnectError::Config)?.bounded()))
-    }
-}
-
 impl Client {
     /// Connects over the network. Fails if no master answers, or none accepts the key: within about a second if nothing can be connected to at
     /// any of the addresses. Once connected, calls are retried for longer while masters restart or elect another leader.
@@ -166,7 +159,7 @@ impl Client {
             let reason = format!("{address:?} is no URL of a master: write http://HOST:PORT or https://HOST:PORT");
             return Err(ConnectError::Config(reason));
         }
-        let transport = config.transport()?;
+        let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(&config.tls).map_err(ConnectError::Config)?);
         let (clock, random): (Arc<dyn Clock>, Arc<dyn Random>) = (Arc::new(SystemClock::new()), Arc::new(OsRandom));
         let (identity, secret) = match &config.access_key {
             Some((access, secret)) => (Caller::Key(access.clone()), key_secret(secret)),
@@ -183,7 +176,7 @@ impl Client {
         // A user who typed a wrong address wants to know immediately.
         let master = Arc::new(master.with_quick_first_failure());
         let remote = Some(Arc::clone(&master));
-        let directory = ChunkserverConnections::new(transport, Arc::clone(&clock), random, None);
+        let directory = ChunkserverConnections::new(transport, Arc::clone(&clock), random, None).bounded();
         Client::start(master, remote, Caller::Anonymous, clock, directory, &config).await
     }
 
@@ -198,11 +191,11 @@ impl Client {
         if !is_base_url(endpoint) {
             return Err(ConnectError::Config(format!("{endpoint:?} is no URL: write https://HOST")));
         }
-        let transport = config.transport()?;
+        let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(&config.tls).map_err(ConnectError::Config)?);
         let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
         let relay = Arc::new(Relay::new(endpoint, &config, direct, Arc::clone(&clock))?);
         let directory = ChunkserverConnections::new(transport, Arc::clone(&clock), Arc::new(OsRandom), None);
-        let directory = directory.with_relay(Arc::clone(&relay));
+        let directory = directory.bounded().with_relay(Arc::clone(&relay));
         Client::start(relay, None, Caller::Anonymous, clock, directory, &config).await
     }
 

@@ -83,6 +83,8 @@ pub(crate) struct ChunkserverConnections {
     local: Option<LocalNode>,
     /// Of a client that knows the cluster by one address.
     relay: Option<Arc<Relay>>,
+    /// Whether transfers to each node are [bounded](RemoteChunkserver::bounded).
+    is_bounded: bool,
     remote: Mutex<BTreeMap<NodeId, (String, Arc<RemoteChunkserver>)>>,
 }
 
@@ -93,7 +95,13 @@ impl ChunkserverConnections {
         random: Arc<dyn Random>,
         local: Option<LocalNode>,
     ) -> ChunkserverConnections {
-        ChunkserverConnections { transport, clock, random, local, relay: None, remote: Mutex::new(BTreeMap::new()) }
+        let remote = Mutex::new(BTreeMap::new());
+        ChunkserverConnections { transport, clock, random, local, relay: None, is_bounded: false, remote }
+    }
+
+    /// The same for a client that is no node, and so takes no more than one client's share of a chunkserver.
+    pub(crate) fn bounded(self) -> ChunkserverConnections {
+        ChunkserverConnections { is_bounded: true, ..self }
     }
 
     /// The same for a client that has a relay.
@@ -175,14 +183,15 @@ impl ChunkserverConnections {
         {
             return Some(Arc::clone(chunkserver) as Arc<dyn ChunkService>);
         }
-        let chunkserver = Arc::new(RemoteChunkserver::new(
+        let chunkserver = RemoteChunkserver::new(
             address.clone(),
             Arc::clone(&self.transport),
             Arc::clone(&self.clock),
             Arc::clone(&self.random),
             PeerCredential::anonymous(),
             Some(view.membership.cluster),
-        ));
+        );
+        let chunkserver = Arc::new(if self.is_bounded { chunkserver.bounded() } else { chunkserver });
         remote.insert(node, (address.clone(), Arc::clone(&chunkserver)));
         Some(chunkserver)
     }

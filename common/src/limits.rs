@@ -312,6 +312,9 @@ pub const VOLUMES_MAX: usize = 256;
 pub const CALL_TIMEOUT_MS: u64 = 10_000;
 /// A chunk write or read without progress for this long is aborted on that replica.
 pub const CHUNK_STALL_MS: u64 = 10_000;
+/// Chunks or files that a client has on their way to or from one server. One that may open 1,024 files allows a peer 85 connections, and a
+/// connection is free again only a moment after its request, so up to twice as many are made.
+pub const CLIENT_TRANSFERS_MAX: usize = 40;
 /// A framed connection that has received nothing for this long, while a call waits, is pinged.
 pub const SILENCE_MS: u64 = 250;
 /// A framed connection that is unresponsive for this long, while a call waits, is dropped and all its calls fail.

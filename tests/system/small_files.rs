@@ -35,17 +35,20 @@ fn a_node_that_may_open_few_files_takes_and_gives_a_tree() {
     let program = cairn_tests::settings::program().unwrap();
     std::fs::write(&limited, format!("#!/bin/sh\nulimit -n 1024\nexec '{}' \"$@\"\n", text(&program))).unwrap();
     std::fs::set_permissions(&limited, Permissions::from_mode(0o755)).unwrap();
-    write_tree(&tree, 100_000);
+    write_tree(&tree, 140_000);
     let plan = Plan { replicas: Some(1), disks: 6, program: Some(limited), ..Plan::new(Shape::Nodes(1)) };
     let cluster = Cluster::start(plan).unwrap();
     // Each chunk then takes six requests to the one node.
     cluster.cli_json(&["admin", "code", "set", "4+2"]).unwrap();
-    cluster.cli_json(&["mb", "abc", "xyz"]).unwrap();
+    cluster.cli_json(&["mb", "abc", "xyz", "sealed"]).unwrap();
+    cluster.cli_json(&["bucket", "set", "sealed", "--encrypt", "true"]).unwrap();
 
     for command in [
         &["sync", text(&tree), "cairn://abc"][..],
         &["sync", "cairn://abc", text(&back)],
         &["--endpoint", &cluster.api, "--direct=never", "sync", text(&tree), "cairn://xyz"],
+        &["--endpoint", &cluster.api, "sync", text(&tree), "cairn://sealed"],
+        &["--endpoint", &cluster.api, "sync", "cairn://sealed", text(&folder.join("decrypted"))],
     ] {
         assert_eq!(done(&cluster, command).len() as u64, FILES, "{command:?}");
     }

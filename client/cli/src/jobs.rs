@@ -4,8 +4,9 @@
 //! together. So more of them are in flight than of large ones, unless a number was given.
 
 use crate::platform;
-use cairn_common::limits::INLINE_MAX_BYTES;
-use tokio::sync::{Semaphore, SemaphorePermit};
+use cairn_common::limits::{CLIENT_TRANSFERS_MAX, INLINE_MAX_BYTES};
+use std::sync::Arc;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 
 const JOBS_DEFAULT: usize = 8;
 /// Small files that take the place of one job, at most.
@@ -24,6 +25,8 @@ pub(crate) struct Jobs {
     /// Of `places`, what a job takes.
     per_job: u32,
     places: Semaphore,
+    /// For files that go through the HTTP API, each of which takes a connection.
+    connections: Arc<Semaphore>,
 }
 
 impl Jobs {
@@ -35,7 +38,8 @@ impl Jobs {
     fn within(given: Option<u16>, open_files_max: usize) -> Jobs {
         let small = (open_files_max / OPEN_PER_FILE / JOBS_DEFAULT).clamp(1, SMALL_PER_JOB_MAX) as u32;
         let (count, per_job) = given.map_or((JOBS_DEFAULT, small), |count| (usize::from(count), 1));
-        Jobs { count, per_job, places: Semaphore::new(count * per_job as usize) }
+        let connections = Arc::new(Semaphore::new(count.max(CLIENT_TRANSFERS_MAX)));
+        Jobs { count, per_job, places: Semaphore::new(count * per_job as usize), connections }
     }
 
     /// Items at a time, whatever they are.
@@ -57,6 +61,11 @@ impl Jobs {
             _ => self.per_job,
         };
         self.places.acquire_many(places).await.expect("it is never closed")
+    }
+
+    /// Waits until one more file may go through the HTTP API. A file asks once, so none waits while it has a turn. Cancel-safe.
+    pub(crate) async fn admit_to_gateway(&self) -> OwnedSemaphorePermit {
+        Arc::clone(&self.connections).acquire_owned().await.expect("it is never closed")
     }
 }
 

@@ -253,7 +253,7 @@ fn prepare(root: &Path, relative: &Path) -> Result<PathBuf, Failure> {
     make_folders(root, relative.parent().unwrap_or(Path::new("")))?;
     let path = root.join(relative);
     let Ok(found) = path.symlink_metadata() else { return Ok(path) };
-    // Before any chunk is fetched. It is checked again when it gets its name.
+    // Before a large file is fetched. It is checked again when it gets its name.
     if !spelling::is_own_name(&path) {
         return Err(Failure::local(&path, "write the file", &io::Error::other(OtherSpelling)));
     }

@@ -30,7 +30,7 @@ impl CommandContext {
             Direct::Never => false,
             Direct::Auto => settings.endpoint.is_none() || client.reaches_chunkservers().await,
         };
-        let way = if straight { None } else { Some(Arc::new(GatewayClient::new(&settings)?.bounded())) };
+        let way = if straight { None } else { Some(Arc::new(GatewayClient::new(&settings)?)) };
         if way.is_some() && self.clients.flags().direct == Direct::Auto {
             self.out.note("no chunkserver can be reached from here; going through the HTTP API");
         }
@@ -75,7 +75,7 @@ impl CommandContext {
         if let Some(Some(relay)) = known.get(&remote.profile) {
             return Ok(Some(Arc::clone(relay)));
         }
-        let relay = Arc::new(GatewayClient::new(&settings)?.bounded());
+        let relay = Arc::new(GatewayClient::new(&settings)?);
         known.insert(remote.profile.clone(), Some(Arc::clone(&relay)));
         self.out.note("too few chunkservers can be reached from here; going through the HTTP API");
         Ok(Some(relay))

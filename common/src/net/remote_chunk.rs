@@ -5,7 +5,7 @@ use super::handshake::PeerCredential;
 use crate::auth::Receipt;
 use crate::chunk::{ChunkAddress, VerifiedChunk};
 use crate::ids::{BootCount, ClusterId, NodeId, Slot};
-use crate::limits::{CHUNK_MAX_BYTES, CHUNK_STALL_MS, GROUP_BYTES};
+use crate::limits::{CHUNK_MAX_BYTES, CHUNK_STALL_MS, CLIENT_TRANSFERS_MAX, GROUP_BYTES};
 use crate::seam::{BodyStream, CallError, Clock, Random, Transport};
 use crate::wire::backup_search::{BackupAnswer, BackupQuery};
 use crate::wire::chunk::{
@@ -24,7 +24,9 @@ use http::{HeaderMap, Method, Request, StatusCode};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
+use tokio::sync::{Semaphore, SemaphorePermit};
 
 /// Longest body of an error answer.
 const ERROR_MAX_BYTES: usize = 16 << 10;
@@ -34,6 +36,10 @@ pub struct RemoteChunkserver {
     frames: FrameClient,
     transport: Arc<dyn Transport>,
     clock: Arc<dyn Clock>,
+    /// `None`: transfers are not bounded.
+    turns: Option<Semaphore>,
+    /// Grows whenever a transfer makes progress.
+    steps: AtomicU64,
 }
 
 impl RemoteChunkserver {
@@ -48,7 +54,12 @@ impl RemoteChunkserver {
     ) -> RemoteChunkserver {
         let (transport_, clock_) = (Arc::clone(&transport), Arc::clone(&clock));
         let frames = FrameClient::new(address, transport_, clock_, random, credential, cluster);
-        RemoteChunkserver { frames, transport, clock }
+        RemoteChunkserver { frames, transport, clock, turns: None, steps: AtomicU64::new(0) }
+    }
+
+    /// The same with at most [`CLIENT_TRANSFERS_MAX`] puts and gets at a time. More wait, for as long as those make progress.
+    pub fn bounded(self) -> RemoteChunkserver {
+        RemoteChunkserver { turns: Some(Semaphore::new(CLIENT_TRANSFERS_MAX)), ..self }
     }
 
     /// Its base URL.
@@ -83,11 +94,31 @@ impl RemoteChunkserver {
         decode::<Result<ChunkReply, ChunkError>>(&answer).map_err(|error| ChunkError::Unknown(error.to_string()))?
     }
 
+    /// Waits for the turn of a transfer. On a slow line that may take long; behind a node that has stalled it ends. Cancel-safe.
+    async fn turn(&self) -> Result<Option<SemaphorePermit<'_>>, ChunkError> {
+        let Some(turns) = &self.turns else { return Ok(None) };
+        let mut turn = std::pin::pin!(turns.acquire());
+        loop {
+            let before = self.steps.load(Ordering::Relaxed);
+            tokio::select! {
+                biased;
+                turn = &mut turn => return Ok(Some(turn.expect("it is never closed"))),
+                () = self.clock.sleep(Duration::from_millis(CHUNK_STALL_MS)) => {}
+            }
+            if self.steps.load(Ordering::Relaxed) == before {
+                return Err(ChunkError::Unavailable(format!("{} made no progress", self.frames.address())));
+            }
+        }
+    }
+
     /// Waits for `step` of an exchange, at most the stall limit.
     async fn unless_stalled<T>(&self, step: impl Future<Output = T>) -> Result<T, ChunkError> {
         tokio::select! {
             biased;
-            result = step => Ok(result),
+            result = step => {
+                self.steps.fetch_add(1, Ordering::Relaxed);
+                Ok(result)
+            }
             () = self.clock.sleep(Duration::from_millis(CHUNK_STALL_MS)) => {
                 Err(ChunkError::Unknown(format!("{} made no progress", self.frames.address())))
             }
@@ -152,6 +183,7 @@ fn number(headers: &HeaderMap, name: &str) -> Result<u32, ChunkError> {
 #[async_trait]
 impl ChunkService for RemoteChunkserver {
     async fn put(&self, request: PutChunk, chunk: VerifiedChunk) -> Result<Receipt, ChunkError> {
+        let _turn = self.turn().await?;
         let head = Request::builder()
             .method(Method::PUT)
             .uri(format!("/v1/chunks/{}", request.address))
@@ -169,6 +201,7 @@ impl ChunkService for RemoteChunkserver {
     }
 
     async fn get(&self, request: GetChunk) -> Result<ChunkSlice, ChunkError> {
+        let _turn = self.turn().await?;
         let head = Request::builder()
             .method(Method::GET)
             .uri(format!("/v1/chunks/{}?start={}&end={}", request.address, request.start, request.end))
@@ -240,5 +273,35 @@ impl ChunkService for RemoteChunkserver {
             ChunkReply::Node(node, boot) => Ok((node, boot)),
             _ => wrong_reply(),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::testing::QuickClock;
+    use super::*;
+    use crate::seam::{HttpTransport, OsRandom, TlsTrust};
+
+    #[tokio::test]
+    async fn a_transfer_waits_for_its_turn_as_long_as_others_make_progress() {
+        let (transport, clock) = (Arc::new(HttpTransport::new(&TlsTrust::System).unwrap()), QuickClock::default());
+        let (random, nobody) = (Arc::new(OsRandom), PeerCredential::anonymous());
+        let node = RemoteChunkserver::new("unused".into(), transport, Arc::new(clock.clone()), random, nobody, None);
+        let node = node.bounded();
+        let mut running = Vec::new();
+        for _ in 0..CLIENT_TRANSFERS_MAX {
+            running.push(node.turn().await.unwrap());
+        }
+        assert!(matches!(node.turn().await, Err(ChunkError::Unavailable(_))));
+        assert_eq!(clock.wall_ms(), CHUNK_STALL_MS);
+
+        let slow_line = async {
+            for _ in 0..10 {
+                node.unless_stalled(clock.sleep(Duration::from_millis(CHUNK_STALL_MS / 3))).await.unwrap();
+            }
+            running.pop();
+        };
+        let (turn, ()) = tokio::join!(node.turn(), slow_line);
+        assert!(matches!(turn, Ok(Some(_))));
     }
 }

@@ -5,21 +5,14 @@ use crate::limits::CONNECT_TIMEOUT_MS;
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures::stream::{BoxStream, StreamExt};
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// The target of log lines about HTTP calls, at level trace: method, base URL and path. Never headers and queries, which may hold secrets.
 pub const HTTP_LOG: &str = "cairn_http";
 
 /// Headers of an S3 store's response: 2 KiB of metadata are at most about a thousand entries.
 const STORE_HEADERS_MAX: usize = 1_200;
-
-/// Requests that a bounded transport has under way to one address. A server that may open 1,024 files allows a peer 85 connections, and a
-/// connection is free again only a moment after its request, so some more are made.
-const REQUESTS_PER_ADDRESS_MAX: usize = 48;
 
 /// A connected byte stream.
 pub trait Io: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -81,24 +74,6 @@ pub trait Transport: Send + Sync {
 #[derive(Clone, Debug)]
 pub struct HttpTransport {
     client: reqwest::Client,
-    /// `None`: requests are not bounded.
-    turns: Option<Arc<Turns>>,
-}
-
-/// The requests under way, by address.
-#[derive(Debug, Default)]
-struct Turns(Mutex<BTreeMap<String, Arc<Semaphore>>>);
-
-impl Turns {
-    /// Waits until one more request may go to `address`. Cancel-safe.
-    async fn take(&self, address: &str) -> OwnedSemaphorePermit {
-        let free = {
-            let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-            let new = || Arc::new(Semaphore::new(REQUESTS_PER_ADDRESS_MAX));
-            Arc::clone(all.entry(address.to_owned()).or_insert_with(new))
-        };
-        free.acquire_owned().await.expect("it is never closed")
-    }
 }
 
 impl HttpTransport {
@@ -117,12 +92,6 @@ impl HttpTransport {
         HttpTransport::of(builder.proxy(proxy.no_proxy(reqwest::NoProxy::from_env())))
     }
 
-    /// The same, with no more connections to one address than a server allows a peer: further calls of [`Transport::http`] wait until
-    /// the body of an earlier answer is dropped. So no caller may hold a body while it waits for another request to that address.
-    pub fn bounded(self) -> HttpTransport {
-        HttpTransport { turns: Some(Arc::default()), ..self }
-    }
-
     fn builder(trust: &TlsTrust) -> Result<reqwest::ClientBuilder, String> {
         Ok(reqwest::Client::builder()
             .tls_backend_preconfigured(tls_config(trust)?)
@@ -135,7 +104,7 @@ impl HttpTransport {
     }
 
     fn of(builder: reqwest::ClientBuilder) -> Result<HttpTransport, String> {
-        Ok(HttpTransport { client: builder.build().map_err(|error| error.to_string())?, turns: None })
+        Ok(HttpTransport { client: builder.build().map_err(|error| error.to_string())? })
     }
 
     /// As [`Transport::http`], with a body that is sent while it arrives and has `length` bytes. An error in it breaks the request off.
@@ -242,15 +211,6 @@ impl Transport for HttpTransport {
         if [http::Method::PUT, http::Method::POST].contains(&head.method) {
             head.headers.insert(http::header::CONTENT_LENGTH, length.into());
         }
-        let turn = match &self.turns {
-            Some(turns) => Some(turns.take(address).await),
-            None => None,
-        };
-        let answer = self.send(address, head, body.into(), length).await?;
-        let Some(turn) = turn else { return Ok(answer) };
-        let hold = move |_: &Result<Bytes, CallError>| {
-            let _held = &turn;
-        };
-        Ok(answer.map(|body| body.inspect(hold).boxed()))
+        self.send(address, head, body.into(), length).await
     }
 }

@@ -273,6 +273,7 @@ async fn encrypted(
     from: &Remote,
     (root, relative): (PathBuf, PathBuf),
 ) -> Result<ItemOutcome, Failure> {
+    let _turn = session.jobs.admit_to_gateway().await;
     let read = decrypted(session, client, from.profile.as_deref(), &from.file()?).await;
     let (info, body) = read.at(from)?;
     let (target, disk) = (root.join(&relative), session.disk.clone());
@@ -337,6 +338,12 @@ async fn either_way(
     }
     let Some(relay) = relay else { return Ok(rest.map_err(Failure::from).boxed()) };
     let path = from.file()?;
+    let turn = session.jobs.admit_to_gateway().await;
     let body = relay.get(client, &path, kept, &info.tags.native()).await?;
+    // The turn lasts as long as the body.
+    let body = body.inspect(move |_| {
+        let _held = &turn;
+    });
+    let body = body.boxed();
     Ok(verified(client.clone(), path, (info.tags.root, info.length, kept), body))
 }

@@ -30,6 +30,7 @@ pub(super) async fn put(
     (path, to): (&Path, &Remote),
     record: ActionRecord,
 ) -> Result<ItemOutcome, Failure> {
+    let _turn = session.jobs.admit_to_gateway().await;
     let local = |error: &io::Error| Failure::local(path, "read it", error);
     let file = File::open(path).map_err(|error| local(&error))?;
     let before = file.metadata().map_err(|error| local(&error))?;

@@ -108,11 +108,6 @@ impl GatewayClient {
         Ok(GatewayClient { transport, clock: SystemClock::new(), endpoint, authorization })
     }
 
-    /// The same for many files at a time: see [`HttpTransport::bounded`].
-    pub(crate) fn bounded(self) -> GatewayClient {
-        GatewayClient { transport: self.transport.bounded(), ..self }
-    }
-
     /// Reads a file as `client` sees it, from byte `from` on, if that is still the version with tag `etag`. The bytes are as the gateway says: see [`verified()`].
     pub(crate) async fn get(
         &self,
