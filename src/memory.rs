@@ -20,8 +20,8 @@ struct AllocatorSettings(*const c_char);
 unsafe impl Sync for AllocatorSettings {}
 
 /// jemalloc reads this name when the process starts. One arena for two cores, for the reason above; pages that are not used go back to the
-/// kernel within ten seconds. With one, uploads that wait for a disk would lose their buffers and fault them in again.
+/// kernel within a second.
 // SAFETY: jemalloc declares it as `const char *malloc_conf`, which is what this is, and the text ends with a zero.
 #[unsafe(export_name = "malloc_conf")]
 static SETTINGS: AllocatorSettings =
-    AllocatorSettings(c"narenas_ratio:0.5,background_thread:true,dirty_decay_ms:10000,muzzy_decay_ms:0".as_ptr());
+    AllocatorSettings(c"narenas_ratio:0.5,background_thread:true,dirty_decay_ms:1000,muzzy_decay_ms:0".as_ptr());
