@@ -3,8 +3,12 @@
 use super::Table;
 use bytes::Bytes;
 use std::collections::BTreeMap;
+use std::io::{BufWriter, Write as _};
 use std::ops::Bound;
 use std::sync::Arc;
+
+/// Bytes of changes that are gathered for the hasher.
+const HASHED_AT_ONCE_BYTES: usize = 128 << 10;
 
 /// A key, shared by the batch, the undo list and the in-memory store.
 pub(super) type SharedKey = Arc<[u8]>;
@@ -72,14 +76,15 @@ impl WriteBatch {
 
     /// BLAKE3 over `previous` and every change, each part with its length: the next link of the state's digest.
     pub fn digest(&self, previous: &[u8; 32]) -> [u8; 32] {
-        let mut hasher = hasher_after(previous);
+        // BLAKE3 hashes several blocks side by side only if they come in one piece.
+        let mut hasher = BufWriter::with_capacity(HASHED_AT_ONCE_BYTES, hasher_after(previous));
         for (table, key, value) in self.changes() {
-            hasher.update(&change_head(table, key, value.map(Bytes::as_ref))).update(key);
-            if let Some(value) = value {
-                hasher.update(value);
+            let value = value.map(Bytes::as_ref);
+            for part in [&change_head(table, key, value), &key[..], value.unwrap_or_default()] {
+                hasher.write_all(part).expect("a hasher takes everything");
             }
         }
-        *hasher.finalize().as_bytes()
+        *hasher.into_inner().expect("a hasher takes everything").finalize().as_bytes()
     }
 
     /// Restores a row's previous pending change. For [`Overlay`](super::Overlay), which can roll back a command.
@@ -156,6 +161,20 @@ mod tests {
                 (Table::System, key("b"), None)
             ]
         );
+    }
+
+    #[test]
+    fn the_digest_does_not_depend_on_how_changes_are_gathered() {
+        let (mut batch, mut hasher) = (WriteBatch::new(), hasher_after(&[3; 32]));
+        let lengths = [0, 700, HASHED_AT_ONCE_BYTES - 1, 1, 2 * HASHED_AT_ONCE_BYTES, 5];
+        for (key, length) in (0u8..).zip(lengths) {
+            let value = vec![key; length];
+            hasher.update(&change_head(Table::Inline, &[key], Some(&value))).update(&[key]).update(&value);
+            batch.put(Table::Inline, [key], value);
+        }
+        batch.delete(Table::Past, "gone");
+        hasher.update(&change_head(Table::Past, b"gone", None)).update(b"gone");
+        assert_eq!(&batch.digest(&[3; 32]), hasher.finalize().as_bytes());
     }
 
     #[test]
