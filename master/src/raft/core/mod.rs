@@ -467,7 +467,7 @@ impl<L: LogStore> Core<L> {
             let batch = Batch::new(base, commands);
             let entry = Batch::assemble(batch.level(), base, &encoded);
             self.proposals += 1;
-            if let Err(error) = self.raw.propose(self.context(self.proposals), entry.to_vec()) {
+            if let Err(error) = self.raw.propose(self.context(self.proposals), entry.into()) {
                 tracing::debug!(%error, "an entry was not taken");
                 let leader = self.leader();
                 for waiter in waiters {
