@@ -166,9 +166,9 @@ impl ETags {
 
 /// What `hex::encode` makes, which collects digit by digit: a listing has a thousand.
 fn digits(bytes: &[u8; 16]) -> String {
-    let mut digits = vec![0; 32];
-    hex::encode_to_slice(bytes, &mut digits).expect("two digits a byte");
-    String::from_utf8(digits).expect("digits are text")
+    let digit = |half: u8| b"0123456789abcdef"[usize::from(half)];
+    let digits = bytes.map(|byte| [digit(byte >> 4), digit(byte & 15)]);
+    str::from_utf8(digits.as_flattened()).expect("digits are text").to_owned()
 }
 
 /// A condition on the current version of a key, evaluated in the commit itself, so it is exact.

@@ -79,19 +79,23 @@ fn current_attributes(
         }
         return Ok(());
     }
-    let place = |key: &Key| AttributesKey(CurrentKey { bucket: bucket.id, key: key.as_str() }).encode();
+    let place = |key: &str| AttributesKey(CurrentKey { bucket: bucket.id, key }).encode();
     let Some((first, last)) = keys.first().zip(keys.last()) else { return Ok(()) };
-    let range = KeyRange { start: place(first).into_vec(), end: Some([&place(last)[..], &[0]].concat()) };
+    let range =
+        KeyRange { start: place(first.as_str()).into_vec(), end: Some([&place(last.as_str())[..], &[0]].concat()) };
     let mut cursor = view.scan(Table::Attributes, range, ScanDirection::Forward)?;
+    // All rows of the range begin with the bucket, and the key follows as it is.
+    let bucket_bytes = place("").len();
     for (index, key) in keys.iter().enumerate() {
-        let Some((at, _)) = cursor.row() else { break };
-        let wanted = place(key);
-        if at < &wanted[..] {
-            cursor.seek(&wanted)?;
+        let order = |at: &[u8]| at[bucket_bytes..].cmp(key.as_str().as_bytes());
+        let mut found = cursor.row();
+        if found.is_some_and(|(at, _)| order(at).is_lt()) {
+            cursor.seek(&place(key.as_str()))?;
+            found = cursor.row();
         }
-        let Some((_, row)) = cursor.row().filter(|(at, _)| *at == &wanted[..]) else { continue };
+        let Some((at, row)) = found.filter(|(at, _)| order(at).is_eq()) else { continue };
         if is_wanted(row) {
-            let damaged = |reason| StoreError::row(Table::Attributes, &wanted, reason);
+            let damaged = |reason| StoreError::row(Table::Attributes, at, reason);
             each(index, VersionAttributes::from_slice(row).map_err(damaged)?);
         }
         cursor.advance()?;

@@ -77,8 +77,7 @@ impl ListEntries {
     }
 
     fn content(&mut self, length: u64, tags: &ETags, class: Option<&str>) {
-        self.0.extend(["<ETag>\"", &tags.s3(), "\"</ETag><Size>"]);
-        write!(self.0, "{length}").expect("a string takes everything");
+        self.0.extend(["<ETag>\"", &tags.s3(), "\"</ETag><Size>", itoa::Buffer::new().format(length)]);
         self.0.extend(["</Size><StorageClass>", super::dto::class(class), "</StorageClass>"]);
     }
 

@@ -95,8 +95,9 @@ pub(super) fn written(document: &str) -> Cow<'_, str> {
 fn may_have_wrong(document: &[u8]) -> bool {
     let is_control = |byte: &u8| *byte < b' ' && *byte != b'\t' && *byte != b'\n';
     let has_control = |bytes: &[u8]| bytes.iter().fold(false, |found, byte| found | is_control(byte));
-    document.chunks(256).any(has_control)
-        || ["\u{fffe}", "\u{ffff}"].iter().any(|letter| memchr::memmem::find(document, letter.as_bytes()).is_some())
+    let is_no_letter = |at: usize| ["\u{fffe}", "\u{ffff}"].iter().any(|it| document[at..].starts_with(it.as_bytes()));
+    // Both begin with this byte.
+    document.chunks(256).any(has_control) || memchr::memchr_iter(0xef, document).any(is_no_letter)
 }
 
 #[cfg(test)]
