@@ -58,6 +58,10 @@ impl BucketName {
         if !alphanumeric(bytes[0]) || !alphanumeric(bytes[bytes.len() - 1]) {
             return Some("it must begin and end with a letter or a digit");
         }
+        // The other rules are about dots, which most names lack.
+        if !bytes.contains(&b'.') {
+            return None;
+        }
         if name.contains("..") {
             return Some("two dots may not follow each other");
         }

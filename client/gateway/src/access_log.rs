@@ -122,7 +122,7 @@ impl RequestLog {
     /// Whose key it came with, as stated, and how: `header`, `query`, `basic`, `bearer`, `link`, `sign-in`.
     pub(crate) fn set_access(&self, access: &str, auth: &'static str) {
         let mut facts = self.facts();
-        facts.access = Some(access.chars().take(128).collect());
+        facts.access = Some(access[..access.floor_char_boundary(128)].to_owned());
         facts.auth = auth;
     }
 

@@ -192,11 +192,15 @@ async fn admit(door: &S3State, mut parts: Parts, body: axum::body::Body, log: &A
     if operation.body == BodyKind::Content {
         parts.extensions.insert(prepare_upload(&signed.headers, body, head)?);
     } else {
-        let sharer = signed.access.clone().map_or_else(|| Sharer::at(parts.extensions.get().copied()), Sharer::Key);
         let (length, expected) = (content_length(&signed.headers), document_digests(&signed.headers, head, operation)?);
-        let (body, failed) = XmlBody::new(body, document_kind(&parts, &query), length, expected, (&door.large, sharer));
-        parts.extensions.insert(body);
-        parts.extensions.insert(failure.insert(failed).clone());
+        // No other method has a document.
+        if matches!(parts.method, Method::PUT | Method::POST) {
+            let sharer = signed.access.clone().map_or_else(|| Sharer::at(parts.extensions.get().copied()), Sharer::Key);
+            let kind = document_kind(&parts, &query);
+            let (body, failed) = XmlBody::new(body, kind, length, expected, (&door.large, sharer));
+            parts.extensions.insert(body);
+            parts.extensions.insert(failure.insert(failed).clone());
+        }
     }
     let answer = signed.answer(&door.service, parts).await;
     failure
