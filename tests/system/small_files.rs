@@ -28,16 +28,19 @@ fn set_modified(path: &Path, time: SystemTime) {
     File::options().write(true).open(path).unwrap().set_modified(time).unwrap();
 }
 
+/// One node with six disks, which may open 1,024 files. The script that limits it lies in `folder`.
+fn node_with_few_files(folder: &Path) -> Cluster {
+    let (program, limited) = (cairn_tests::settings::program().unwrap(), folder.join("limited"));
+    std::fs::write(&limited, format!("#!/bin/sh\nulimit -n 1024\nexec '{}' \"$@\"\n", text(&program))).unwrap();
+    std::fs::set_permissions(&limited, Permissions::from_mode(0o755)).unwrap();
+    Cluster::start(Plan { replicas: Some(1), disks: 6, program: Some(limited), ..Plan::new(Shape::Nodes(1)) }).unwrap()
+}
+
 #[test]
 fn a_node_that_may_open_few_files_takes_and_gives_a_tree() {
     let folder = new_folder().unwrap();
-    let (tree, back, limited) = (folder.join("tree"), folder.join("back"), folder.join("limited"));
-    let program = cairn_tests::settings::program().unwrap();
-    std::fs::write(&limited, format!("#!/bin/sh\nulimit -n 1024\nexec '{}' \"$@\"\n", text(&program))).unwrap();
-    std::fs::set_permissions(&limited, Permissions::from_mode(0o755)).unwrap();
+    let (tree, back, cluster) = (folder.join("tree"), folder.join("back"), node_with_few_files(&folder));
     write_tree(&tree, 140_000);
-    let plan = Plan { replicas: Some(1), disks: 6, program: Some(limited), ..Plan::new(Shape::Nodes(1)) };
-    let cluster = Cluster::start(plan).unwrap();
     // Each chunk then takes six requests to the one node.
     cluster.cli_json(&["admin", "code", "set", "4+2"]).unwrap();
     cluster.cli_json(&["mb", "abc", "xyz", "sealed"]).unwrap();
@@ -51,6 +54,62 @@ fn a_node_that_may_open_few_files_takes_and_gives_a_tree() {
         &["--endpoint", &cluster.api, "sync", "cairn://sealed", text(&folder.join("decrypted"))],
     ] {
         assert_eq!(done(&cluster, command).len() as u64, FILES, "{command:?}");
+    }
+    for name in (0..FILES).map(name) {
+        assert!(std::fs::read(tree.join(&name)).unwrap() == std::fs::read(back.join(&name)).unwrap(), "{name}");
+    }
+    std::fs::remove_dir_all(folder).unwrap();
+    cluster.wipe().unwrap();
+}
+
+#[test]
+fn encrypted_files_share_the_access_key_and_the_connections_of_their_command() {
+    const EMPTY_FOLDERS: u64 = 200;
+    let folder = new_folder().unwrap();
+    let (tree, back, asked) = (folder.join("tree"), folder.join("back"), folder.join("asked"));
+    let cluster = node_with_few_files(&folder);
+    write_tree(&tree, 20_000);
+    (0..EMPTY_FOLDERS).for_each(|number| std::fs::create_dir(tree.join(format!("empty-{number}"))).unwrap());
+    let run = |arguments: &[&str]| {
+        let mut command = std::process::Command::new(cluster.program());
+        command
+            .env_clear()
+            .env("XDG_CONFIG_HOME", folder.join("config"))
+            .envs(std::env::var("PATH").map(|it| ("PATH", it)));
+        command.arg("--json").args(arguments).output().unwrap()
+    };
+    let (access, secret) = &cluster.key;
+    let masters = cluster.processes().unwrap().remove(0).addresses.remove("node").unwrap();
+    let key = format!("echo >> '{}'; echo {access}; echo {secret}", text(&asked));
+    for (name, way) in [
+        ("one", &["--endpoint", &cluster.api, "--masters", &masters][..]),
+        ("other", &["--endpoint", &cluster.api, "--masters", &masters]),
+        ("relayed", &["--endpoint", &cluster.api]),
+        // This address does not count as one of this machine, so the secret is not sent there without TLS.
+        ("plain", &["--endpoint", &cluster.api.replace("127.0.0.1", "0.0.0.0"), "--masters", &masters]),
+    ] {
+        assert!(run(&[&["profile", "add", name, "--credential-command", &key], way].concat()).status.success());
+        cluster.cli_json(&["mb", name]).unwrap();
+        cluster.cli_json(&["bucket", "set", name, "--encrypt", "true"]).unwrap();
+    }
+
+    let all = FILES + EMPTY_FOLDERS;
+    for (from, to, done, failed) in [
+        (text(&tree), "cairn://one", all, 0),
+        // Under two profiles a copy shares nothing: a gateway decrypts each file, and encrypts it again.
+        ("cairn://one", "cairn://other@other", all, 0),
+        ("cairn://one", "cairn://other@other", 0, 0),
+        ("cairn://other@other", text(&back), all, 0),
+        (text(&tree), "cairn://relayed@relayed", all, 0),
+        (text(&tree), "cairn://plain@plain", 0, all),
+    ] {
+        std::fs::write(&asked, "").unwrap();
+        let output = run(&["sync", from, to]);
+        let (lines, errors) = (String::from_utf8(output.stdout).unwrap(), String::from_utf8(output.stderr).unwrap());
+        let summary: serde_json::Value = serde_json::from_str(lines.lines().last().unwrap()).unwrap();
+        assert_eq!([&summary["done"], &summary["failed"]], [done, failed], "{from} to {to}: {errors}");
+        let times = asked.metadata().unwrap().len();
+        assert!((1..=4).contains(&times), "{from} to {to} asked for the key {times} times");
     }
     for name in (0..FILES).map(name) {
         assert!(std::fs::read(tree.join(&name)).unwrap() == std::fs::read(back.join(&name)).unwrap(), "{name}");

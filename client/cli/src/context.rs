@@ -8,6 +8,7 @@ use crate::jobs::Jobs;
 use crate::local::DiskFull;
 use crate::output::Output;
 use crate::profile::{ConnectionArgs, ConnectionSettings, Credential, KeySource};
+use crate::route::Gateways;
 use cairn_client::RateLimiter;
 use cairn_common::iam::TEMPORARY_KEY_PREFIX;
 use cairn_common::seam::Pool;
@@ -27,6 +28,8 @@ pub(crate) struct CommandContext {
     pub(crate) clients: Clients,
     /// The data routes found so far, by profile: `None` is direct.
     pub(crate) routes: Mutex<BTreeMap<Option<String>, Option<Arc<GatewayClient>>>>,
+    /// The HTTP APIs that files have needed so far.
+    pub(crate) gateways: Gateways,
     /// How fast bytes of files may flow.
     pub(crate) pace: RateLimiter,
     /// Concurrent items.
@@ -63,6 +66,7 @@ impl CommandContext {
             out,
             clients: Clients::new(connection, dry_run),
             routes: Mutex::default(),
+            gateways: Gateways::default(),
             pace: RateLimiter::new(None),
             literal: false,
             filter: OnceLock::new(),

@@ -25,7 +25,7 @@ pub(crate) struct Jobs {
     /// Of `places`, what a job takes.
     per_job: u32,
     places: Semaphore,
-    /// For files that go through the HTTP API, each of which takes a connection.
+    /// To the HTTP API. A file takes one, and a copy two.
     connections: Arc<Semaphore>,
 }
 
@@ -38,7 +38,7 @@ impl Jobs {
     fn within(given: Option<u16>, open_files_max: usize) -> Jobs {
         let small = (open_files_max / OPEN_PER_FILE / JOBS_DEFAULT).clamp(1, SMALL_PER_JOB_MAX) as u32;
         let (count, per_job) = given.map_or((JOBS_DEFAULT, small), |count| (usize::from(count), 1));
-        let connections = Arc::new(Semaphore::new(count.max(CLIENT_TRANSFERS_MAX)));
+        let connections = Arc::new(Semaphore::new((2 * count).max(CLIENT_TRANSFERS_MAX)));
         Jobs { count, per_job, places: Semaphore::new(count * per_job as usize), connections }
     }
 
@@ -66,6 +66,11 @@ impl Jobs {
     /// Waits until one more file may go through the HTTP API. A file asks once, so none waits while it has a turn. Cancel-safe.
     pub(crate) async fn admit_to_gateway(&self) -> OwnedSemaphorePermit {
         Arc::clone(&self.connections).acquire_owned().await.expect("it is never closed")
+    }
+
+    /// The same for a copy, which one gateway may decrypt while another encrypts it again.
+    pub(crate) async fn admit_copy_to_gateways(&self) -> SemaphorePermit<'_> {
+        self.connections.acquire_many(2).await.expect("it is never closed")
     }
 }
 

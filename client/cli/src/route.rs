@@ -8,12 +8,29 @@ use crate::address::Remote;
 use crate::context::CommandContext;
 use crate::failure::Failure;
 use crate::gateway_client::GatewayClient;
-use crate::profile::Direct;
+use crate::profile::{ConnectionSettings, Direct};
 use cairn_client::{Client, PutError, PutOptions};
 use cairn_common::name::FilePath;
 use cairn_common::wire::command::Refusal;
 use cairn_common::wire::master::MasterError;
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// The name of a profile, and the URL of its HTTP API.
+type GatewayName = (Option<String>, Option<String>);
+
+/// One client for each HTTP API. All files of a command share its connections, and its access key, which may take a prompt to get.
+#[derive(Default)]
+pub(crate) struct Gateways(Mutex<BTreeMap<GatewayName, Result<Arc<GatewayClient>, Failure>>>);
+
+impl Gateways {
+    /// That of a profile with these settings. A failure is kept too. The first call blocks on a `credential_command`.
+    fn of(&self, profile: Option<&str>, settings: &ConnectionSettings) -> Result<Arc<GatewayClient>, Failure> {
+        let name = (profile.map(str::to_owned), settings.endpoint.clone());
+        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        known.entry(name).or_insert_with(|| GatewayClient::new(settings).map(Arc::new)).clone()
+    }
+}
 
 impl CommandContext {
     /// The data route for `remote`: a gateway, unless direct. Determined once, while all other callers wait.
@@ -30,7 +47,7 @@ impl CommandContext {
             Direct::Never => false,
             Direct::Auto => settings.endpoint.is_none() || client.reaches_chunkservers().await,
         };
-        let way = if straight { None } else { Some(Arc::new(GatewayClient::new(&settings)?)) };
+        let way = if straight { None } else { Some(self.gateways.of(remote.profile.as_deref(), &settings)?) };
         if way.is_some() && self.clients.flags().direct == Direct::Auto {
             self.out.note("no chunkserver can be reached from here; going through the HTTP API");
         }
@@ -39,12 +56,12 @@ impl CommandContext {
     }
 
     /// The way through a gateway for a file that only gateways encrypt and decrypt, if that is allowed and it is known where one is.
-    pub(crate) async fn through_gateway(&self, profile: Option<&str>) -> Result<Option<GatewayClient>, Failure> {
+    pub(crate) async fn through_gateway(&self, profile: Option<&str>) -> Result<Option<Arc<GatewayClient>>, Failure> {
         if self.clients.flags().direct == Direct::Always {
             return Ok(None);
         }
         let settings = self.clients.learnt(profile, |settings| settings.endpoint.is_some()).await?;
-        settings.endpoint.is_some().then(|| GatewayClient::new(&settings)).transpose()
+        settings.endpoint.is_some().then(|| self.gateways.of(profile, &settings)).transpose()
     }
 
     /// The dry run of storing a file: fails as that would. No byte is read or moved.
@@ -75,7 +92,7 @@ impl CommandContext {
         if let Some(Some(relay)) = known.get(&remote.profile) {
             return Ok(Some(Arc::clone(relay)));
         }
-        let relay = Arc::new(GatewayClient::new(&settings)?);
+        let relay = self.gateways.of(remote.profile.as_deref(), &settings)?;
         known.insert(remote.profile.clone(), Some(Arc::clone(&relay)));
         self.out.note("too few chunkservers can be reached from here; going through the HTTP API");
         Ok(Some(relay))

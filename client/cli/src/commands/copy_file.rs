@@ -1,7 +1,7 @@
 //! Copies one file within Cairn. Within one cluster by reference, whatever the size; between two, and where a plain file enters an
 //! encrypting bucket, streamed through this machine.
 
-use super::reading::read;
+use super::reading::{decrypted, read_directly};
 use super::records::ActionRecord;
 use crate::context::CommandContext;
 use crate::failure::Failure;
@@ -16,6 +16,7 @@ use cairn_common::system_attributes::ObjectInfo;
 use cairn_common::version::{Lock, VersionSelector};
 use cairn_common::wire::command::Committed;
 use futures::stream::{BoxStream, StreamExt as _, TryStreamExt as _};
+use tokio::sync::SemaphorePermit;
 
 /// Source and destination of a copy.
 pub(super) struct CopyEndpoints {
@@ -85,7 +86,8 @@ pub(super) async fn copy(
         Some(copied) => copied,
         None if session.dry_run => return would_store(session, way, from, to).await,
         None => {
-            let (info, body) = opened(session, way, from).await?;
+            let mut turn = None;
+            let (info, body) = opened(session, way, from, &mut turn).await?;
             let (condition, length) = (way.condition(), Some(info.length));
             let options = PutOptions { attributes: info.file.attributes, condition, length, ..PutOptions::default() };
             let body = StreamSource(body.map_err(|failure| failure.message));
@@ -130,18 +132,29 @@ async fn encrypt(
     from: &FilePath,
     to: &FilePath,
 ) -> Result<CopyOutcome, Failure> {
-    let (ObjectInfo { file: info, system }, body) = opened(session, way, from).await?;
+    let mut turn = Some(session.jobs.admit_copy_to_gateways().await);
+    let (ObjectInfo { file: info, system }, body) = opened(session, way, from, &mut turn).await?;
     let file = NewFile { path: to.clone(), attributes: info.attributes, system, only_new: way.only_new };
     Ok(CopyOutcome { length: info.length, receipt: relay.store(&file, info.length, body).await? })
 }
 
-/// The metadata and the rate-limited bytes for a copy that shares no bytes with its source.
+/// The metadata and the rate-limited bytes for a copy that shares no bytes with its source. If they need a gateway, the copy gets
+/// its `turn`, unless it has one.
 async fn opened<'a>(
     session: &'a CommandContext,
     way: &CopyEndpoints,
     from: &FilePath,
+    turn: &mut Option<SemaphorePermit<'a>>,
 ) -> Result<(ObjectInfo, BoxStream<'a, Result<Bytes, Failure>>), Failure> {
-    let (info, body) = read(session, &way.source, way.profiles.0.as_deref(), from).await?;
+    let (info, body) = match read_directly(&way.source, from).await? {
+        Some(opened) => opened,
+        None => {
+            if turn.is_none() {
+                *turn = Some(session.jobs.admit_copy_to_gateways().await);
+            }
+            decrypted(session, &way.source, way.profiles.0.as_deref(), from).await?
+        }
+    };
     let body = body.and_then(async |piece| {
         session.pace.flow(piece.len()).await;
         Ok(piece)

@@ -172,6 +172,7 @@ async fn mark_folder(
     let record = match client.put(&to.file()?, tokio::io::empty(), options).await {
         Err(error) if must_encrypt(&error) => {
             let Some(relay) = session.through_gateway(to.profile.as_deref()).await? else { return Err(error.into()) };
+            let _turn = session.jobs.admit_to_gateway().await;
             let (attributes, only_new) = (sending.attributes(&to.key, Some(&metadata)), sending.no_clobber);
             let receipt = relay
                 .put(&NewFile { path: to.file()?, attributes, system: Default::default(), only_new }, Bytes::new())

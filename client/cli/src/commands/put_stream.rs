@@ -67,7 +67,7 @@ async fn gateway_for(
     to: &Remote,
 ) -> Result<Option<Arc<GatewayClient>>, Failure> {
     if !client.encrypts() && client.bucket(&to.bucket).await.at(to)?.settings.encrypts.is_some() {
-        return Ok(session.through_gateway(to.profile.as_deref()).await?.map(Arc::new));
+        return session.through_gateway(to.profile.as_deref()).await;
     }
     match session.clients.flags().direct {
         Direct::Always => Ok(None),

@@ -45,9 +45,17 @@ pub(super) async fn read(
     profile: Option<&str>,
     path: &FilePath,
 ) -> Result<(ObjectInfo, FileBody), Failure> {
+    match read_directly(client, path).await? {
+        Some(opened) => Ok(opened),
+        None => decrypted(session, client, profile, path).await,
+    }
+}
+
+/// The same if the client can read it. `None`: only a gateway decrypts it.
+pub(super) async fn read_directly(client: &Client, path: &FilePath) -> Result<Option<(ObjectInfo, FileBody)>, Failure> {
     match client.get(path, GetOptions::default()).await.and_then(|outcome| outcome.into_file()) {
-        Ok(file) => Ok((file.object(), file.map_err(Failure::from).boxed())),
-        Err(GetError::Encrypted { .. }) => decrypted(session, client, profile, path).await,
+        Ok(file) => Ok(Some((file.object(), file.map_err(Failure::from).boxed()))),
+        Err(GetError::Encrypted { .. }) => Ok(None),
         Err(error) => Err(error.into()),
     }
 }

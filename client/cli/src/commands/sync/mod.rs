@@ -288,6 +288,7 @@ impl SyncRun<'_> {
             Err(failure) if failure.exit != Exit::Denied => return Err(failure),
             Ok(_) | Err(_) => return Ok(false),
         };
+        let _turn = self.session.jobs.admit_to_gateway().await;
         let (_, mut body) = read(self.session, client, source.profile.as_deref(), from).await?;
         while let Some(piece) = body.try_next().await? {
             self.session.pace.flow(piece.len()).await;
