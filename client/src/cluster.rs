@@ -109,6 +109,11 @@ impl ChunkserverConnections {
         ChunkserverConnections { relay: Some(relay), ..self }
     }
 
+    /// The relay, whichever way chunks go.
+    pub(crate) fn any_relay(&self) -> Option<&Arc<Relay>> {
+        self.relay.as_ref()
+    }
+
     /// The relay, while chunks go through it.
     pub(crate) fn relay(&self) -> Option<&Arc<Relay>> {
         self.relay.as_ref().filter(|relay| relay.carries_chunks())

@@ -49,7 +49,9 @@ impl KeyGateway {
         };
         let relay = Relay::new(&endpoint, &self.config, DirectMode::Never, Arc::clone(&client.clock));
         let relay = relay.map_err(|error: ConnectError| unusable(&error.to_string()))?;
-        Ok(Arc::clone(self.lock().insert(Arc::new(relay))))
+        // Each relay has connections and a bound of its own. So all calls take the client's if it is the same, or else the first that was made.
+        let own = client.directory.any_relay().filter(|own| own.is_same_as(&relay)).cloned();
+        Ok(Arc::clone(self.lock().get_or_insert(own.unwrap_or_else(|| Arc::new(relay)))))
     }
 
     /// After a call that got no answer: the next one looks for a gateway again.

@@ -145,6 +145,11 @@ impl Relay {
         })
     }
 
+    /// Whether both call the same address with the same access key.
+    pub(crate) fn is_same_as(&self, other: &Relay) -> bool {
+        self.url == other.url && self.authorization == other.authorization
+    }
+
     /// The chunkserver whose replicas the gateway most likely has at hand.
     pub(crate) fn local_node(&self) -> Option<NodeId> {
         *self.local_node.lock().unwrap_or_else(PoisonError::into_inner)
