@@ -15,6 +15,7 @@ mod members;
 mod policies;
 mod receipts;
 mod replace;
+mod seeding;
 mod shares;
 mod together;
 

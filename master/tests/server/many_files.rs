@@ -1,10 +1,11 @@
 //! Many distinct files with a chunk each, committed to one real master. `CAIRN_FILES="1000000 10000000"` gives the steps.
+//! `CAIRN_SEEDED` of them are [written as rows](super::seeding) before the first step.
 //!
 //! It asserts contents and bytes. The times that it prints are for docs/performance.md.
 
 use super::many_nodes::Imitation;
 use super::receipts::{LENGTH, file_of};
-use super::{Talk, admin, ask, bucket, config, seams, start};
+use super::{Talk, admin, ask, bucket, config, seams, seeding, start};
 use cairn_common::auth::{ClusterKey, Secret, TokenKeys};
 use cairn_common::chunk::ChunkAddress;
 use cairn_common::file::Condition;
@@ -22,6 +23,7 @@ use cairn_common::wire::master::{
     newer_membership,
 };
 use cairn_common::wire::repair::{CompareSlots, SlotsDiff};
+use cairn_master::store::{RocksMemory, RocksStore};
 use cairn_master::{MasterConfig, MasterServer};
 use futures::{StreamExt as _, stream};
 use std::ops::Range;
@@ -30,8 +32,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 const NODE: NodeId = NodeId(2);
+const STATE: &str = "master/state-1";
 /// New files go to all of them in turn.
-const FOLDERS: u64 = 1000;
+pub(super) const FOLDERS: u64 = 1000;
 /// Files of one session and upload window.
 const SESSION_FILES: u64 = 4000;
 const COMMITS_AT_ONCE: usize = 1000;
@@ -41,12 +44,12 @@ const SAMPLES: u64 = 2000;
 const CACHE_BYTES: usize = 600 << 20;
 
 /// It has 34 bytes.
-fn key_of(number: u64) -> String {
+pub(super) fn key_of(number: u64) -> String {
     format!("dir-{:03}/photo-{number:016}.jpg", number % FOLDERS)
 }
 
 /// Masters never see the bytes of a chunk.
-fn chunk_of(number: u64) -> ChunkAddress {
+pub(super) fn chunk_of(number: u64) -> ChunkAddress {
     ChunkAddress::of(TenantId::FIRST.domain(), &number.to_le_bytes())
 }
 
@@ -67,6 +70,10 @@ impl Holder {
         Holder { keys: TokenKeys::new(KeyId(1), NODE, &key), boot, volume: volumes[0], groups }
     }
 
+    fn hold(&mut self, chunk: &ChunkAddress) {
+        self.groups[usize::from(chunk.slot().0 / COMPARED_SLOTS_MAX)].add(chunk);
+    }
+
     async fn fill(&mut self, server: &MasterServer, files: Range<u64>) {
         for first in files.clone().step_by(SESSION_FILES as usize) {
             let mut talk = Talk::open(server, admin()).await;
@@ -74,7 +81,7 @@ impl Holder {
             let (session, lowest) = (talk.session, talk.sequence + 1);
             let commits = (first..files.end.min(first + SESSION_FILES)).map(|number| {
                 let chunk = chunk_of(number);
-                self.groups[usize::from(chunk.slot().0 / COMPARED_SLOTS_MAX)].add(&chunk);
+                self.hold(&chunk);
                 let receipt = self.keys.receipt(&chunk, LENGTH, self.volume, self.boot, window);
                 let session = Some(SessionSequence { session, sequence: lowest + number - first, lowest });
                 let command = file_of(&key_of(number), chunk, vec![receipt]);
@@ -135,9 +142,14 @@ async fn back_up(server: &MasterServer) -> u64 {
     bytes
 }
 
+/// The rows of a master that is stopped.
+fn open_state(folder: &Path) -> RocksStore {
+    RocksStore::open(&folder.join(STATE), &RocksMemory::new(CACHE_BYTES, 16 << 20)).unwrap()
+}
+
 /// Bytes of the files of the state. The log has a bound of its own.
 fn state_bytes(folder: &Path) -> u64 {
-    let files = std::fs::read_dir(folder.join("master/state-1")).unwrap();
+    let files = std::fs::read_dir(folder.join(STATE)).unwrap();
     // A compaction may remove one meanwhile.
     files.flatten().filter_map(|file| file.metadata().ok()).map(|found| found.len()).sum()
 }
@@ -157,13 +169,19 @@ async fn every_file_takes_the_same_few_bytes_however_many_there_are() {
     let mut server = start(folder.path()).await;
     let mut node = Holder::new(&server).await;
     Talk::open(&server, admin()).await.say(bucket("photos")).await.unwrap();
-    let (empty, mut stored) = (back_up(&server).await, 0);
+    let empty = back_up(&server).await;
+    node.fill(&server, 0..1).await;
     server.stop().await;
     drop(server);
+    let mut stored = std::env::var("CAIRN_SEEDED").map_or(1000, |files| files.parse().unwrap());
+    assert!(stored > 0, "CAIRN_SEEDED counts the first file too");
+    seeding::add_files(&open_state(folder.path()), stored);
+    (1..stored).for_each(|number| node.hold(&chunk_of(number)));
     server = restart(folder.path()).await;
 
     for files in steps.split_whitespace().map(|step| step.parse::<u64>().unwrap()) {
-        let (before, new) = (process_usage().cpu_seconds, (files - stored) as f64);
+        let (before, new) =
+            (process_usage().cpu_seconds, files.checked_sub(stored).expect("steps go up from CAIRN_SEEDED") as f64);
         let ((), filling) = timed(node.fill(&server, stored..files)).await;
         let (usage, state) = (process_usage(), state_bytes(folder.path()));
         println!("{files} files: {} bytes each on disk, {} MiB of memory", state / files, usage.resident_bytes >> 20);
@@ -192,4 +210,6 @@ async fn every_file_takes_the_same_few_bytes_however_many_there_are() {
         assert!(each < 450, "docs/sizing.md allows 400 bytes for a file with one chunk, and it takes {each}");
     }
     server.stop().await;
+    drop(server);
+    assert_eq!(cairn_master::state::check(&open_state(folder.path())).unwrap(), []);
 }
