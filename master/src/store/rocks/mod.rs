@@ -128,7 +128,7 @@ impl MetaView for RocksStore {
     }
 
     fn scan(&self, table: Table, range: KeyRange, order: ScanDirection) -> Result<Box<dyn Cursor + '_>, StoreError> {
-        view::scan(range, order, |read| self.db.raw_iterator_cf_opt(self.family(table), read))
+        view::scan(table, range, order, |read| self.db.raw_iterator_cf_opt(self.family(table), read))
     }
 
     fn slot_sums(&self, slot: Slot) -> Result<SlotSums, StoreError> {

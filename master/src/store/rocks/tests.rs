@@ -324,3 +324,25 @@ fn kept_sums_of_slots_follow_every_batch_while_they_are_asked_for() {
         assert_eq!(wanted(store.sums.get(&nothing, slot).unwrap()), read, "no row is read for it");
     }
 }
+
+#[test]
+fn a_walk_over_references_leaves_the_cache_to_requests() {
+    let (folder, memory) = (tempfile::tempdir().unwrap(), memory());
+    let (store, mut batch) = (RocksStore::open(folder.path(), &memory).unwrap(), WriteBatch::new());
+    for row in 0..2000u32 {
+        batch.put(Table::Current, row.to_be_bytes(), vec![1; 1000]);
+        batch.put(Table::References, row.to_be_bytes(), vec![1; 1000]);
+    }
+    store.write(&batch, &at(1)).unwrap();
+    store.flush().unwrap();
+    let cached_by_walk = |table| {
+        let before = memory.cache.get_usage();
+        let mut cursor = store.scan(table, KeyRange::prefix(vec![0]), ScanDirection::Forward).unwrap();
+        while cursor.row().is_some() {
+            cursor.advance().unwrap();
+        }
+        memory.cache.get_usage().saturating_sub(before)
+    };
+    assert!(cached_by_walk(Table::References) < 100_000);
+    assert!(cached_by_walk(Table::Current) > 1_000_000, "listings are read again");
+}

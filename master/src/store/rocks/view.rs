@@ -33,7 +33,7 @@ impl MetaView for RocksSnapshot<'_> {
     }
 
     fn scan(&self, table: Table, range: KeyRange, order: ScanDirection) -> Result<Box<dyn Cursor + '_>, StoreError> {
-        scan(range, order, |read| self.snapshot.raw_iterator_cf_opt(family(self.db, table), read))
+        scan(table, range, order, |read| self.snapshot.raw_iterator_cf_opt(family(self.db, table), read))
     }
 }
 
@@ -43,8 +43,9 @@ impl MetaSnapshot for RocksSnapshot<'_> {
     }
 }
 
-/// A cursor over `range`, on the iterator that `open` makes.
+/// A cursor over `range` of `table`, on the iterator that `open` makes.
 pub(super) fn scan<'a>(
+    table: Table,
     range: KeyRange,
     order: ScanDirection,
     open: impl FnOnce(ReadOptions) -> RawIterator<'a>,
@@ -53,8 +54,8 @@ pub(super) fn scan<'a>(
         return Ok(Box::new(Nothing));
     }
     let mut read = ReadOptions::default();
-    // A walk over a whole table would evict all that requests need.
-    read.fill_cache(range != KeyRange::default());
+    // A walk over a whole table would evict all that requests need. Upkeep walks over all references, a slot at a time.
+    read.fill_cache(range != KeyRange::default() && table != Table::References);
     // The bounds keep RocksDB from walking over removed rows beyond the range.
     read.set_iterate_lower_bound(range.start);
     if let Some(end) = range.end {
