@@ -146,6 +146,19 @@ def test_a_line_says_who_did_what_and_no_secret(start):
     assert "the bytes of a file" not in everything
 
 
+def test_comparing_a_large_file_counts_as_a_read_and_a_small_one_does_not(start, tmp_path):
+    server = start(FILE)
+    server.cli("mb", "compared")
+    for name, length in [("large", 32 << 20), ("small", 1 << 20)]:
+        (tmp_path / name).write_bytes(os.urandom(length))
+    for _ in range(2):
+        server.cli("sync", tmp_path, "cairn://compared")
+    server._script("kill", "node-1", "TERM")
+    requested = having(lines_of(server.folder / "node-1/audit.log"), kind="request", outcome="ok")
+    after_upload = list(itertools.dropwhile(lambda line: (line["action"], line["target"]) != ("PutObject", "compared/large"), requested))
+    assert [line["target"] for line in having(after_upload, action="GetObject")] == ["compared/large"]
+
+
 def delete(s3, bucket, count):
     """One request that makes `count` records."""
     s3.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": f"k{number}"} for number in range(count)], "Quiet": True})
