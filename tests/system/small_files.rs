@@ -72,10 +72,8 @@ fn encrypted_files_share_the_access_key_and_the_connections_of_their_command() {
     (0..EMPTY_FOLDERS).for_each(|number| std::fs::create_dir(tree.join(format!("empty-{number}"))).unwrap());
     let run = |arguments: &[&str]| {
         let mut command = std::process::Command::new(cluster.program());
-        command
-            .env_clear()
-            .env("XDG_CONFIG_HOME", folder.join("config"))
-            .envs(std::env::var("PATH").map(|it| ("PATH", it)));
+        let others = std::env::vars_os().filter(|(name, _)| !name.to_string_lossy().starts_with("CAIRN_"));
+        command.env_clear().envs(others).env("XDG_CONFIG_HOME", folder.join("config"));
         command.arg("--json").args(arguments).output().unwrap()
     };
     let (access, secret) = &cluster.key;
