@@ -14,9 +14,9 @@ use std::process::Command;
 /// Thousands of instructions of one request. Whoever changes one of them on purpose writes the new figure here.
 const KNOWN: [(&str, u64); 7] = [
     ("PUT 4 KiB", 494),
-    ("HEAD", 186),
+    ("HEAD", 180),
     ("GET 4 KiB", 218),
-    ("LIST of 300", 2128),
+    ("LIST of 300", 1790),
     ("DELETE", 370),
     ("PUT 1 MiB", 15600),
     ("GET 1 MiB", 3110),
