@@ -22,6 +22,8 @@ use std::sync::Arc;
 const OWNER: &[u8] = b"m";
 /// Files that RocksDB keeps open, if the process may have many.
 const OPEN_FILES_MAX: usize = 64;
+/// Part of a memtable that is a filter: ten bits for a row of 128 bytes.
+const MEMTABLE_FILTER_RATIO: f64 = 0.01;
 
 /// An open index.
 pub struct RocksIndex {
@@ -67,6 +69,9 @@ impl RocksIndexes {
         options.set_block_based_table_factory(&table);
         options.set_write_buffer_manager(&self.buffers);
         options.set_write_buffer_size(INDEX_MEMTABLE_BYTES);
+        // A new fragment looks for all others of its stripe, on every disk.
+        options.set_memtable_whole_key_filtering(true);
+        options.set_memtable_prefix_bloom_ratio(MEMTABLE_FILTER_RATIO);
         // Addresses are hashes: nothing to compress.
         options.set_compression_type(DBCompressionType::None);
         options.set_max_open_files(share_of_open_files(32, OPEN_FILES_MAX) as i32);
