@@ -22,7 +22,7 @@ use clap::{Args, ValueEnum};
 use load::{Phase, PhaseStats, Run};
 use serde::Serialize;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use target::{S3, Target};
 
@@ -83,6 +83,8 @@ struct PhaseRecord {
     phase: &'static str,
     size: u64,
     concurrency: usize,
+    /// Stored by the run so far. A listing has them all, and a faster store has more.
+    objects: u64,
     operations: u64,
     errors: u64,
     bytes: u64,
@@ -128,6 +130,7 @@ impl PhaseRecord {
             phase: phase.name(),
             size: run.size,
             concurrency: run.concurrency,
+            objects: run.stored.load(Ordering::Relaxed),
             operations,
             errors: seen.errors,
             bytes: seen.bytes,
