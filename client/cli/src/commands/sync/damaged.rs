@@ -2,11 +2,12 @@
 
 use crate::address::Remote;
 use crate::failure::Failure;
-use crate::merge::{FileLocation, Pair};
+use crate::merge::{FileLocation, Pair, TreeFile};
 use cairn_client::Client;
 use cairn_common::error::ErrorKind;
 use cairn_common::limits::LIST_MAX_KEYS;
 use cairn_common::wire::damage::{DamagedFile, FindDamage};
+use futures::stream::{self, Stream, StreamExt as _};
 use std::collections::VecDeque;
 
 /// The damaged files below a prefix, fetched as the sync reaches them. In a sound cluster that is one call.
@@ -24,9 +25,24 @@ impl DamagedFiles {
         DamagedFiles { client: client.clone(), files: VecDeque::new(), next }
     }
 
-    /// Whether both sides have the file, and the destination's is damaged. Pairs must come in the order of their names.
-    pub(super) async fn has(&mut self, pair: &Pair) -> Result<bool, Failure> {
-        let Pair::Both(_, stored) = pair else { return Ok(false) };
+    /// The pairs, as if the destination lacked its damaged files. They must come in the order of their names.
+    pub(super) fn leave_out_of(
+        self,
+        pairs: impl Stream<Item = Result<Pair, Failure>> + Unpin,
+    ) -> impl Stream<Item = Result<Pair, Failure>> {
+        stream::unfold((self, pairs), |(mut damaged, mut pairs)| async move {
+            let pair = match pairs.next().await? {
+                Ok(Pair::Both(source, stored)) => damaged.has(&stored).await.map(|is_damaged| match is_damaged {
+                    true => Pair::Left(source),
+                    false => Pair::Both(source, stored),
+                }),
+                other => other,
+            };
+            Some((pair, (damaged, pairs)))
+        })
+    }
+
+    async fn has(&mut self, stored: &TreeFile) -> Result<bool, Failure> {
         let FileLocation::Remote(path, _) = &stored.place else { return Ok(false) };
         loop {
             let passed = self.files.partition_point(|file| file.path.key.as_str() < path.key.as_str());

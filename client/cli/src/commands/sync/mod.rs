@@ -40,7 +40,6 @@ use futures::stream::{StreamExt as _, TryStreamExt as _};
 use std::ffi::OsString;
 use std::io::Write as _;
 use std::path::Path;
-use tokio::sync::Mutex;
 
 /// Arguments of `sync`.
 #[derive(Args, Debug)]
@@ -109,18 +108,11 @@ pub(crate) async fn run(session: &CommandContext, args: SyncArgs) -> Result<Tall
     let compared: &[&str] = if is_copy || sync.size_only { &[] } else { &[MODE, MTIME] };
     // What only the destination has is no item of this pass.
     let items = both(compared).filter(|pair| future::ready(!matches!(pair, Ok(Pair::Right(_)))));
-    let damaged = &Mutex::new(sync.healable());
-    let items = items.and_then(|pair| async move {
-        let is_damaged = match damaged.lock().await.as_mut() {
-            Some(damaged) => damaged.has(&pair).await?,
-            None => false,
-        };
-        Ok(match pair {
-            Pair::Both(intact, _) if is_damaged => Pair::Left(intact),
-            pair => pair,
-        })
-    });
-    let items = unchanged::sift(items, &session.pool, sync.size_only);
+    let items = match sync.healable() {
+        Some(damaged) => damaged.leave_out_of(items).boxed(),
+        None => items.boxed(),
+    };
+    let items = unchanged::sift(items, session.pool.clone(), sync.size_only);
     let bring = |pair: Option<Pair>| match pair {
         // Boxed: it is large, and most files do without it.
         Some(pair) => Either::Left(Box::pin(sync.bring(pair))),

@@ -7,29 +7,46 @@ use crate::failure::Failure;
 use crate::merge::{FileLocation, Pair};
 use cairn_common::limits::CHUNK_MIN_BYTES;
 use cairn_common::seam::Pool;
-use futures::future::join_all;
-use futures::stream::{self, Stream, StreamExt as _};
+use futures::stream::{self, BoxStream, Stream, StreamExt as _};
 use std::fs::File;
+use std::pin::pin;
+use tokio::sync::mpsc;
+use tokio::task::JoinHandle;
 
-const PAIRS_PER_TURN: usize = 32;
-const TURNS_AT_ONCE: usize = 8;
+const PAIRS_PER_TURN: usize = 64;
+/// Turns that are begun before their pairs are asked for.
+const TURNS_AHEAD: usize = 8;
 
 /// The pairs in their order, with `None` in place of those that need nothing. With `size_only` no file is read, and all pairs remain.
+///
+/// Both sides are listed while files are read. Tasks of their own do that: a call or a turn that was left half done while the transfers
+/// take no more pairs could hold those up.
 pub(super) fn sift(
-    pairs: impl Stream<Item = Result<Pair, Failure>>,
-    pool: &Pool,
+    pairs: BoxStream<'static, Result<Pair, Failure>>,
+    pool: Pool,
     size_only: bool,
 ) -> impl Stream<Item = Result<Option<Pair>, Failure>> {
     let remaining = move |pair: Pair| (size_only || !is_unchanged(&pair)).then_some(pair);
-    let turn = move |pairs: Vec<Result<Pair, Failure>>| {
-        pool.run(move || Vec::from_iter(pairs.into_iter().map(|pair| pair.map(remaining))))
-    };
-    // Nothing reads ahead: a listing that was left in the middle of its call could hold up the calls of the transfers.
-    pairs
-        .chunks(PAIRS_PER_TURN)
-        .chunks(TURNS_AT_ONCE)
-        .then(move |turns| join_all(turns.into_iter().map(turn)))
-        .flat_map(|turns| stream::iter(turns.into_iter().flatten()))
+    let (sender, mut turns) = mpsc::channel(TURNS_AHEAD);
+    let listing = tokio::spawn(async move {
+        let mut pairs = pin!(pairs.chunks(PAIRS_PER_TURN).take_until(sender.closed()));
+        while let Ok(place) = sender.reserve().await
+            && let Some(pairs) = pairs.next().await
+        {
+            let (pool, turn) = (pool.clone(), move || Vec::from_iter(pairs.into_iter().map(|it| it.map(remaining))));
+            place.send(tokio::spawn(async move { pool.run(turn).await }));
+        }
+        Vec::new()
+    });
+    // The listing comes last, so that its panic is not taken for the end of the tree.
+    stream::poll_fn(move |context| turns.poll_recv(context))
+        .chain(stream::iter([listing]))
+        .then(joined)
+        .flat_map(stream::iter)
+}
+
+async fn joined<T>(task: JoinHandle<T>) -> T {
+    task.await.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()))
 }
 
 /// Whether a small local file has the bytes, the mode and the time that a listing has shown. `false` in every doubt: the pair then gets the
