@@ -1,6 +1,7 @@
 //! Owners, storage classes and user metadata of what a listing shows. They are among the attributes, which the rows of listings do not have.
 
-use super::{QueryError, bucket};
+use super::list::list_rows;
+use super::{QueryError, Shown, bucket};
 use crate::store::key::{
     AttributesKey, BucketRow, CurrentKey, MultipartKey, Record as _, RowKey as _, VersionAttributes,
 };
@@ -9,35 +10,48 @@ use cairn_common::ids::{Stamp, UploadId};
 use cairn_common::limits::LISTED_METADATA_MAX_BYTES;
 use cairn_common::name::{BucketName, Key};
 use cairn_common::version::VersionSelector;
-use cairn_common::wire::master::{EntryDetails, ListedFile, ListedMetadata, ListingDetails, ListingPage};
+use cairn_common::wire::master::{
+    EntryDetails, FilesPage, ListRequest, ListedFile, ListedMetadata, ListingDetails, Version,
+};
 use std::collections::BTreeMap;
 
-/// The details of a page that was read from the same view, as of now. Those of parts are [`upload_details`].
-pub fn page_details(view: &dyn MetaView, name: &BucketName, page: &ListingPage) -> Result<ListingDetails, QueryError> {
+/// A page of current files with its details. Only attributes that may have some are read.
+pub fn list_with_details(
+    view: &dyn MetaView,
+    request: &ListRequest,
+    shown: Shown,
+) -> Result<(FilesPage, ListingDetails), QueryError> {
+    let mut may_have = Vec::new();
+    let page = list_rows(view, request, shown, &mut |row| may_have.push(row.may_have_details()))?;
+    let files = page.files.iter().zip(may_have).filter(|(_, may_have)| *may_have);
+    let mut found = Collector::new(view, &request.bucket)?;
+    found.current(files.map(|(file, _)| (&file.key, file.stamp)))?;
+    Ok((page, found.finish()))
+}
+
+/// The details of versions that were read from the same view.
+pub fn version_details(
+    view: &dyn MetaView,
+    name: &BucketName,
+    versions: &[Version],
+) -> Result<ListingDetails, QueryError> {
     let mut found = Collector::new(view, name)?;
-    match page {
-        ListingPage::Files(page) => found.current(page.files.iter().map(|file| (&file.key, file.stamp)))?,
-        ListingPage::Versions(page) => {
-            let files = || page.versions.iter().filter(|version| version.file.is_some());
-            found.current(files().filter(|version| version.latest).map(|version| (&version.key, version.stamp)))?;
-            for version in files().filter(|version| !version.latest) {
-                found.version(&version.key, version.stamp, VersionSelector::Version(version.id))?;
-            }
-        }
-        ListingPage::Uploads(page) => page.uploads.iter().try_for_each(|info| found.upload(&info.key, info.upload))?,
-        ListingPage::Parts(_) => {}
+    let files = || versions.iter().filter(|version| version.file.is_some());
+    found.current(files().filter(|version| version.latest).map(|version| (&version.key, version.stamp)))?;
+    for version in files().filter(|version| !version.latest) {
+        found.version(&version.key, version.stamp, VersionSelector::Version(version.id))?;
     }
     Ok(found.finish())
 }
 
-/// The details of one open multipart upload.
-pub fn upload_details(
+/// The details of open multipart uploads.
+pub fn upload_details<'k>(
     view: &dyn MetaView,
-    (name, key): (&BucketName, &Key),
-    upload: UploadId,
+    name: &BucketName,
+    uploads: impl IntoIterator<Item = (&'k Key, UploadId)>,
 ) -> Result<ListingDetails, QueryError> {
     let mut found = Collector::new(view, name)?;
-    found.upload(key, upload)?;
+    uploads.into_iter().try_for_each(|(key, upload)| found.upload(key, upload))?;
     Ok(found.finish())
 }
 

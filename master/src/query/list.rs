@@ -19,19 +19,34 @@ use cairn_common::wire::master::{FilesPage, ListAfter, ListRequest, ListedFile};
 
 /// A page of a listing: files and folded prefixes in the order of their bytes, as S3 has it.
 pub fn list(view: &dyn MetaView, request: &ListRequest, shown: Shown) -> Result<FilesPage, QueryError> {
+    list_rows(view, request, shown, &mut |_| ())
+}
+
+/// The same; `each` sees the row of every file of the page, in their order.
+pub(super) fn list_rows(
+    view: &dyn MetaView,
+    request: &ListRequest,
+    shown: Shown,
+    each: &mut dyn FnMut(&CurrentRow),
+) -> Result<FilesPage, QueryError> {
     let bucket = bucket::find(view, &request.bucket)?;
     let fold = CommonPrefixes::new(&request.prefix, request.delimiter.as_deref());
     let names = Names::new(&request.prefix, shown);
     match request.at {
-        None => page(&mut *walk::now(view, &bucket, names, fold)?, &fold, request),
+        None => page(&mut *walk::now(view, &bucket, names, fold)?, &fold, request, each),
         Some(at) if is_known(view, &bucket, at)? => {
-            page(&mut *walk::then(view, bucket.id, names, fold, at)?, &fold, request)
+            page(&mut *walk::then(view, bucket.id, names, fold, at)?, &fold, request, each)
         }
         Some(_) => Err(Refusal::TooLongAgo(request.bucket.clone()).into()),
     }
 }
 
-fn page(files: &mut dyn FileWalk, fold: &CommonPrefixes<'_>, request: &ListRequest) -> Result<FilesPage, QueryError> {
+fn page(
+    files: &mut dyn FileWalk,
+    fold: &CommonPrefixes<'_>,
+    request: &ListRequest,
+    each: &mut dyn FnMut(&CurrentRow),
+) -> Result<FilesPage, QueryError> {
     let limit = request.limit.min(LIST_MAX_KEYS) as usize;
     let mut listed = FilesPage { files: Vec::new(), prefixes: Vec::new(), next: None };
     if limit == 0 || !go_on(files, fold, &request.after)? {
@@ -55,6 +70,7 @@ fn page(files: &mut dyn FileWalk, fold: &CommonPrefixes<'_>, request: &ListReque
             if listed.files.len() + listed.prefixes.len() + 1 == limit {
                 last = Some(key.clone());
             }
+            each(&row);
             listed.files.push(listed_file(key, row)?);
             files.advance()?;
         }

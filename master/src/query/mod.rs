@@ -53,7 +53,7 @@ pub use coding::{
 };
 pub use damage::{SuspectPage, Suspects, suspect_files};
 pub use delegation::{delegation, shares, usable_delegation};
-pub use details::{listed_metadata, page_details, upload_details};
+pub use details::{list_with_details, listed_metadata, upload_details, version_details};
 pub use event::{
     Undelivered, deliveries, deliveries_of, events, lost_events, undelivered, webhook, webhook_tenants, webhooks,
 };

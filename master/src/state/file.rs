@@ -227,6 +227,11 @@ pub(super) fn attributes_of(
     if current.attributes { tx.expect(&AttributesKey(key)) } else { Ok(VersionAttributes::default()) }
 }
 
+/// The [`CurrentRow::standard`] of a version that gets these attributes.
+pub(super) fn marks_standard(tx: &Tx<'_>, attributes: &VersionAttributes) -> Result<bool, StoreError> {
+    Ok(!attributes.is_empty() && attributes.is_standard() && tx.all_have_level(CurrentRow::STANDARD_LEVEL)?)
+}
+
 /// Adds a reference to the bytes of a version.
 fn hold(tx: &mut Tx<'_>, version: &CurrentRow) -> Result<StoredBody, StoreError> {
     let copies = body::add_ref(tx, version.body)?;
@@ -304,6 +309,7 @@ impl<'a> CommitTarget<'a> {
             tags,
             body: stored.body,
             attributes: !attributes.is_empty(),
+            standard: marks_standard(tx, &attributes)?,
             versioned: self.bucket.versioning == Versioning::Enabled,
             again: tx.origin().map(|_| tx.stamp()),
         };

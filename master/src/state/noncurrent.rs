@@ -59,7 +59,8 @@ pub(super) fn amend(
         return Ok(());
     }
     fork::copy_up(tx, bucket, key.as_str())?;
-    tx.put(&place, &CurrentRow { attributes: !attributes.is_empty(), ..*row });
+    let standard = file::marks_standard(tx, &attributes)?;
+    tx.put(&place, &CurrentRow { attributes: !attributes.is_empty(), standard, ..*row });
     match attributes.is_empty() {
         false => tx.put(&AttributesKey(place), &attributes),
         true if row.attributes => tx.delete(&AttributesKey(place)),

@@ -164,7 +164,8 @@ impl ForkRow {
     /// A file as the fork has it: without a version's id and a lock, and seen since the fork was made.
     fn shows(&self, found: LocatedFile) -> LocatedFile {
         let attributes = found.attributes.with_lock(Lock::default());
-        let row = CurrentRow { attributes: !attributes.is_empty(), ..self.shows_row(found.row) };
+        let (has_any, row) = (!attributes.is_empty(), self.shows_row(found.row));
+        let row = CurrentRow { attributes: has_any, standard: has_any && row.standard, ..row };
         LocatedFile { row, attributes, current: true }
     }
 

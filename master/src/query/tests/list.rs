@@ -169,6 +169,7 @@ impl Base {
             tags,
             body: BodyLocation::Empty,
             attributes: false,
+            standard: false,
             versioned: false,
             again: None,
         };

@@ -13,7 +13,7 @@ use cairn_common::name::{BucketName, FilePath, Key};
 use cairn_common::seam::FastMap;
 use cairn_common::version::VersionSelector;
 use cairn_common::wire::master::{
-    ListRequest, ListedFile, ListingDetails, ListingPage, MasterError, MasterReply, MasterRequest, ReplyNotes,
+    ListRequest, ListedFile, ListingPage, MasterError, MasterReply, MasterRequest, ReplyNotes,
 };
 
 impl MasterServer {
@@ -84,31 +84,32 @@ fn page(
     shown: Shown,
     detailed: bool,
 ) -> Result<Option<MasterReply>, QueryError> {
-    let reply = |page: ListingPage, details: Option<ListingDetails>| match details {
-        Some(details) => MasterReply::Detailed(Box::new((page, details))),
-        None => page.into(),
-    };
-    let of_bucket = |bucket: &BucketName, page: ListingPage, detailed: bool| {
-        let details = detailed.then(|| query::page_details(view, bucket, &page)).transpose()?;
-        Ok(Some(reply(page, details)))
-    };
-    match request {
-        MasterRequest::List(request) => {
-            let page = ListingPage::Files(query::list(view, &request, shown)?);
-            of_bucket(&request.bucket, page, detailed && request.at.is_none())
+    let (page, details) = match request {
+        MasterRequest::List(request) if detailed && request.at.is_none() => {
+            let (page, details) = query::list_with_details(view, &request, shown)?;
+            (ListingPage::Files(page), Some(details))
         }
+        MasterRequest::List(request) => (ListingPage::Files(query::list(view, &request, shown)?), None),
         MasterRequest::ListVersions(request) => {
-            of_bucket(&request.bucket, ListingPage::Versions(query::versions(view, &request, shown)?), detailed)
+            let page = query::versions(view, &request, shown)?;
+            let details = detailed.then(|| query::version_details(view, &request.bucket, &page.versions));
+            (ListingPage::Versions(page), details.transpose()?)
         }
         MasterRequest::Uploads { bucket, prefix, delimiter, after, limit } => {
             let page = query::uploads(view, &bucket, &prefix, shown, delimiter.as_deref(), after.as_ref(), limit)?;
-            of_bucket(&bucket, ListingPage::Uploads(page), detailed)
+            let uploads = page.uploads.iter().map(|info| (&info.key, info.upload));
+            let details = detailed.then(|| query::upload_details(view, &bucket, uploads));
+            (ListingPage::Uploads(page), details.transpose()?)
         }
         MasterRequest::Parts { path, upload, after, limit } => {
-            let page = ListingPage::Parts(Box::new(query::parts(view, &path, upload, after, limit)?));
-            let details = detailed.then(|| query::upload_details(view, (&path.bucket, &path.key), upload));
-            Ok(Some(reply(page, details.transpose()?)))
+            let page = query::parts(view, &path, upload, after, limit)?;
+            let details = detailed.then(|| query::upload_details(view, &path.bucket, [(&path.key, upload)]));
+            (ListingPage::Parts(Box::new(page)), details.transpose()?)
         }
-        _ => Ok(None),
-    }
+        _ => return Ok(None),
+    };
+    Ok(Some(match details {
+        Some(details) => MasterReply::Detailed(Box::new((page, details))),
+        None => page.into(),
+    }))
 }

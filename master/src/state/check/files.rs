@@ -82,11 +82,12 @@ fn current(view: &dyn MetaView, found: &mut FileTotals, violations: &mut Violati
         let key = CurrentKey::decode(bytes).ok_or_else(|| damaged(DecodeError::Malformed))?;
         let row = CurrentRow::from_slice(value).map_err(damaged)?;
         found.hold(row.body);
-        let has_attributes = view.row(&AttributesKey(key))?.is_some();
+        let fits_attributes = match view.row(&AttributesKey(key))? {
+            Some(attributes) => row.attributes && (!row.standard || attributes.is_standard()),
+            None => !row.attributes,
+        };
         match found.usage.get_mut(&key.bucket) {
-            Some(usage)
-                if has_attributes == row.attributes && (row.length == 0) == (row.body == BodyLocation::Empty) =>
-            {
+            Some(usage) if fits_attributes && (row.length == 0) == (row.body == BodyLocation::Empty) => {
                 usage.files += 1;
                 usage.bytes += row.length;
             }

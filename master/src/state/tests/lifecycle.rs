@@ -3,6 +3,7 @@
 use super::{START_MS, World, inline, name, path};
 use crate::query;
 use crate::store::key::BucketKey;
+use crate::store::key::CurrentKey;
 use crate::store::{VersionLookup, locate};
 use cairn_common::bucket::{BucketChange, Tags};
 use cairn_common::file::{Attributes, Condition};
@@ -10,12 +11,13 @@ use cairn_common::lifecycle::{
     DayLength, EvaluationTime, Expiration, LifecycleFilter, LifecycleRule, NoncurrentExpiration,
 };
 use cairn_common::name::Key;
+use cairn_common::system_attributes::STORAGE_CLASS_HEADER;
 use cairn_common::transition::{TieredRule, Transition, TransitionTime};
 use cairn_common::version::{Lock, ObjectLock, Retention, RetentionMode, Versioning};
 use cairn_common::wire::Extensible;
 use cairn_common::wire::bucket_setting::SetSetting;
 use cairn_common::wire::command::{Command, CommandOutput, CommitFile, Refusal};
-use cairn_common::wire::master::Usage;
+use cairn_common::wire::master::{ListAfter, ListRequest, Usage};
 
 const DAY_MS: u64 = 86_400_000;
 
@@ -288,4 +290,39 @@ fn versions_get_the_coldest_class_that_is_due_and_never_a_warmer_one() {
     assert_eq!(classes(&world), ["ONEZONE_IA", "", "GLACIER_IR"]);
     rules(&mut world, Vec::new());
     assert!(query::lifecycle_buckets(world.view()).unwrap().is_empty());
+}
+
+#[test]
+fn listings_skip_standard_attributes_and_miss_no_storage_class() {
+    let mut world = World::new();
+    let put = |world: &mut World, key: &str, class: Option<&str>| {
+        let mut commit = inline(key, b"1");
+        commit.attributes.content_type = Some("a/b".to_owned());
+        commit.attributes.user.extend(class.map(|class| (STORAGE_CLASS_HEADER.to_owned(), class.to_owned())));
+        world.put(commit).unwrap();
+    };
+    // For each file: whether its attributes are read, and its class.
+    let listed = |world: &World| {
+        let (bucket, prefix) = (name("one"), String::new());
+        let request = ListRequest { bucket, prefix, delimiter: None, after: ListAfter::Start, limit: 9, at: None };
+        let (page, details) = query::list_with_details(world.view(), &request, query::Shown::All).unwrap();
+        let bucket = world.view().row(&BucketKey(&name("one"))).unwrap().unwrap().id;
+        Vec::from_iter(page.files.iter().map(|file| {
+            let row = world.view().row(&CurrentKey { bucket, key: file.key.as_str() }).unwrap().unwrap();
+            format!("{} {}", row.may_have_details(), details.of(&file.key, file.stamp.0).1.unwrap_or("-"))
+        }))
+    };
+    world.bare(Command::SetLevel { level: 3 }).unwrap();
+    put(&mut world, "a", None);
+    world.bare(Command::SetLevel { level: 4 }).unwrap();
+    put(&mut world, "b", None);
+    put(&mut world, "c", Some("GLACIER_IR"));
+    assert_eq!(listed(&world), ["true -", "false -", "true GLACIER_IR"]);
+
+    let transitions = vec![Transition { class: "STANDARD_IA".to_owned(), when: TransitionTime::Days(1) }];
+    let value = vec![TieredRule { rule: rule("a"), transitions }].into();
+    world.run(Command::SetBucketSetting(Extensible(SetSetting { bucket: name("one"), value }))).unwrap();
+    world.wait_ms(2 * DAY_MS);
+    walk(&mut world, 9);
+    assert_eq!(listed(&world), ["true STANDARD_IA", "true STANDARD_IA", "true GLACIER_IR"]);
 }

@@ -6,7 +6,7 @@ use super::postcard_records;
 use cairn_common::bucket::Tags;
 use cairn_common::encryption::Encryption;
 use cairn_common::file::{Attributes, Checksum};
-use cairn_common::system_attributes::{SystemAttributes, released_fact};
+use cairn_common::system_attributes::{SystemAttributes, has_released_name, released_fact};
 use cairn_common::version::Lock;
 use cairn_common::wire::Extensible;
 use serde::{Deserialize, Serialize, Serializer};
@@ -34,6 +34,14 @@ impl VersionAttributes {
     /// Whether nothing is set: a current version then has no row of attributes.
     pub fn is_empty(&self) -> bool {
         *self == VersionAttributes::default()
+    }
+
+    /// Whether they name neither an owner nor a storage class, which are all that listings show of them. `false` in doubt.
+    pub fn is_standard(&self) -> bool {
+        match &self.system {
+            Some(system) => system.owner.is_none() && system.storage_class.is_none(),
+            None => !has_released_name(&self.given),
+        }
     }
 
     /// Whether the encoded row has system attributes.

@@ -50,6 +50,8 @@ pub struct CurrentRow {
     pub body: BodyLocation,
     /// Whether it has a row of attributes.
     pub attributes: bool,
+    /// Whether that row is known to be [standard](VersionAttributes::is_standard), so that listings need not read it. From level 4.
+    pub standard: bool,
     /// Whether its stamp is its id; else it is the `null` version of its key.
     pub versioned: bool,
     /// When it became the current version, if that was later: it was imported, or newer versions were removed.
@@ -57,6 +59,14 @@ pub struct CurrentRow {
 }
 
 impl CurrentRow {
+    /// The feature level from which [`CurrentRow::standard`] is set.
+    pub(crate) const STANDARD_LEVEL: u16 = 4;
+
+    /// Whether its attributes may name an owner or a storage class.
+    pub fn may_have_details(&self) -> bool {
+        self.attributes && !self.standard
+    }
+
     /// The id of the version.
     pub fn id(&self) -> VersionId {
         if self.versioned { VersionId::At(self.stamp) } else { VersionId::Null }
@@ -91,10 +101,14 @@ impl<'a> CurrentKey<'a> {
     }
 }
 
+/// The format of a current version whose shape has bit 7, which format 1 reserves.
+const STANDARD_FORMAT: u8 = 2;
+
 /// Packed by hand: format, shape, stamp, length, root, then what the shape says: MD5, number of parts, id of the body, since when
 /// it has been current again.
 /// Shape: bits 0–1 the S3 tag (0 root, 1 MD5, 2 multipart), bits 2–3 the body (0 empty, 1 inline, 2 manifest), bit 4
-/// whether there are attributes, bit 5 whether the stamp is the version's id, bit 6 whether it became the current version again.
+/// whether there are attributes, bit 5 whether the stamp is the version's id, bit 6 whether it became the current version again, bit 7 whether
+/// the attributes are standard.
 impl Record for CurrentRow {
     fn to_bytes(&self, scratch: &mut Vec<u8>) -> Bytes {
         let (tag, md5, parts) = match self.tags.s3 {
@@ -110,11 +124,12 @@ impl Record for CurrentRow {
         let bytes = scratch;
         bytes.clear();
         bytes.extend_from_slice(&[
-            FORMAT,
+            if self.standard { STANDARD_FORMAT } else { FORMAT },
             tag | body << 2
                 | u8::from(self.attributes) << 4
                 | u8::from(self.versioned) << 5
-                | u8::from(self.again.is_some()) << 6,
+                | u8::from(self.again.is_some()) << 6
+                | u8::from(self.standard) << 7,
         ]);
         bytes.extend_from_slice(&self.stamp.0.to_be_bytes());
         bytes.extend_from_slice(&self.length.to_be_bytes());
@@ -128,10 +143,11 @@ impl Record for CurrentRow {
 
     fn from_slice(bytes: &[u8]) -> Result<CurrentRow, DecodeError> {
         let (format, rest) = bytes.split_first().ok_or(DecodeError::Malformed)?;
-        if *format != FORMAT {
+        if ![FORMAT, STANDARD_FORMAT].contains(format) {
             return Err(DecodeError::Format(*format));
         }
-        unpack_current(KeyReader::new(rest)).ok_or(DecodeError::Malformed)
+        let row = unpack_current(KeyReader::new(rest));
+        row.filter(|row| row.standard == (*format == STANDARD_FORMAT)).ok_or(DecodeError::Malformed)
     }
 }
 
@@ -152,10 +168,9 @@ fn unpack_current(mut reader: KeyReader<'_>) -> Option<CurrentRow> {
         2 => BodyLocation::Manifest(ManifestId(reader.u64()?)),
         _ => return None,
     };
-    let (attributes, versioned) = (shape >> 4 & 1 == 1, shape >> 5 & 1 == 1);
+    let (attributes, versioned, standard) = (shape >> 4 & 1 == 1, shape >> 5 & 1 == 1, shape >> 7 == 1);
     let again = if shape >> 6 & 1 == 1 { Some(Stamp(reader.u64()?)) } else { None };
-    let row = CurrentRow { stamp, length, tags: ETags { root, s3 }, body, attributes, versioned, again };
-    if shape >> 7 == 0 { reader.end(row) } else { None }
+    reader.end(CurrentRow { stamp, length, tags: ETags { root, s3 }, body, attributes, standard, versioned, again })
 }
 
 /// References to a body beyond the first: kind, id. Nearly all bodies have one reference and no such row: so a version

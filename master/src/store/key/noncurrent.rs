@@ -47,7 +47,16 @@ impl VersionData {
     /// The row that it has where it is current.
     pub fn as_current(&self, stamp: Stamp, versioned: bool) -> CurrentRow {
         let VersionData { length, tags, body, ref attributes } = *self;
-        CurrentRow { stamp, length, tags, body, attributes: !attributes.is_empty(), versioned, again: None }
+        CurrentRow {
+            stamp,
+            length,
+            tags,
+            body,
+            attributes: !attributes.is_empty(),
+            standard: false,
+            versioned,
+            again: None,
+        }
     }
 }
 

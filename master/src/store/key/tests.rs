@@ -116,6 +116,7 @@ fn current(s3: S3ETag, body: BodyLocation, attributes: bool) -> CurrentRow {
         tags: ETags { root: Root([0xcd; 32]), s3 },
         body,
         attributes,
+        standard: false,
         versioned: false,
         again: None,
     }
@@ -162,6 +163,10 @@ fn values_that_every_command_touches_are_pinned() {
     pin(multipart, &format!("{}{e}000000030102030405060708", head("1a")));
     assert!(multipart.to_bytes(&mut Vec::new()).len() <= 80);
     pin(CurrentRow { versioned: true, ..current(S3ETag::Root, BodyLocation::Empty, false) }, &head("20"));
+    pin(
+        CurrentRow { standard: true, ..current(S3ETag::Root, BodyLocation::Empty, true) },
+        &head("90").replacen("01", "02", 1),
+    );
     let again = CurrentRow { again: Some(Stamp(258)), ..current(S3ETag::Root, BodyLocation::Empty, false) };
     pin(again, &format!("{}0000000000000102", head("40")));
     let inline = InlineRow { hash: [0xcd; 32], bytes: Bytes::from_static(b"hello") };
