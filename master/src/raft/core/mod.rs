@@ -334,14 +334,14 @@ impl<L: LogStore> Core<L> {
     }
 
     /// raft-rs sends a member nothing while its snapshot is pending, until the outcome is reported. The snapshot message may be lost, or the fetch may fail: so
-    /// the snapshot is offered again, unless one is being read.
+    /// the snapshot is offered again when none has been read for a while. After the last page a member still has to sync and install it.
     fn offer_again(&mut self) {
+        if self.snapshots.as_ref().is_some_and(|snapshots| snapshots.is_read()) {
+            return self.fetching.clear();
+        }
         let all = self.raw.raft.prs().iter();
         let about_to = all.filter(|(_, progress)| progress.state == ProgressState::Snapshot).map(|(id, _)| *id);
         self.fetching = about_to.map(|id| (id, self.fetching.get(&id).map_or(0, |age| age + 1))).collect();
-        if self.snapshots.as_ref().is_some_and(|snapshots| snapshots.is_read()) {
-            return;
-        }
         for (id, age) in &mut self.fetching {
             if *age >= SNAPSHOT_TICKS {
                 self.raw.report_snapshot(*id, SnapshotStatus::Failure);
@@ -600,8 +600,44 @@ impl<L: LogStore> Core<L> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::log::{EngineLog, MemoryLog};
+    use super::super::log::{EngineLog, MemoryLog, TakenSnapshot};
     use super::*;
+    use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+
+    struct IsRead(AtomicBool);
+
+    impl SnapshotSource for IsRead {
+        fn take(&self) -> Option<TakenSnapshot> {
+            None
+        }
+
+        fn oldest_in_use(&self) -> Option<u64> {
+            None
+        }
+
+        fn is_read(&self) -> bool {
+            self.0.load(SeqCst)
+        }
+    }
+
+    #[test]
+    fn a_member_has_time_to_install_a_snapshot_however_long_it_has_fetched() {
+        let source = Arc::new(IsRead(AtomicBool::new(true)));
+        let conf = ConfState { voters: vec![1], learners: vec![2], ..ConfState::default() };
+        let snapshots = Some(Arc::clone(&source) as Arc<dyn SnapshotSource>);
+        let config = CoreConfig { node: NodeId(1), conf, applied: (0, Stamp(0)), run: 1, snapshots };
+        let mut core = Core::open(config, MemoryLog::default()).unwrap();
+        core.stand_if_alone().unwrap();
+        core.raw.raft.mut_prs().get_mut(2).unwrap().become_snapshot(1);
+        let mut is_pending_after = |ticks| {
+            (0..ticks).for_each(|_| core.offer_again());
+            core.raw.raft.prs().get(2).unwrap().state == ProgressState::Snapshot
+        };
+        assert!(is_pending_after(10 * SNAPSHOT_TICKS));
+        source.0.store(false, SeqCst);
+        assert!(is_pending_after(SNAPSHOT_TICKS));
+        assert!(!is_pending_after(1), "a member that never installs it is offered another");
+    }
 
     /// Opens a member on a log of many entries, none of which the state has applied, and returns where its log ends.
     fn reopened(mut log: impl LogStore) -> u64 {
