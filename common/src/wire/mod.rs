@@ -58,7 +58,7 @@ pub fn encode_into<T: Serialize>(value: &T, bytes: Vec<u8>) -> Vec<u8> {
 /// Encodes a record whose form has changed: another format byte, then postcard, appended to what `bytes` holds already.
 pub fn encode_format<T: Serialize>(format: u8, value: &T, mut bytes: Vec<u8>) -> Vec<u8> {
     bytes.push(format);
-    postcard::to_extend(value, bytes).expect("messages have no unsized or failing parts")
+    postcard::to_io(value, bytes).expect("messages have no unsized or failing parts")
 }
 
 /// Decodes what [`encode`] made. The whole input must be used up.

@@ -69,6 +69,11 @@ impl WriteBatch {
         self.tables.iter().map(BTreeMap::len).sum()
     }
 
+    /// Bytes of all keys and values.
+    pub(super) fn row_bytes(&self) -> usize {
+        self.tables.iter().flatten().map(|(key, value)| key.len() + value.as_ref().map_or(0, Bytes::len)).sum()
+    }
+
     /// Whether it changes nothing.
     pub fn is_empty(&self) -> bool {
         self.tables.iter().all(BTreeMap::is_empty)
@@ -77,7 +82,8 @@ impl WriteBatch {
     /// BLAKE3 over `previous` and every change, each part with its length: the next link of the state's digest.
     pub fn digest(&self, previous: &[u8; 32]) -> [u8; 32] {
         // BLAKE3 hashes several blocks side by side only if they come in one piece.
-        let mut hasher = BufWriter::with_capacity(HASHED_AT_ONCE_BYTES, hasher_after(previous));
+        let bytes = self.row_bytes() + self.len() * CHANGE_HEAD_BYTES;
+        let mut hasher = BufWriter::with_capacity(bytes.min(HASHED_AT_ONCE_BYTES), hasher_after(previous));
         for (table, key, value) in self.changes() {
             let value = value.map(Bytes::as_ref);
             for part in [&change_head(table, key, value), &key[..], value.unwrap_or_default()] {

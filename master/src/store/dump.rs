@@ -15,7 +15,8 @@ pub fn export<E: From<StoreError>>(
         while let Some((key, value)) = cursor.row() {
             page.push(table, key, value);
             if page.row_bytes() >= page_bytes {
-                each(std::mem::take(&mut page))?;
+                let next = page.empty_of_same_size();
+                each(std::mem::replace(&mut page, next))?;
             }
             cursor.advance()?;
         }

@@ -19,6 +19,11 @@ pub struct RowPage {
 }
 
 impl RowPage {
+    /// An empty one that takes as much as this one has, and a little more, without growing.
+    pub(super) fn empty_of_same_size(&self) -> RowPage {
+        RowPage { bytes: Vec::with_capacity(self.bytes.len() + self.bytes.len() / 8), rows: 0 }
+    }
+
     /// Adds a row.
     pub fn push(&mut self, table: Table, key: &[u8], value: &[u8]) {
         self.bytes.extend_from_slice(&change_head(table, key, Some(value)));

@@ -119,11 +119,10 @@ fn stage(
     let (mut loader, mut so_far) = (new.store.loader(), [0; 32]);
     loop {
         match replies.next() {
-            // The loader would refuse it too, as a failure of this node's store.
-            Some(PeerReply::Page { rows }) if !rows.is_sorted() => return Err(FetchError::Damaged),
             Some(PeerReply::Page { rows }) => {
                 so_far = rows.digest(&so_far);
-                loader.add(&rows)?;
+                // Rows out of order are no failure of this node's store.
+                loader.add(&rows).map_err(|error| if rows.is_sorted() { error.into() } else { FetchError::Damaged })?;
             }
             Some(PeerReply::End { digest }) if digest == so_far => break,
             Some(PeerReply::End { .. }) => return Err(FetchError::Damaged),
@@ -179,7 +178,7 @@ mod tests {
         let altered = |new: &[(&str, &str)]| {
             let rows =
                 RowPage::from_iter(new.iter().map(|(key, value)| (Table::System, key.as_bytes(), value.as_bytes())));
-            let pages = [PeerReply::Page { rows }].into_iter().chain(good[1..].iter().cloned());
+            let pages = [PeerReply::Page { rows: Arc::new(rows) }].into_iter().chain(good[1..].iter().cloned());
             stage(&taker, pages, tag.position).map(drop)
         };
         assert!(altered(&[("a", "new"), ("b", "new"), ("c", "new")]).is_ok(), "that is as it was given");

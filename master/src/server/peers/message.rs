@@ -8,6 +8,7 @@ use cairn_common::wire::{self, DecodeError};
 use protobuf::Message as _;
 use raft::eraftpb::Message;
 use serde::{Deserialize, Serialize};
+use std::sync::Arc;
 
 /// Messages of raft-rs, each encoded by it. Only masters of the cluster may send them: its decoder is not made for strangers.
 #[derive(Serialize, Deserialize)]
@@ -97,8 +98,8 @@ pub(crate) enum PeerRequest {
 /// The answer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum PeerReply {
-    /// Rows.
-    Page { rows: RowPage },
+    /// Rows. The giver keeps them until the next are asked for.
+    Page { rows: Arc<RowPage> },
     /// BLAKE3 over all pages, in place of a page after the last.
     End { digest: [u8; 32] },
     /// The snapshot is not, or no longer, kept.

@@ -154,7 +154,7 @@ fn give(store: &RocksStore, started: &SyncSender<FetchStart>, pages: &SyncSender
     let walked = export(view.as_ref(), PAGE_BYTES, |rows| {
         digest = rows.digest(&digest);
         pages
-            .send(PeerReply::Page { rows })
+            .send(PeerReply::Page { rows: Arc::new(rows) })
             .map_err(|_| StoreError::Failed("the snapshot's receiver is gone".to_owned()))
     });
     match walked {
@@ -206,7 +206,7 @@ impl SnapshotSource for SnapshotServer {
         let now = self.clock.monotonic();
         let kept = self.kept();
         kept.values().any(|snapshot| {
-            let under_way = snapshot.next > 0 && !snapshot.is_given();
+            let under_way = snapshot.for_members && snapshot.next > 0 && !snapshot.is_given();
             under_way && now.saturating_sub(snapshot.asked) < STALLED
         })
     }
@@ -268,6 +268,18 @@ mod tests {
         disk.send(PeerReply::End { digest: [7; 32] }).unwrap();
         assert!(matches!(server.page(id, 0), PeerReply::End { digest: [7, ..] }), "the repeated request");
         assert!(matches!(server.page(id, u64::MAX), PeerReply::Gone));
+    }
+
+    #[test]
+    fn a_backup_does_not_hold_up_the_offers_to_members() {
+        let (server, _, _folder) = server();
+        let is_read_with = |id: u64| {
+            server.kept().get_mut(&id).unwrap().next = 1;
+            server.is_read()
+        };
+        assert!(!is_read_with(server.begin().unwrap().id));
+        let offered = SnapshotSource::take(&server).unwrap();
+        assert!(is_read_with(wire::decode::<SnapshotTag>(&offered.data).unwrap().id));
     }
 
     #[test]

@@ -56,7 +56,7 @@ impl<'a> Loader<'a> {
                 // RocksDB takes a file by a hard link. Were its name used again, a failure to remove it would truncate the table.
                 self.files_begun += 1;
                 let path = self.store.db.path().join(format!("loading-{}", self.files_begun));
-                let writer = SstFileWriter::create(&self.store.table_options[table as usize]);
+                let writer = SstFileWriter::create(&self.store.load_options[table as usize]);
                 writer.open(&path).map_err(failed)?;
                 none.insert(TableFile { table, path, writer })
             }

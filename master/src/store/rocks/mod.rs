@@ -43,7 +43,8 @@ const ROW_HEAD_BYTES: usize = 12;
 /// Rows in a RocksDB database.
 pub struct RocksStore {
     db: DB,
-    table_options: [Options; Table::COUNT],
+    /// For the files of a [`Loader`].
+    load_options: [Options; Table::COUNT],
     unlogged: WriteOptions,
     read: ReadOptions,
     settled: SettingsCache,
@@ -69,9 +70,8 @@ impl RocksStore {
     }
 
     fn open_with(path: &Path, memory: &RocksMemory, is_compaction_paused: bool) -> Result<RocksStore, StoreError> {
-        let table_options = Table::ALL.map(|table| options::table(table, memory));
         let families = Table::ALL.map(|table| {
-            let mut options = table_options[table as usize].clone();
+            let mut options = options::table(table, memory);
             options.set_disable_auto_compactions(is_compaction_paused);
             ColumnFamilyDescriptor::new(table.name(), options)
         });
@@ -80,7 +80,7 @@ impl RocksStore {
         unlogged.disable_wal(true);
         Ok(RocksStore {
             db,
-            table_options,
+            load_options: Table::ALL.map(|table| options::table_without_removals(table, memory)),
             unlogged,
             read: ReadOptions::default(),
             settled: SettingsCache::default(),
@@ -139,8 +139,8 @@ impl MetaView for RocksStore {
 impl MetaStore for RocksStore {
     fn write(&self, batch: &WriteBatch, position: &Position) -> Result<(), StoreError> {
         let families = Table::ALL.map(|table| self.family(table));
-        let bytes = batch.changes().map(|(_, key, value)| ROW_HEAD_BYTES + key.len() + value.map_or(0, Bytes::len));
-        let mut rows = rocksdb::WriteBatch::with_capacity_bytes(bytes.sum::<usize>() + 2 * size_of::<Position>());
+        let bytes = batch.row_bytes() + batch.len() * ROW_HEAD_BYTES + 2 * size_of::<Position>();
+        let mut rows = rocksdb::WriteBatch::with_capacity_bytes(bytes);
         for (table, key, value) in batch.changes() {
             let family = families[table as usize];
             match value {

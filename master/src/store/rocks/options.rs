@@ -90,6 +90,13 @@ fn is_probed(table: Table) -> bool {
 
 /// Options of one table.
 pub(super) fn table(table: Table, memory: &RocksMemory) -> Options {
+    let mut options = table_without_removals(table, memory);
+    options.add_compact_on_deletion_collector_factory(TOMBSTONE_WINDOW, TOMBSTONES, 0.0);
+    options
+}
+
+/// The same for files in which no removed rows need to be counted.
+pub(super) fn table_without_removals(table: Table, memory: &RocksMemory) -> Options {
     let mut blocks = BlockBasedOptions::default();
     blocks.set_block_cache(&memory.cache);
     blocks.set_cache_index_and_filter_blocks(true);
@@ -125,6 +132,5 @@ pub(super) fn table(table: Table, memory: &RocksMemory) -> Options {
     options.set_target_file_size_base(TABLE_FILE_BYTES);
     options.set_max_bytes_for_level_base(128 << 20);
     options.set_level_compaction_dynamic_level_bytes(true);
-    options.add_compact_on_deletion_collector_factory(TOMBSTONE_WINDOW, TOMBSTONES, 0.0);
     options
 }
