@@ -61,21 +61,21 @@ def main():
     file = os.open(path, os.O_RDWR | os.O_CREAT)
     into = bytearray(PIECE)
     sent, received = sockets()
-    rows = [  # what, CPU ms, how often in a PUT, how often in a GET
-        ("receive from a socket", received, copies, 0),
-        ("send to a socket", sent, copies - 1, 1),
-        ("MD5, for the ETag", passes(lambda: [digest.update(piece) for digest in [hashlib.md5()] for piece in pieces]), 1, 0),
-        ("write into the page cache", passes(lambda: [os.pwrite(file, piece, at * PIECE) for at, piece in enumerate(pieces)]), copies, 0),
-        ("read from the page cache", passes(lambda: [os.preadv(file, [into], at * PIECE) for at in range(PIECES)]), 0, 1),
-        ("BLAKE3", blake3(path), copies, 1),
+    # With 4+2 on three nodes a third of the fragments are on the gateway's node. A writer hashes the chunk and its parity.
+    rows = [  # what, CPU ms, how often in a PUT and in a GET, and the same with 4+2
+        ("receive from a socket", received, copies, 0, 2, 0.5),
+        ("send to a socket", sent, copies - 1, 1, 1, 1.5),
+        ("MD5, for the ETag", passes(lambda: [digest.update(piece) for digest in [hashlib.md5()] for piece in pieces]), 1, 0, 1, 0),
+        ("write into the page cache", passes(lambda: [os.pwrite(file, piece, at * PIECE) for at, piece in enumerate(pieces)]), copies, 0, 1.5, 0),
+        ("read from the page cache", passes(lambda: [os.preadv(file, [into], at * PIECE) for at in range(PIECES)]), 0, 1, 0, 1),
+        ("BLAKE3", blake3(path), copies, 1, 2.5, 1),
     ]
     os.close(file)
     os.unlink(path)
-    print("\n| pass over 64 MiB | CPU ms | times in a PUT | times in a GET |\n|---|---|---|---|")
-    for what, ms, put, get in rows:
-        print(f"| {what} | {ms:.1f} | {put or ''} | {get or ''} |")
-    put, get = (sum(row[1] * row[column] for row in rows) for column in (2, 3))
-    print(f"| together | | {put:.0f} ms | {get:.0f} ms |")
+    print("\n| pass over 64 MiB | CPU ms | times in a PUT | in a GET | in a PUT, 4+2 | in a GET, 4+2 |\n|---|---|---|---|---|---|")
+    for what, ms, *times in rows:
+        print(f"| {what} | {ms:.1f} | " + " | ".join(str(count or "") for count in times) + " |")
+    print("| together | | " + " | ".join(f"{sum(row[1] * row[column] for row in rows):.0f} ms" for column in range(2, 6)) + " |")
 
 
 main()
