@@ -1,8 +1,8 @@
 """Load as applications make it, for scripts/bench: boto3 over TLS, which signs headers and sends a CRC after each body.
 
-sdk_load.py ENDPOINT CA_FILE DATA_FOLDER WORK, with the key in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. WORK is 64M, 1M or 4K.
+sdk_load.py ENDPOINT CA_FILE DATA_FOLDER WORK, with the key in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. WORK is 64M, 16M, 1M or 4K.
 Prints a line of JSON after each phase, with the fields of `cairn bench`. Before the phase `cold`, which reads every object once, the
-servers' files below DATA_FOLDER are dropped from the page cache.
+servers' files below DATA_FOLDER are dropped from the page cache. 16M has no such phase: it is for servers whose cache is too small anyway.
 """
 
 import contextlib
@@ -19,7 +19,7 @@ import boto3  # type: ignore[import-not-found]
 from botocore.config import Config  # type: ignore[import-not-found]
 
 # Bytes of an object, objects, and requests at a time.
-WORK = {"64M": (64 << 20, 12, 4), "1M": (1 << 20, 256, 16), "4K": (4096, 1500, 32)}
+WORK = {"64M": (64 << 20, 12, 4), "16M": (16 << 20, 256, 4), "1M": (1 << 20, 256, 16), "4K": (4096, 1500, 32)}
 STRETCH_BYTES = 64 << 10
 
 
@@ -79,8 +79,9 @@ def main() -> None:
 
     measure("put", work, put)
     measure("get", work, get)
-    drop_from_page_cache(Path(folder))
-    measure("cold", work, get)
+    if work != "16M":
+        drop_from_page_cache(Path(folder))
+        measure("cold", work, get)
 
 
 if __name__ == "__main__":
