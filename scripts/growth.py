@@ -108,7 +108,7 @@ class Cluster:
         of that the first server took."""
         environment = dict(os.environ, CAIRN_ACCESS_KEY=self.fields["access"], CAIRN_SECRET_KEY=self.fields["secret"])
         each = str(max(1, clients // len(endpoints)))
-        command = [os.environ["CAIRN_BIN"], "--json", "bench", "bench", "--size", size, "-c", each, "--phases", ",".join(phases), "--s3-endpoint"]
+        command = [os.environ["CAIRN_BIN"], "--json", "bench", "bench", "--size", size, "-c", each, "--ramp", "0s", "--phases", ",".join(phases), "--s3-endpoint"]
         running = [subprocess.Popen([*command, endpoint], env=environment, stdout=subprocess.PIPE, text=True) for endpoint in endpoints]
         def cpu():
             return self.cpu_ms(), self.cpu_ms(self.pids[:1])
