@@ -136,7 +136,9 @@ impl BodyChunk {
     pub(crate) async fn hashed(self, pool: &Pool) -> VerifiedChunk {
         match self {
             BodyChunk::Hashed(chunk) | BodyChunk::Reused(chunk, _) => chunk,
-            BodyChunk::Unhashed(domain, bytes) => pool.run(move || VerifiedChunk::hash(domain, bytes, |_| ())).await,
+            BodyChunk::Unhashed(domain, bytes) => {
+                pool.compute(bytes.len(), move || VerifiedChunk::hash(domain, bytes, |_| ())).await
+            }
         }
     }
 }
@@ -271,11 +273,12 @@ impl<'a, S: ByteSource> BodyChunker<'a, S> {
     async fn cut(&mut self, room: ReadPermit) {
         let mut work = self.work.take().expect("given back by every cut");
         let (ended, domain) = (self.intake.ended, self.domain);
+        let bytes = work.splitter.buffered();
         let cut = move || {
             let chunks: Vec<_> = std::iter::from_fn(|| work.next(domain, ended)).collect();
             (work, chunks)
         };
-        let (work, chunks) = self.client.inner.pool.run(cut).await;
+        let (work, chunks) = self.client.inner.pool.compute(bytes, cut).await;
         self.work = Some(work);
         if let Some(md5) = &mut self.md5 {
             let plain = |(chunk, plain): &(BodyChunk, Option<Bytes>)| plain.as_ref().unwrap_or(chunk.data()).clone();

@@ -24,8 +24,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Slices up to this size are hashed where they arrive: it takes less time than handing them to another thread and back.
-pub(crate) const HASH_HERE_BYTES: usize = 256 << 10;
 /// How long nodes that do not answer are asked again before a read fails.
 const READ_PATIENCE: Duration = Duration::from_secs(10);
 
@@ -275,10 +273,6 @@ async fn verified(inner: &ClientInner, wanted: ChunkRange, slice: ChunkSlice) ->
         return Ok(bytes);
     }
     let address = wanted.address;
-    if slice.data.len() <= HASH_HERE_BYTES {
-        slice.verify(&address)?;
-    } else {
-        inner.pool.run(move || slice.verify(&address)).await?;
-    }
+    inner.pool.compute(slice.data.len(), move || slice.verify(&address)).await?;
     Ok(bytes)
 }

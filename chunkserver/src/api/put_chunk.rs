@@ -86,7 +86,7 @@ async fn store(
     let stated = body.size_hint().lower().min(BODY_MAX) as u32;
     let proof_bytes = if address.is_fragment() { head.len() } else { Outboard::encoded_len(stated) };
     let data = collect(api, body, aligned_buffer(stated as usize, HEADER_BYTES + proof_bytes)).await?;
-    let chunk = api.computing.run(move || VerifiedChunk::check_with(address, head, data)).await;
+    let chunk = api.computing.compute(data.len(), move || VerifiedChunk::check_with(address, head, data)).await;
     let chunk = chunk.map_err(|_| ChunkError::HashMismatch)?;
     let receipt = api.service.put(request, if is_cold { chunk.cold() } else { chunk }).await?;
     drop(room);

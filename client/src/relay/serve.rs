@@ -69,7 +69,7 @@ impl Client {
         let (address, length) = (write.address, write.length as usize);
         let bytes = BodyReader::new(&mut body, Some(length as u64)).whole(length).await?;
         let held = Arc::new(self.inner.budget.hold(length).await);
-        let checked = self.inner.pool.run(move || VerifiedChunk::check(address, bytes)).await;
+        let checked = self.inner.pool.compute(bytes.len(), move || VerifiedChunk::check(address, bytes)).await;
         let chunk = checked.map_err(|_| MasterError::BadRequest(ChunkError::HashMismatch.to_string()))?;
         Ok(durable::write_for_client(&self.inner, write, Some((chunk, held))).await)
     }

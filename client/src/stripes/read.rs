@@ -4,7 +4,7 @@
 //! against the chunk's id (P3). If that fails, whole fragments are checked against the head: a bad one is reported, and decoded around.
 
 use crate::client::ClientInner;
-use crate::fetch::{ChunkRange, HASH_HERE_BYTES, note_read};
+use crate::fetch::{ChunkRange, note_read};
 use crate::health::HEDGE_MAX;
 use bytes::Bytes;
 use cairn_common::chunk::GroupRange;
@@ -76,12 +76,12 @@ impl StripeRead<'_> {
         let bodies = futures::future::try_join_all(read.collect::<Vec<_>>()).await?;
         let (head, code, range) =
             (self.head.get().ok_or_else(Vec::new)?.clone(), self.code, self.wanted.start..self.wanted.end);
-        let is_short = range.len() <= HASH_HERE_BYTES && !checks_fragments;
+        let bytes = if checks_fragments { self.wanted.chunk_length as usize } else { range.len() };
         let decode = move || {
             let data = columns.iter().zip(bodies).map(|(columns, bodies)| columns.data(code, bodies));
             head.plain(range, start, &data.collect::<Result<Vec<_>, _>>()?.concat())
         };
-        Ok(if is_short { decode() } else { self.inner.pool.run(decode).await })
+        Ok(self.inner.pool.compute(bytes, decode).await)
     }
 
     /// The wanted fragment first; else those that are nearest, parity too, since decoding costs less than the network.

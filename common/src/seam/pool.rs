@@ -4,6 +4,9 @@ use std::num::NonZeroUsize;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 
+/// Hashing so many bytes takes less time than handing them to another thread and back.
+const INLINE_PASS_MAX_BYTES: usize = 256 << 10;
+
 /// Which threads do work that blocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PoolMode {
@@ -42,6 +45,11 @@ impl Pool {
         Pool::new(std::thread::available_parallelism().map_or(2, NonZeroUsize::get))
     }
 
+    /// [`Pool::run`] for `work` that never waits, and costs about as much as hashing `bytes`. If those are few, the caller's thread does it.
+    pub async fn compute<T: Send + 'static>(&self, bytes: usize, work: impl FnOnce() -> T + Send + 'static) -> T {
+        if bytes <= INLINE_PASS_MAX_BYTES { work() } else { self.run(work).await }
+    }
+
     /// Runs `work` and returns its result. If the future is dropped, work that has begun runs to its end.
     ///
     /// # Panics
@@ -78,6 +86,13 @@ pub fn spawn_thread<T: Send + 'static>(
 mod tests {
     use super::*;
     use futures::FutureExt as _;
+
+    #[test]
+    fn only_a_short_pass_stays_on_the_thread_of_its_caller() {
+        let without_threads = Pool::new(0);
+        assert_eq!(without_threads.compute(INLINE_PASS_MAX_BYTES, || 1).now_or_never(), Some(1));
+        assert_eq!(without_threads.compute(INLINE_PASS_MAX_BYTES + 1, || 1).now_or_never(), None);
+    }
 
     #[test]
     fn work_that_an_ending_runtime_does_not_begin_is_no_panic() {
