@@ -15,8 +15,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep};
+
+/// hyper doubles the buffer of a connection whenever a read fills it, up to 408 KiB, and keeps it while the connection rests. With this it stays
+/// at 128 KiB. hyper's own limit would shorten its writes too.
+const READ_MAX_BYTES: u64 = 124 << 10;
 
 /// Whose turn it is: odd while a request is answered, even while the next one is awaited.
 #[derive(Clone, Debug, Default)]
@@ -105,7 +109,7 @@ impl AsyncRead for TimedHeads {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let before = buffer.filled().len();
-        let read = Pin::new(&mut self.io).poll_read(context, buffer);
+        let read = Pin::new(&mut (&mut self.io).take(READ_MAX_BYTES)).poll_read(context, buffer);
         if !self.awaits_head() {
             return read;
         }
