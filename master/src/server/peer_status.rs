@@ -171,8 +171,8 @@ impl MasterServer {
         // One at a time: a second message about the same state comes when the first was slow.
         let Some(_only) = self.staging.begin() else { return };
         tracing::info!(from = self.called(from), index = tag.position.index, "taking over the state of another master");
-        match self.staging.fetch(&self.stores, &link, tag).await {
-            Ok(()) => {
+        match self.staging.fetch(&self.stores, (&link, self.clock.as_ref()), tag, message).await {
+            Ok(message) => {
                 if let Err(error) = self.group.step(message) {
                     tracing::debug!(%error, "a snapshot's message was lost");
                 }
@@ -187,6 +187,12 @@ impl MasterServer {
     pub(crate) async fn begin_snapshot(&self) -> Result<SnapshotTag, MasterError> {
         let snapshots = Arc::clone(&self.snapshots);
         Ok(self.scans.run(move || snapshots.begin()).await.map_err(QueryError::from)?)
+    }
+
+    /// Whether a snapshot is now given as files. Blocks another thread while they are flushed.
+    pub(crate) async fn snapshot_as_files(&self, id: u64) -> bool {
+        let snapshots = Arc::clone(&self.snapshots);
+        self.scans.run(move || snapshots.switch_to_files(id)).await
     }
 
     /// A page of a snapshot that another member fetches. Blocks while it is read.

@@ -3,8 +3,11 @@
 //! A database is a directory `state-N`; the file `state.current` says which one is current, and at which position of the log it was
 //! installed from a snapshot, if it was. A new one is filled beside it, and named only when it is complete and durable, so that a crash
 //! leaves the old or the new one. The old one is then no longer needed: what this member acknowledged from its log is in the new.
+//! Every directory but the current one is removed when its last user is done, or else at the next start.
 
-use crate::store::{COMPACTION_MAX_BYTES, MetaStore as _, RocksMemory, RocksStore, StoreError};
+use crate::store::{
+    COMPACTION_MAX_BYTES, Checkpoint, MetaStore as _, RocksMemory, RocksStore, StoreError, StoreFolder,
+};
 use arc_swap::ArcSwap;
 use cairn_common::remedy::NodeRemedy;
 use cairn_common::seam::Disk;
@@ -60,8 +63,7 @@ impl Stores {
         remove_others(folder, named.number).map_err(|error| failed(&error))?;
         // RocksDB would begin a compaction before the first check of the disk.
         let is_short = disk.space(folder).map_err(|error| failed(&error))?.free_bytes < 2 * COMPACTION_MAX_BYTES;
-        let open = if is_short { RocksStore::open_paused } else { RocksStore::open };
-        let store = open(&path(folder, named.number), &memory)?;
+        let store = RocksStore::open_in(StoreFolder::kept(&path(folder, named.number)), &memory, is_short)?;
         if store.applied()?.index > 0 {
             note_member(disk.as_ref(), folder).map_err(|error| failed(&error))?;
         }
@@ -87,13 +89,33 @@ impl Stores {
 
     /// An empty database beside the current one.
     pub(crate) fn make_new(&self) -> Result<NewStore, StoreError> {
+        self.make_from(Ok)
+    }
+
+    /// The same of the files that `fill` puts into a directory, which does not exist yet.
+    pub(crate) fn make_from<E: From<StoreError>>(
+        &self,
+        fill: impl FnOnce(StoreFolder) -> Result<StoreFolder, E>,
+    ) -> Result<NewStore, E> {
+        let (number, folder) = self.next_folder()?;
+        // Only the compactions of the current one are kept within the free space.
+        let store = RocksStore::open_in(fill(folder)?, &self.memory, true)?;
+        Ok(NewStore { store: Arc::new(store), number })
+    }
+
+    /// [`RocksStore::checkpoint`] of the current database.
+    pub(crate) fn checkpoint(&self) -> Result<Checkpoint, StoreError> {
+        self.current().checkpoint(self.next_folder()?.1)
+    }
+
+    fn next_folder(&self) -> Result<(u64, StoreFolder), StoreError> {
         let number = self.made.fetch_add(1, Ordering::Relaxed) + 1;
         let path = path(&self.folder, number);
         if path.exists() {
             std::fs::remove_dir_all(&path)
                 .map_err(|error| StoreError::Failed(format!("{}: {error}", path.display())))?;
         }
-        Ok(NewStore { store: Arc::new(RocksStore::open(&path, &self.memory)?), number })
+        Ok((number, StoreFolder::temporary(path)))
     }
 
     /// Makes a complete and durable database the current one. Durable on return.
@@ -101,9 +123,11 @@ impl Stores {
         let position = new.store.flushed()?;
         self.note_member()?;
         let named = Current { number: new.number, taken_over: Some((position.index, position.term)) };
+        // First: a write that fails may have named it all the same.
+        new.store.folder().set_kept(true);
         write(self.disk.as_ref(), &self.folder, named).map_err(|error| StoreError::Failed(error.to_string()))?;
         *self.named.lock().unwrap_or_else(std::sync::PoisonError::into_inner) = named;
-        self.current.store(new.store);
+        self.current.swap(new.store).folder().set_kept(false);
         Ok(())
     }
 
@@ -247,6 +271,21 @@ mod tests {
     }
 
     #[test]
+    fn states_that_are_replaced_or_given_up_free_their_space_without_a_restart() {
+        let data = tempfile::tempdir().unwrap();
+        let folder = data.path().join("master");
+        let stores = open(&folder);
+        let existing = || Vec::from_iter((1..=3).filter(|number| path(&folder, *number).exists()));
+        let (reader, given_up, new) = (stores.current(), stores.make_new().unwrap(), stores.make_new().unwrap());
+        drop(given_up);
+        write_row(new.store.as_ref(), b"new", 9);
+        stores.replace(new).unwrap();
+        assert_eq!(existing(), [1, 3]);
+        drop((reader, stores));
+        assert_eq!(existing(), [3]);
+    }
+
+    #[test]
     fn a_replaced_state_is_there_after_a_restart_and_a_half_made_one_is_not() {
         let data = tempfile::tempdir().unwrap();
         let folder = data.path().join("master");
@@ -260,6 +299,9 @@ mod tests {
         assert_eq!(old.get(Table::System, b"k").unwrap().unwrap(), &b"old"[..]);
         let half = stores.make_new().unwrap();
         write_row(half.store.as_ref(), b"half", 12);
+        // As a crash leaves them.
+        half.store.folder().set_kept(true);
+        old.folder().set_kept(true);
         drop((half, old, stores));
         let stores = open(&folder);
         assert_eq!(stores.taken_over(), Some((9, 1)));

@@ -29,7 +29,9 @@ pub use memory::MemoryStore;
 pub use overlay::Overlay;
 pub use page::RowPage;
 #[cfg(feature = "rocks")]
-pub use rocks::{COMPACTION_MAX_BYTES, Loader, RocksMemory, RocksStore};
+pub use rocks::{
+    COMPACTION_MAX_BYTES, Checkpoint, CheckpointWriter, FilePage, Loader, RocksMemory, RocksStore, StoreFolder,
+};
 pub use scan::{Cursor, KeyRange, ScanDirection, successor};
 pub(crate) use slot_sums::entry;
 pub use slot_sums::{Copies, Holding, SlotSums, Storage, StorageTotals};

@@ -36,6 +36,8 @@ pub fn a_master_that_was_away_catches_up_from_the_log() -> Result<()> {
         let (away, next) = masters.pop().zip(masters.pop()).context("too few masters")?;
         let log = cluster.folder().join(&away).join("log");
         let copies = || anyhow::Ok(std::fs::read_to_string(&log)?.matches("taking over the state").count());
+        let joined = std::fs::read_to_string(cluster.folder().join("master-2/log"))?;
+        ensure!(joined.contains("as_files=true"), "a master of the same release has joined by rows");
         cluster.kill(&away, "KILL")?;
         let before = copies()?;
         put_small(&client, 0..3072).await?;

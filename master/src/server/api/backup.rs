@@ -56,6 +56,7 @@ impl MasterServer {
             }
             PeerReply::End { .. } => BackupPage::End,
             PeerReply::Gone
+            | PeerReply::File(_)
             | PeerReply::Checkpoints(..)
             | PeerReply::Reached(_)
             | PeerReply::Level(_)

@@ -33,6 +33,7 @@ impl FrameHandler for MasterFrames {
                 let from = self.master(caller)?;
                 let reply = match decode(&body).ok()? {
                     PeerRequest::SnapshotPage { id, page } => self.0.snapshot_page(id, page).await,
+                    PeerRequest::SnapshotAsFiles(id) => PeerReply::Heard(self.0.snapshot_as_files(id).await),
                     PeerRequest::Reached => PeerReply::Reached(self.0.reached_by(from)),
                     PeerRequest::ClaimNode(run, sign) => PeerReply::Heard(self.0.hears_from(from, run, sign)),
                     PeerRequest::CanClaimNode(run) => PeerReply::Heard(self.0.would_admit(from, run)),

@@ -1,7 +1,7 @@
 //! Messages between masters, in frames of the Raft service.
 
 use crate::server::state_digests::StateDigest;
-use crate::store::{Position, RowPage};
+use crate::store::{FilePage, Position, RowPage};
 use bytes::Bytes;
 use cairn_common::membership::Roles;
 use cairn_common::wire::{self, DecodeError};
@@ -93,6 +93,9 @@ pub(crate) enum PeerRequest {
     Release,
     /// Hold rollback to the release of this feature level open; 0 ends the hold.
     HoldLevel(u16),
+    /// Before the first page of this snapshot: give the files of the database in place of its rows, if that can be done. They may be of a later
+    /// position. From feature level 4 on.
+    SnapshotAsFiles(u64),
 }
 
 /// The answer.
@@ -114,6 +117,8 @@ pub(crate) enum PeerReply {
     Heard(bool),
     /// So.
     Release(ReleaseReport),
+    /// In place of [`PeerReply::Page`], after [`PeerRequest::SnapshotAsFiles`].
+    File(FilePage),
 }
 
 /// A master's report on its release.

@@ -8,6 +8,7 @@ mod fetch;
 mod message;
 mod raft_sender;
 mod serve;
+mod stage;
 
 pub(crate) use fetch::FetchedStates;
 pub(crate) use message::{

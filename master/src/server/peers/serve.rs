@@ -2,11 +2,12 @@
 //!
 //! A snapshot is a consistent picture of the store, walked over once by a thread of its own. Pages are handed out in order; the last
 //! one is kept, so that it can be asked for again when its answer was lost. A snapshot that no member requests is dropped.
+//! A member may ask for the files of the database in place of its rows.
 
 use super::message::{PeerReply, SnapshotTag};
 use crate::raft::{ConfState, SnapshotSource, TakenSnapshot};
 use crate::server::stores::Stores;
-use crate::store::{MetaStore as _, RocksStore, StoreError, export};
+use crate::store::{Checkpoint, MetaStore as _, RocksStore, StoreError, export};
 use cairn_common::seam::{Clock, spawn_thread};
 use cairn_common::wire;
 use std::collections::BTreeMap;
@@ -14,7 +15,7 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// Bytes of rows in a page.
+/// Bytes of rows, or of a file, in a page.
 const PAGE_BYTES: usize = 1 << 20;
 /// Snapshots kept at a time.
 const KEPT_MAX: usize = 4;
@@ -24,6 +25,8 @@ const IDLE: Duration = Duration::from_secs(60);
 const ABANDONED: Duration = Duration::from_secs(10 * 60);
 /// One that was begun, and not requested for this long, is no longer being fetched.
 const STALLED: Duration = Duration::from_secs(10);
+/// A member that has all pages asks for the last one this often, until it has checked and synced them.
+pub(super) const KEEP_ALIVE: Duration = Duration::from_millis(500);
 /// A snapshot younger than this is given to the next member that needs one as well, if no member has begun to fetch it.
 const FRESH: Duration = Duration::from_secs(10);
 
@@ -33,6 +36,8 @@ pub(crate) struct SnapshotServer {
     clock: Arc<dyn Clock>,
     /// The Raft thread takes this lock at every tick, so no page is read under it.
     kept: Mutex<BTreeMap<u64, ServedSnapshot>>,
+    /// Held while a checkpoint is made. Its flush may wait for compactions, and no threads are to queue behind that.
+    flushing: Mutex<()>,
 }
 
 struct ServedSnapshot {
@@ -58,7 +63,7 @@ impl ServedSnapshot {
 
 impl SnapshotServer {
     pub(crate) fn new(stores: Arc<Stores>, clock: Arc<dyn Clock>) -> SnapshotServer {
-        SnapshotServer { stores, clock, kept: Mutex::default() }
+        SnapshotServer { stores, clock, kept: Mutex::default(), flushing: Mutex::default() }
     }
 
     fn kept(&self) -> MutexGuard<'_, BTreeMap<u64, ServedSnapshot>> {
@@ -87,6 +92,29 @@ impl SnapshotServer {
             snapshot.last = Some(reply.clone());
         }
         reply
+    }
+
+    /// Whether the pages of a snapshot, of which none was asked for yet, are now those of files. Otherwise it is as it was. Blocks on the disk.
+    pub(crate) fn switch_to_files(&self, id: u64) -> bool {
+        let unread =
+            || self.kept().get(&id).filter(|it| it.for_members && it.next == 0).map(|it| Arc::clone(&it.pages));
+        let (Ok(_only), Some(pages)) = (self.flushing.try_lock(), unread()) else { return false };
+        let mut pages = pages.lock().unwrap_or_else(PoisonError::into_inner);
+        // A page may have been read until that lock was free.
+        if unread().is_none() {
+            return false;
+        }
+        let checkpoint = match self.stores.checkpoint() {
+            Ok(checkpoint) => checkpoint,
+            Err(error) => {
+                tracing::warn!(%error, "the state cannot be given as files; it is given as rows, which takes longer");
+                return false;
+            }
+        };
+        let (sender, of_files) = sync_channel(1);
+        spawn_thread("give-state", move || give_files(checkpoint, &sender));
+        *pages = of_files;
+        true
     }
 
     /// Takes a snapshot that is given to no other caller.
@@ -153,14 +181,28 @@ fn give(store: &RocksStore, started: &SyncSender<FetchStart>, pages: &SyncSender
     let mut digest = [0; 32];
     let walked = export(view.as_ref(), PAGE_BYTES, |rows| {
         digest = rows.digest(&digest);
-        pages
-            .send(PeerReply::Page { rows: Arc::new(rows) })
-            .map_err(|_| StoreError::Failed("the snapshot's receiver is gone".to_owned()))
+        send(pages, PeerReply::Page { rows: Arc::new(rows) })
     });
-    match walked {
-        Ok(()) => {
-            let _ = pages.send(PeerReply::End { digest });
-        }
+    end(pages, walked.map(|()| digest));
+}
+
+fn give_files(checkpoint: Checkpoint, pages: &SyncSender<PeerReply>) {
+    let mut digest = [0; 32];
+    let walked = checkpoint.export(PAGE_BYTES, |page| {
+        digest = page.digest(&digest);
+        send(pages, PeerReply::File(page))
+    });
+    end(pages, walked.map(|()| digest));
+}
+
+fn send(pages: &SyncSender<PeerReply>, page: PeerReply) -> Result<(), StoreError> {
+    pages.send(page).map_err(|_| StoreError::Failed("the snapshot's receiver is gone".to_owned()))
+}
+
+fn end(pages: &SyncSender<PeerReply>, digest: Result<[u8; 32], StoreError>) {
+    match digest.and_then(|digest| send(pages, PeerReply::End { digest })) {
+        Ok(()) => {}
+        Err(error @ StoreError::Damaged(_)) => tracing::error!(%error, "this master's state cannot be copied"),
         Err(error) => tracing::debug!(%error, "a snapshot was not given to its end"),
     }
 }
@@ -206,8 +248,8 @@ impl SnapshotSource for SnapshotServer {
         let now = self.clock.monotonic();
         let kept = self.kept();
         kept.values().any(|snapshot| {
-            let under_way = snapshot.for_members && snapshot.next > 0 && !snapshot.is_given();
-            under_way && now.saturating_sub(snapshot.asked) < STALLED
+            let patience = if snapshot.is_given() { KEEP_ALIVE } else { STALLED };
+            snapshot.for_members && snapshot.next > 0 && now.saturating_sub(snapshot.asked) < patience
         })
     }
 }
@@ -280,6 +322,18 @@ mod tests {
         assert!(!is_read_with(server.begin().unwrap().id));
         let offered = SnapshotSource::take(&server).unwrap();
         assert!(is_read_with(wire::decode::<SnapshotTag>(&offered.data).unwrap().id));
+    }
+
+    #[test]
+    fn a_member_that_repeats_the_last_page_is_waited_for() {
+        let (server, clock, _folder) = server();
+        let id = wire::decode::<SnapshotTag>(&SnapshotSource::take(&server).unwrap().data).unwrap().id;
+        read_to_the_end(&server, id);
+        assert!(!server.switch_to_files(id), "it was begun as rows");
+        clock.0.store(1, SeqCst);
+        assert!(!server.is_read());
+        assert!(matches!(server.page(id, 0), PeerReply::End { .. }));
+        assert!(server.is_read());
     }
 
     #[test]

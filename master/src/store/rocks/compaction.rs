@@ -49,7 +49,8 @@ mod tests {
     fn a_table_is_compacted_only_while_that_fits() {
         const ROWS: u64 = 2048;
         let folder = tempfile::tempdir().unwrap();
-        let store = RocksStore::open_paused(folder.path(), &RocksMemory::new(1 << 20, 64 << 20)).unwrap();
+        let kept = crate::store::StoreFolder::kept(folder.path());
+        let store = RocksStore::open_in(kept, &RocksMemory::new(1 << 20, 64 << 20), true).unwrap();
         let (mut puts, mut deletes) = (WriteBatch::new(), WriteBatch::new());
         for (table, value_bytes) in [(Table::Inline, 4096), (Table::Current, 8)] {
             for row in 0..ROWS {

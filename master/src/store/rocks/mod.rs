@@ -5,14 +5,18 @@
 //! and each batch carries its [`Position`] in the same write, so what a crash leaves is the state at one position,
 //! never a mixture; [`MetaStore::flushed`] reads that position from the files alone.
 
+mod checkpoint;
 mod compaction;
+mod folder;
 mod load;
 mod options;
 mod settings_cache;
 mod sums_cache;
 mod view;
 
+pub use checkpoint::{Checkpoint, CheckpointWriter, FilePage};
 pub use compaction::COMPACTION_MAX_BYTES;
+pub use folder::StoreFolder;
 pub use load::Loader;
 pub use options::RocksMemory;
 
@@ -50,6 +54,8 @@ pub struct RocksStore {
     settled: SettingsCache,
     sums: SumsCache,
     is_compaction_paused: [AtomicBool; Table::COUNT],
+    /// After `db`, which is closed first.
+    folder: StoreFolder,
 }
 
 impl std::fmt::Debug for RocksStore {
@@ -61,21 +67,22 @@ impl std::fmt::Debug for RocksStore {
 impl RocksStore {
     /// Opens the database at `path`, or makes it. Its memory comes out of `memory`. Blocks on the disk.
     pub fn open(path: &Path, memory: &RocksMemory) -> Result<RocksStore, StoreError> {
-        RocksStore::open_with(path, memory, false)
+        RocksStore::open_in(StoreFolder::kept(path), memory, false)
     }
 
-    /// The same for a disk that may lack the space for compactions: none begins before [`RocksStore::limit_compactions`] allows it.
-    pub fn open_paused(path: &Path, memory: &RocksMemory) -> Result<RocksStore, StoreError> {
-        RocksStore::open_with(path, memory, true)
-    }
-
-    fn open_with(path: &Path, memory: &RocksMemory, is_compaction_paused: bool) -> Result<RocksStore, StoreError> {
+    /// The same in a directory that may be temporary. `is_compaction_paused` is for a disk that may lack the space for compactions: none
+    /// begins before [`RocksStore::limit_compactions`] allows it.
+    pub fn open_in(
+        folder: StoreFolder,
+        memory: &RocksMemory,
+        is_compaction_paused: bool,
+    ) -> Result<RocksStore, StoreError> {
         let families = Table::ALL.map(|table| {
             let mut options = options::table(table, memory);
             options.set_disable_auto_compactions(is_compaction_paused);
             ColumnFamilyDescriptor::new(table.name(), options)
         });
-        let db = DB::open_cf_descriptors(&options::database(memory), path, families).map_err(failed)?;
+        let db = DB::open_cf_descriptors(&options::database(memory), folder.path(), families).map_err(failed)?;
         let mut unlogged = WriteOptions::default();
         unlogged.disable_wal(true);
         Ok(RocksStore {
@@ -86,7 +93,13 @@ impl RocksStore {
             settled: SettingsCache::default(),
             sums: SumsCache::default(),
             is_compaction_paused: Table::ALL.map(|_| AtomicBool::new(is_compaction_paused)),
+            folder,
         })
+    }
+
+    /// Its directory.
+    pub fn folder(&self) -> &StoreFolder {
+        &self.folder
     }
 
     fn family(&self, table: Table) -> &ColumnFamily {
