@@ -53,7 +53,7 @@ pub(crate) struct Cli {
     /// What is printed.
     #[command(flatten)]
     pub(crate) output: OutputArgs,
-    /// Number of files to process in parallel; without it, put, get and sync take up to 144 small ones [default: 8]
+    /// Number of files to process in parallel; without it, put, get and sync take up to 384 small ones [default: 8]
     #[arg(short, long, global = true, value_name = "N")]
     #[arg(value_parser = clap::value_parser!(u16).range(1..=i64::from(JOBS_MAX)))]
     pub(crate) jobs: Option<u16>,

@@ -4,19 +4,20 @@
 //! together. So more of them are in flight than of large ones, unless a number was given.
 
 use crate::platform;
+use crate::window::Window;
 use cairn_common::limits::{CLIENT_TRANSFERS_MAX, INLINE_MAX_BYTES};
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 
 const JOBS_DEFAULT: usize = 8;
 /// Small files that take the place of one job, at most.
-const SMALL_PER_JOB_MAX: usize = 18;
+const SMALL_PER_JOB_MAX: usize = 48;
 /// Open files that are set aside for each small one: itself, a connection to each replica, and a share of all else.
 const OPEN_PER_FILE: usize = 5;
 /// Up to this length a file takes the place of two small ones.
 const TWO_PLACES_MAX_BYTES: u64 = 256 << 10;
 /// Up to this length it takes a third of a job.
-const THIRD_OF_JOB_MAX_BYTES: u64 = 1 << 20;
+pub(crate) const THIRD_OF_JOB_MAX_BYTES: u64 = 1 << 20;
 
 /// The bound of one command.
 #[derive(Debug)]
@@ -25,6 +26,8 @@ pub(crate) struct Jobs {
     /// Of `places`, what a job takes.
     per_job: u32,
     places: Semaphore,
+    /// Keeps the files beyond `count` to what the line carries.
+    pub(crate) window: Window,
     /// To the HTTP API. A file takes one, and a copy two.
     connections: Arc<Semaphore>,
 }
@@ -39,7 +42,13 @@ impl Jobs {
         let small = (open_files_max / OPEN_PER_FILE / JOBS_DEFAULT).clamp(1, SMALL_PER_JOB_MAX) as u32;
         let (count, per_job) = given.map_or((JOBS_DEFAULT, small), |count| (usize::from(count), 1));
         let connections = Arc::new(Semaphore::new((2 * count).max(CLIENT_TRANSFERS_MAX)));
-        Jobs { count, per_job, places: Semaphore::new(count * per_job as usize), connections }
+        Jobs {
+            count,
+            per_job,
+            places: Semaphore::new(count * per_job as usize),
+            window: Window::new(count),
+            connections,
+        }
     }
 
     /// Items at a time, whatever they are.
@@ -88,7 +97,8 @@ mod tests {
                 Vec::from_iter(std::iter::from_fn(|| jobs.admit(length).now_or_never())).len()
             })
         };
-        assert_eq!(in_flight(None, 1024), [144, 144, 72, 24, 8, 8]);
+        assert_eq!(in_flight(None, 4096), [384, 384, 192, 24, 8, 8]);
+        assert_eq!(in_flight(None, 1024), [200, 200, 100, 22, 8, 8]);
         assert_eq!(in_flight(None, 256), [48, 48, 24, 24, 8, 8], "as on macOS");
         assert_eq!(in_flight(None, 20), [8; 6]);
         assert_eq!(in_flight(Some(3), 1024), [3; 6]);

@@ -46,6 +46,7 @@ mod transfer;
 mod units;
 mod walk;
 mod wildcards;
+mod window;
 mod wrap;
 
 pub use cairn_admin::moment;

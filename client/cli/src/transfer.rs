@@ -2,7 +2,10 @@
 
 use crate::context::CommandContext;
 use crate::failure::{Exit, Failure};
+use crate::jobs::THIRD_OF_JOB_MAX_BYTES;
 use crate::output::OutputRecord;
+use cairn_common::seam::{Clock as _, SystemClock};
+use futures::future::OptionFuture;
 use futures::{Stream, StreamExt as _};
 
 /// Consecutive network or no-space failures after which a command aborts: every further item would fail too.
@@ -160,10 +163,19 @@ pub(crate) async fn each_file<J, F>(
 where
     F: Future<Output = Result<ItemOutcome, Failure>>,
 {
-    let (length, work) = (&length, &work);
+    let (length, work, clock) = (&length, &work, &SystemClock::new());
     let admitted = |item: J| async move {
-        let _turn = session.jobs.admit(length(&item)).await;
-        work(item).await
+        let (length, window) = (length(&item), &session.jobs.window);
+        let _turn = session.jobs.admit(length).await;
+        // A large file is slow on any line, and takes a whole job.
+        let share =
+            OptionFuture::from(length.filter(|it| *it <= THIRD_OF_JOB_MAX_BYTES).map(|it| window.admit(it as usize)));
+        let (share, begun) = (share.await, clock.monotonic());
+        let outcome = work(item).await;
+        if let Some(share) = share {
+            window.note(share, clock.monotonic().saturating_sub(begun), matches!(outcome, Ok(ItemOutcome::Done(1..))));
+        }
+        outcome
     };
     at_once(session, session.jobs.files_max(), items, admitted).await
 }
