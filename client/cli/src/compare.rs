@@ -46,8 +46,7 @@ impl LocalRoots {
         let mut head = Vec::with_capacity(CHUNK_MIN_BYTES as usize);
         let mut length = file.by_ref().take(CHUNK_MIN_BYTES.into()).read_to_end(&mut head)? as u64;
         if length < u64::from(CHUNK_MIN_BYTES) {
-            // Both ways make one chunk of it, and a file that masters keep whole has the root of that too.
-            let root = RootHasher::of((length > 0).then(|| entry_of(&head)).as_slice());
+            let root = root_of_short(&head);
             return Ok(LocalRoots { length, content: root, fixed: root });
         }
         let (mut content, mut fixed) = (Rooter::new(Chunking::CONTENT), Rooter::new(Chunking::FIXED));
@@ -72,6 +71,11 @@ impl LocalRoots {
     pub(crate) fn are(&self, length: u64, root: Root) -> bool {
         self.length == length && (self.content == root || self.fixed == root)
     }
+}
+
+/// The root of a file below [`CHUNK_MIN_BYTES`]. Both ways make one chunk of it, and a file that masters keep whole has the root of that too.
+pub(crate) fn root_of_short(bytes: &[u8]) -> Root {
+    RootHasher::of((!bytes.is_empty()).then(|| entry_of(bytes)).as_slice())
 }
 
 /// A root does not name the domain.

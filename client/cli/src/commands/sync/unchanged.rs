@@ -2,13 +2,14 @@
 //! handing each to a thread would take as long as reading it.
 
 use super::attributes::{needs_download, needs_upload};
-use crate::compare::LocalRoots;
+use crate::compare::root_of_short;
 use crate::failure::Failure;
 use crate::merge::{FileLocation, Pair};
 use cairn_common::limits::CHUNK_MIN_BYTES;
 use cairn_common::seam::Pool;
 use futures::stream::{self, BoxStream, Stream, StreamExt as _};
 use std::fs::File;
+use std::io::Read as _;
 use std::pin::pin;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
@@ -62,8 +63,10 @@ fn is_unchanged(pair: &Pair) -> bool {
     let Some(listed) = listed.filter(|_| length == destination.length && length < u64::from(CHUNK_MIN_BYTES)) else {
         return false;
     };
-    let Ok(file) = File::open(local) else { return false };
+    let Ok(mut file) = File::open(local) else { return false };
+    // One read, with room for a byte too many.
+    let mut bytes = vec![0; length as usize + 1];
     let differs = if is_upload { needs_upload } else { needs_download };
     file.metadata().is_ok_and(|found| found.is_file() && found.len() == length && !differs(listed, &found))
-        && LocalRoots::read(file).is_ok_and(|roots| roots.are(length, root))
+        && file.read(&mut bytes).is_ok_and(|read| read as u64 == length && root_of_short(&bytes[..read]) == root)
 }
