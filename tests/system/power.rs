@@ -1,5 +1,6 @@
 //! Power cuts under load: of the whole cluster, and of some of its nodes.
 
+use crate::trees::{done, one_node, text, write};
 use cairn_tests::cluster::{Plan, Shape, new_folder};
 use cairn_tests::faults::{LoopDisk, drop_caches};
 use cairn_tests::settings::{by_effort, seed};
@@ -44,6 +45,30 @@ fn a_power_cut_loses_what_was_not_synced_and_nothing_else() {
     drop_caches().unwrap();
     drop(disk);
     std::fs::remove_dir_all(folder).unwrap();
+}
+
+#[test]
+fn a_power_cut_after_a_download_of_small_files_loses_none() {
+    let (cluster, folder) = (one_node(), new_folder().unwrap());
+    let mut disk = LoopDisk::make(folder.join("image"), folder.join("at"), 64 << 20).unwrap();
+    let (tree, back) = (folder.join("tree"), folder.join("at/new/back"));
+    let names = Vec::from_iter((0..300).map(|number| format!("{}/{number}", number / 7)));
+    for (number, name) in (0..).zip(&names) {
+        write(tree.join(name), number, 100 * number);
+    }
+    cluster.cli_json(&["mb", "abc"]).unwrap();
+    done(&cluster, &["sync", text(&tree), "cairn://abc"]);
+    done(&cluster, &["sync", "cairn://abc", text(&back)]);
+    disk.cut_power().unwrap();
+    disk.unmount().unwrap();
+    disk.mount().unwrap();
+    for name in &names {
+        assert!(std::fs::read(tree.join(name)).unwrap() == std::fs::read(back.join(name)).unwrap(), "{name}");
+    }
+    disk.unmount().unwrap();
+    drop(disk);
+    std::fs::remove_dir_all(folder).unwrap();
+    cluster.wipe().unwrap();
 }
 
 #[test]

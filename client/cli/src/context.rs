@@ -5,7 +5,7 @@ use crate::failure::Failure;
 use crate::filter::Filter;
 use crate::gateway_client::GatewayClient;
 use crate::jobs::Jobs;
-use crate::local::DiskFull;
+use crate::local::{DiskFull, SmallFiles};
 use crate::output::Output;
 use crate::profile::{ConnectionArgs, ConnectionSettings, Credential, KeySource};
 use crate::route::Gateways;
@@ -42,6 +42,8 @@ pub(crate) struct CommandContext {
     pub(crate) disk: DiskFull,
     /// Threads for local files: one for each item, and one that looks ahead.
     pub(crate) pool: Pool,
+    /// Local files that share turns on those.
+    pub(crate) small: SmallFiles,
 }
 
 /// For every verb that changes something. [`CommandContext`] has what it says.
@@ -60,6 +62,7 @@ impl CommandContext {
         connection: ConnectionArgs,
         jobs: Jobs,
     ) -> CommandContext {
+        let pool = Pool::new(jobs.files_max() + 1);
         CommandContext {
             verb,
             dry_run,
@@ -71,7 +74,8 @@ impl CommandContext {
             literal: false,
             filter: OnceLock::new(),
             disk: DiskFull::default(),
-            pool: Pool::new(jobs.files_max() + 1),
+            small: SmallFiles::new(&pool),
+            pool,
             jobs,
         }
     }

@@ -5,6 +5,7 @@
 mod address;
 mod args;
 mod attributes;
+mod batches;
 mod change_guard;
 mod clients;
 mod commands;

@@ -14,7 +14,7 @@ use crate::failure::{AtPath as _, Exit, Failure};
 use crate::files_above::{self, FilesAbove, PathStatus};
 use crate::filter::{Filter, FilterArgs};
 use crate::gateway_client::verified;
-use crate::local::{Partial, make_folders, write_file};
+use crate::local::{Partial, WholeFile, make_folders, write_file};
 use crate::platform;
 use crate::sink::{is_sink, is_standard_output, write_into};
 use crate::targets::{Targets, refuse_shared_names};
@@ -33,7 +33,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::pin::{Pin, pin};
 
-/// Up to this length a file is fetched whole, and then written in one turn on the pool.
+/// Up to this length a file is fetched whole, and then written together with others.
 const WHOLE_MAX_BYTES: u64 = 256 << 10;
 
 /// Arguments of `get`.
@@ -202,6 +202,7 @@ pub(super) async fn one(session: &CommandContext, item: DownloadItem) -> Result<
     })
 }
 
+/// What few files need is boxed: the state of this future is moved several times for each.
 async fn fetch(session: &CommandContext, item: DownloadItem) -> Result<ItemOutcome, Failure> {
     let DownloadItem { client, from, place: DownloadPath { root, relative, is_folder } } = item;
     let shown = root.join(&relative);
@@ -221,15 +222,14 @@ async fn fetch(session: &CommandContext, item: DownloadItem) -> Result<ItemOutco
     }
     let opened = client.get(&path, GetOptions::default()).await.and_then(|outcome| outcome.into_file());
     let file = match opened {
-        Err(GetError::Encrypted { .. }) => return encrypted(session, &client, &from, (root, relative)).await,
+        Err(GetError::Encrypted { .. }) => return Box::pin(encrypted(session, &client, &from, (root, relative))).await,
         opened => opened.map_err(|error| told(error.into()))?,
     };
     let (info, disk) = (file.info().clone(), session.disk.clone());
     let attributes = LocalAttributes::of(&info.attributes);
-    let open = move || Partial::below(&root, &relative, &disk);
     let (kept, bytes) = if info.length <= WHOLE_MAX_BYTES {
         let body = match file.manifest().is_some() {
-            true => either_way(session, &client, &from, (&info, 0), file.boxed()).await?,
+            true => Box::pin(either_way(session, &client, &from, (&info, 0), file.boxed())).await?,
             // It came with the masters' answer.
             false => file.map_err(Failure::from).boxed(),
         };
@@ -239,12 +239,12 @@ async fn fetch(session: &CommandContext, item: DownloadItem) -> Result<ItemOutco
             future::ok(whole)
         };
         let whole = flowing(session, &from, body).try_fold(Vec::new(), append).await?;
-        session.pool.run(move || open()?.write_whole(&whole, attributes)).await?;
+        session.small.downloads.run(WholeFile { root, relative, bytes: whole, attributes, disk }).await?;
         (0, info.length)
     } else {
-        let partial = session.pool.run(open).await?;
-        let (kept, rest) = resume(session, (&client, &path), (&partial, &shown), file).await?;
-        let rest = either_way(session, &client, &from, (&info, kept), rest).await?;
+        let partial = session.pool.run(move || Partial::below(&root, &relative, &disk)).await?;
+        let (kept, rest) = Box::pin(resume(session, (&client, &path), (&partial, &shown), file)).await?;
+        let rest = Box::pin(either_way(session, &client, &from, (&info, kept), rest)).await?;
         (kept, write_file(&session.pool, (partial, kept), pin!(flowing(session, &from, rest)), attributes).await?)
     };
     let record = ActionRecord::from("get", &from, shown.display(), Some(bytes));

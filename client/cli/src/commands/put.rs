@@ -11,13 +11,14 @@ use crate::context::{CommandContext, DryRun};
 use crate::failure::{AtPath as _, Exit, Failure};
 use crate::filter::FilterArgs;
 use crate::gateway_client::NewFile;
+use crate::local::Upload;
 use crate::route::must_encrypt;
 use crate::targets::refuse_shared_names;
 use crate::transfer::{ItemOutcome, Tally, each_file};
 use crate::units::printable;
 use crate::walk::Links;
 use bytes::Bytes;
-use cairn_client::{Client, FileSource, Progress, PutError, PutOptions};
+use cairn_client::{Client, Progress, PutError, PutOptions};
 use cairn_common::error::ErrorKind;
 use cairn_common::file::{Condition, ETagCondition};
 use clap::Args;
@@ -225,6 +226,7 @@ async fn growing(
     Ok(ItemOutcome::Done(committed.length))
 }
 
+/// What few files need is boxed: the state of this future is moved several times for each.
 async fn send(
     session: &CommandContext,
     sending: &StoreArgs,
@@ -233,21 +235,13 @@ async fn send(
     to: Remote,
 ) -> Result<ItemOutcome, Failure> {
     if to.slash {
-        return mark_folder(session, sending, client, path, to).await;
+        return Box::pin(mark_folder(session, sending, client, path, to)).await;
     }
     let file = to.file()?;
     let local = |error: &io::Error| Failure::local(path, "read it", error);
     let relay = if session.dry_run { None } else { session.route(&to, client).await? };
-    let (from, pool, reads) = (path.to_owned(), session.pool.clone(), !session.dry_run && relay.is_none());
-    let opened = session.pool.run(move || {
-        let file = File::open(from)?;
-        let metadata = file.metadata()?;
-        let body = match reads {
-            true => FileSource::read_if_small(file, metadata.len(), pool)?,
-            false => FileSource::new(file, pool),
-        };
-        io::Result::Ok((metadata, body))
-    });
+    let reads = !session.dry_run && relay.is_none();
+    let opened = session.small.uploads.run(Upload { path: path.to_owned(), reads, pool: session.pool.clone() });
     let (metadata, body) = opened.await.map_err(|error| local(&error))?;
     let record = ActionRecord::from("put", path.display(), &to, Some(metadata.len()));
     if session.dry_run {
@@ -258,7 +252,7 @@ async fn send(
         return Ok(ItemOutcome::Done(metadata.len()));
     }
     if let Some(relay) = relay {
-        return via_gateway::put(session, (&relay, client), sending, (path, &to), record).await;
+        return Box::pin(via_gateway::put(session, (&relay, client), sending, (path, &to), record)).await;
     }
     let (mut options, sent) = options(session, sending, &to, Some(&metadata));
     // Some kernel files say 0 and have more.
@@ -267,16 +261,16 @@ async fn send(
     options.inspector = Some(Box::new(ChangeGuard { path: path.to_owned(), before: metadata }));
     let committed = match client.put(&file, session.pace.source(body), options).await {
         Err(PutError::Length { .. } | PutError::Refused(_)) if has_grown(path, length) => {
-            return growing(session, sending, client, (path, &to), record).await;
+            return Box::pin(growing(session, sending, client, (path, &to), record)).await;
         }
         Err(PutError::Source(error)) => return Err(local(&error)),
         Err(error @ PutError::ShortOfQuorum { .. }) if error.kind() == ErrorKind::Unavailable => {
             let Some(relay) = session.fall_back(&to).await? else { return Err(error.into()) };
-            return via_gateway::put(session, (&relay, client), sending, (path, &to), record).await;
+            return Box::pin(via_gateway::put(session, (&relay, client), sending, (path, &to), record)).await;
         }
         Err(error) if must_encrypt(&error) => {
             let Some(relay) = session.through_gateway(to.profile.as_deref()).await? else { return Err(error.into()) };
-            return via_gateway::put(session, (&relay, client), sending, (path, &to), record).await;
+            return Box::pin(via_gateway::put(session, (&relay, client), sending, (path, &to), record)).await;
         }
         committed => committed?,
     };

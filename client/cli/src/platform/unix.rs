@@ -96,6 +96,12 @@ pub(crate) fn lock_folder(path: &Path) -> io::Result<File> {
     folder.lock().map(|()| folder)
 }
 
+/// A hint for Linux: it drops the cached pages of a file that the disk has, and begins to write the others.
+pub(crate) fn release_pages(_file: &File) {
+    #[cfg(target_os = "linux")]
+    let _only_a_hint = rustix::fs::fadvise(_file, 0, None, rustix::fs::Advice::DontNeed);
+}
+
 /// Makes the names in a directory durable.
 pub(crate) fn sync_folder(path: &Path) -> io::Result<()> {
     File::open(path)?.sync_all()

@@ -207,7 +207,7 @@ impl SyncRun<'_> {
             Pair::Unread(_, failure) => Err(failure),
             Pair::Right(_) => Ok(ItemOutcome::Skipped),
             Pair::Left(side) => self.transfer(side).await,
-            Pair::Both(one, other) => match self.same(&one, &other).await? {
+            Pair::Both(one, other) => match Box::pin(self.same(&one, &other)).await? {
                 true => match self.sync_attributes(&one, &other).await? {
                     Synced::Same => Ok(ItemOutcome::Skipped),
                     Synced::Changed => {
@@ -320,7 +320,9 @@ impl SyncRun<'_> {
                 sent.at(path.display())
             }
             (Tree::Local(root), FileLocation::Remote(path, _)) => self.fetch(root, path.key.as_str(), side).await,
-            (Tree::Remote(root, target), FileLocation::Remote(from, _)) => self.copy(root, target, from, side).await,
+            (Tree::Remote(root, target), FileLocation::Remote(from, _)) => {
+                Box::pin(self.copy(root, target, from, side)).await
+            }
             (Tree::Local(_), FileLocation::Local(_)) => Err(both_local()),
         }
     }

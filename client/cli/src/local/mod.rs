@@ -3,6 +3,10 @@
 //! An incomplete download is kept beside its target, under a name derived from the target's. The next download to the same path finds
 //! it, however the previous one ended, and resumes after the bytes that it can verify.
 
+mod small;
+
+pub(crate) use small::{SmallFiles, Upload, WholeFile};
+
 use crate::attributes::LocalAttributes;
 use crate::early_sync::EarlySync;
 use crate::failure::{Exit, Failure};
@@ -67,8 +71,14 @@ pub(crate) struct Partial {
 impl Partial {
     /// [`Partial::open`] for `relative` below `root`, whose directories are created. Blocks on the disk.
     pub(crate) fn below(root: &Path, relative: &Path, disk: &DiskFull) -> Result<Partial, Failure> {
-        let target = prepare(root, relative)?;
-        Partial::open(&target, disk).map_err(|error| Failure::local(&target, "write beside it", &error))
+        make_folders(root, relative.parent().unwrap_or(Path::new("")))?;
+        Partial::beside(&root.join(relative), disk)
+    }
+
+    /// The same where [`make_folders`] has seen to the directories.
+    fn beside(target: &Path, disk: &DiskFull) -> Result<Partial, Failure> {
+        check_replaceable(target)?;
+        Partial::open(target, disk).map_err(|error| Failure::local(target, "write beside it", &error))
     }
 
     /// The unfinished download to `target`, with what an earlier one left of it; a new file where that is another's. Blocks on the
@@ -107,15 +117,6 @@ impl Partial {
         self.file.metadata().map_or(0, |metadata| metadata.len())
     }
 
-    /// [`write_file`] for bytes that are all there, in place of any that an earlier download left. Blocks on the disk.
-    pub(crate) fn write_whole(mut self, bytes: &[u8], attributes: LocalAttributes) -> Result<(), Failure> {
-        let target = self.target.clone();
-        let written = self.keep(0).and_then(|()| self.write(bytes));
-        written
-            .and_then(|()| self.finish(attributes))
-            .map_err(|error| Failure::local(&target, "write the file", &error))
-    }
-
     /// Keeps only the first `length` bytes, and continues after them.
     fn keep(&mut self, length: u64) -> io::Result<()> {
         if self.file.metadata()?.len() != length {
@@ -136,9 +137,19 @@ impl Partial {
     /// `Ok`: the whole file is durable under its name, with the attributes that are asked for.
     fn finish(mut self, attributes: LocalAttributes) -> io::Result<()> {
         attributes.give(&self.file, &self.target)?;
+        self.sync()?;
+        self.rename()?;
+        platform::sync_folder(folder_of(&self.target))
+    }
+
+    fn sync(&mut self) -> io::Result<()> {
         let synced = self.early.finish().and_then(|()| self.file.sync_all());
         self.is_found &= synced.is_ok();
-        synced?;
+        synced
+    }
+
+    /// Gives a file that was synced its name, which is durable once the directory is.
+    fn rename(&mut self) -> io::Result<()> {
         spelling::create(&self.target, || {
             std::fs::rename(&self.temporary, &self.target).or_else(|error| {
                 // An empty directory is replaced.
@@ -150,7 +161,7 @@ impl Partial {
             })
         })?;
         self.finished = true;
-        platform::sync_folder(folder_of(&self.target))
+        Ok(())
     }
 }
 
@@ -180,10 +191,13 @@ fn is_full(error: &io::Error) -> bool {
 
 impl Drop for Partial {
     fn drop(&mut self) {
+        if self.finished {
+            return;
+        }
         // After a failed sync the bytes look right while they are cached: the next download would resume after lost data.
         let is_kept = self.early.finish().is_ok() && self.is_found && self.length() >= KEEP_MIN_BYTES;
         let is_kept = is_kept && !self.disk.is_set();
-        if !self.finished && !is_kept {
+        if !is_kept {
             // Nothing better can be done; the name says what it is.
             let _ = std::fs::remove_file(&self.temporary);
         }
@@ -248,22 +262,20 @@ pub(crate) async fn write_file(
     fed
 }
 
-/// Creates the directories of `relative` below `root`, following no symbolic link there; returns the file's path.
-fn prepare(root: &Path, relative: &Path) -> Result<PathBuf, Failure> {
-    make_folders(root, relative.parent().unwrap_or(Path::new("")))?;
-    let path = root.join(relative);
-    let Ok(found) = path.symlink_metadata() else { return Ok(path) };
+/// Refuses a target at which something is that a download must not replace.
+fn check_replaceable(path: &Path) -> Result<(), Failure> {
+    let Ok(found) = path.symlink_metadata() else { return Ok(()) };
     // Before a large file is fetched. It is checked again when it gets its name.
-    if !spelling::is_own_name(&path) {
-        return Err(Failure::local(&path, "write the file", &io::Error::other(OtherSpelling)));
+    if !spelling::is_own_name(path) {
+        return Err(Failure::local(path, "write the file", &io::Error::other(OtherSpelling)));
     }
     // A link is replaced, and what it leads to is left alone.
-    if !found.is_symlink() && is_sink(&path) {
+    if !found.is_symlink() && is_sink(path) {
         let failure =
             Failure::new(Exit::Conflict, "it is a device or a pipe, which is not replaced").at(path.display());
         return Err(failure.advise("to write into it, name it as the destination of cairn get"));
     }
-    Ok(path)
+    Ok(())
 }
 
 /// Creates `root` and the directories of `relative` below it, following no symbolic link below it.
@@ -282,9 +294,18 @@ pub(crate) fn make_folders(root: &Path, relative: &Path) -> Result<(), Failure> 
     Ok(())
 }
 
+/// Creates a directory and its parents. `Ok`: their names are durable, except in a directory that may not be read, and so cannot be synced.
+fn create_root(path: &Path) -> io::Result<()> {
+    let missing = Vec::from_iter(path.ancestors().take_while(|it| !it.as_os_str().is_empty() && !it.exists()));
+    std::fs::create_dir_all(path)?;
+    missing.into_iter().try_for_each(|made| match platform::sync_folder(folder_of(made)) {
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Ok(()),
+        synced => synced,
+    })
+}
+
 fn make_folder(path: &Path, is_root: bool) -> Result<(), Failure> {
-    let made =
-        if is_root { std::fs::create_dir_all(path) } else { spelling::create(path, || std::fs::create_dir(path)) };
+    let made = if is_root { create_root(path) } else { spelling::create(path, || std::fs::create_dir(path)) };
     match made {
         Ok(()) if is_root => return Ok(()),
         Ok(()) => {
@@ -322,6 +343,23 @@ mod tests {
             std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
         names.sort();
         names
+    }
+
+    fn whole(root: &Path, relative: &str) -> WholeFile {
+        let (attributes, disk) = Default::default();
+        WholeFile { root: root.to_owned(), relative: relative.into(), bytes: b"abc".to_vec(), attributes, disk }
+    }
+
+    #[test]
+    fn each_file_of_a_batch_fails_by_itself() {
+        let (folder, outside) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        std::os::unix::fs::symlink(outside.path(), folder.path().join("link")).unwrap();
+        let files = ["a/1", "link/1", "a/2", "link/2", "a", "b", "b"].map(|name| whole(folder.path(), name));
+        let written = Vec::from_iter(small::write_together(files.into()).iter().map(Result::is_ok));
+        assert_eq!(written, [true, false, true, false, false, true, true]);
+        assert_eq!(names(folder.path()), ["a", "b", "link"]);
+        assert_eq!(names(&folder.path().join("a")), ["1", "2"]);
+        assert_eq!((bytes_in(&folder.path().join("a")), names(outside.path()).len()), (6, 0));
     }
 
     fn bytes_in(folder: &Path) -> u64 {
@@ -454,7 +492,7 @@ mod tests {
         let open = || Partial::below(folder.path(), Path::new("a/f"), &DiskFull::default()).unwrap();
         open().file.set_len(KEEP_MIN_BYTES).unwrap();
         assert_eq!(open().length(), KEEP_MIN_BYTES);
-        assert_eq!(open().write_whole(b"abc", LocalAttributes::default()), Ok(()));
+        assert_eq!(small::write_together(vec![whole(folder.path(), "a/f")]), [Ok(())]);
         assert_eq!(std::fs::read(folder.path().join("a/f")).unwrap(), b"abc");
         assert_eq!(names(&folder.path().join("a")), ["f"]);
     }
@@ -466,11 +504,13 @@ mod tests {
         std::fs::create_dir_all(&root).unwrap();
         std::fs::create_dir_all(&outside).unwrap();
         std::os::unix::fs::symlink(&outside, root.join("link")).unwrap();
-        assert_eq!(prepare(&root, Path::new("link/f")).unwrap_err().exit, Exit::Conflict);
-        assert_eq!(prepare(&root, Path::new("a/b/f")).unwrap(), root.join("a/b/f"));
+        let target_of =
+            |name: &str| Partial::below(&root, Path::new(name), &DiskFull::default()).map(|it| it.target.clone());
+        assert_eq!(target_of("link/f").unwrap_err().exit, Exit::Conflict);
+        assert_eq!(target_of("a/b/f").unwrap(), root.join("a/b/f"));
         assert!(root.join("a/b").is_dir() && names(&outside).is_empty());
         std::fs::write(root.join("plain"), "").unwrap();
-        assert_eq!(prepare(&root, Path::new("plain/f")).unwrap_err().exit, Exit::Conflict);
+        assert_eq!(target_of("plain/f").unwrap_err().exit, Exit::Conflict);
     }
 
     #[tokio::test]
