@@ -1,5 +1,6 @@
 //! Syncing a large file while it is still being written, so that little is left to wait for at its end.
 
+use crate::platform;
 use cairn_common::seam::spawn_thread;
 use std::fs::File;
 use std::io;
@@ -46,7 +47,9 @@ impl EarlySync {
 
 fn start(file: File) -> (SyncSender<()>, JoinHandle<io::Result<()>>) {
     let (wake, woken) = sync_channel(0);
-    (wake, spawn_thread("early-sync", move || woken.iter().try_for_each(|()| file.sync_data())))
+    // The next bytes then reuse those pages, which costs less than new ones, and evicts nothing.
+    let sync = move |()| file.sync_data().map(|()| platform::release_pages(&file));
+    (wake, spawn_thread("early-sync", move || woken.iter().try_for_each(sync)))
 }
 
 #[cfg(test)]
