@@ -95,6 +95,9 @@ pub(super) struct Core<L: LogStore> {
     voted: (u64, u64),
     /// For how many ticks members have been about to fetch the state.
     fetching: BTreeMap<u64, u32>,
+    /// Members that answered this one as their leader within an election timeout, and the ticks that are left of it. raft-rs clears its
+    /// `recent_active` of all members at each check of the quorum, so that alone shows healthy ones as silent until the next heartbeat.
+    answering: BTreeMap<u64, usize>,
     /// The majority that ended the last read round.
     quickest: BTreeSet<u64>,
     /// Members that were queried in a read round since the last tick, although it did not need them.
@@ -164,6 +167,7 @@ impl<L: LogStore> Core<L> {
             unsaved: None,
             voted,
             fetching: BTreeMap::new(),
+            answering: BTreeMap::new(),
             quickest: BTreeSet::new(),
             greeted: BTreeSet::new(),
             spare: 0,
@@ -231,6 +235,11 @@ impl<L: LogStore> Core<L> {
     }
 
     fn pass_on(&mut self, message: Message) {
+        let is_answer =
+            matches!(message.get_msg_type(), MessageType::MsgHeartbeatResponse | MessageType::MsgAppendResponse);
+        if is_answer && message.term == self.raw.raft.term {
+            self.answering.insert(message.from, ELECTION_TICKS);
+        }
         if let Err(error) = self.raw.step(message) {
             tracing::debug!(%error, "a Raft message was not taken");
         }
@@ -274,7 +283,7 @@ impl<L: LogStore> Core<L> {
         if self.is_established() {
             let all = progress.iter().filter_map(|(id, progress)| {
                 let node = u32::try_from(*id).map(NodeId).ok()?;
-                let active = progress.recent_active || *id == self.raw.raft.id;
+                let active = progress.recent_active || self.answering.contains_key(id) || *id == self.raw.raft.id;
                 Some(MemberProgress { node, matched: progress.matched, active })
             });
             members.progress = all.collect();
@@ -327,6 +336,10 @@ impl<L: LogStore> Core<L> {
 
     pub(super) fn tick(&mut self) {
         self.greeted.clear();
+        self.answering.retain(|_, ticks| {
+            *ticks -= 1;
+            *ticks > 0
+        });
         self.raw.store().tick();
         self.raw.tick();
         self.reads.tick(self.leader().is_none());
@@ -637,6 +650,25 @@ mod tests {
         source.0.store(false, SeqCst);
         assert!(is_pending_after(SNAPSHOT_TICKS));
         assert!(!is_pending_after(1), "a member that never installs it is offered another");
+    }
+
+    #[test]
+    fn a_member_is_active_at_every_tick_until_it_stops_answering() {
+        let conf = ConfState { voters: vec![1], learners: vec![2], ..ConfState::default() };
+        let config = CoreConfig { node: NodeId(1), conf, applied: (0, Stamp(0)), run: 1, snapshots: None };
+        let mut core = Core::open(config, MemoryLog::default()).unwrap();
+        core.stand_if_alone().unwrap();
+        core.established = true;
+        let (msg_type, term) = (MessageType::MsgHeartbeatResponse, core.raw.raft.term);
+        for tick in 0..3 * ELECTION_TICKS {
+            if tick.is_multiple_of(HEARTBEAT_TICKS) {
+                core.step(Message { msg_type, from: 2, to: 1, term, ..Message::default() }).unwrap();
+            }
+            core.tick();
+            assert!(core.members().progress[1].active, "at tick {tick}");
+        }
+        (0..ELECTION_TICKS).for_each(|_| core.tick());
+        assert!(!core.members().progress[1].active);
     }
 
     /// Opens a member on a log of many entries, none of which the state has applied, and returns where its log ends.
