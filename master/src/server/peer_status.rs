@@ -191,8 +191,7 @@ impl MasterServer {
 
     /// Whether a snapshot is now given as files. Blocks another thread while they are flushed.
     pub(crate) async fn snapshot_as_files(&self, id: u64) -> bool {
-        let snapshots = Arc::clone(&self.snapshots);
-        self.scans.run(move || snapshots.switch_to_files(id)).await
+        self.snapshots.switch_in_turn(id).await
     }
 
     /// A page of a snapshot that another member fetches. Blocks while it is read.

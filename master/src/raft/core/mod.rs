@@ -620,7 +620,7 @@ mod tests {
     struct IsRead(AtomicBool);
 
     impl SnapshotSource for IsRead {
-        fn take(&self) -> Option<TakenSnapshot> {
+        fn take(&self, _: NodeId) -> Option<TakenSnapshot> {
             None
         }
 

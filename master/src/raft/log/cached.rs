@@ -2,6 +2,7 @@
 
 use super::retention::{LogExtent, LogRetention};
 use super::{LogError, LogStore, first_within, size};
+use cairn_common::ids::NodeId;
 use raft::eraftpb::{ConfState, Entry, HardState, Snapshot};
 use raft::{GetEntriesContext, RaftState, Storage, StorageError};
 use std::cell::Cell;
@@ -15,8 +16,8 @@ const READ_BYTES_PER_TICK: usize = 8 << 20;
 
 /// Gives snapshots of the state to members that have missed too much.
 pub trait SnapshotSource: Send + Sync {
-    /// A snapshot of the state as it is applied now, or a recent one. `None`: not now.
-    fn take(&self) -> Option<TakenSnapshot>;
+    /// A snapshot of the state as it is applied now, or a recent one, for this member alone. `None`: not now.
+    fn take(&self, member: NodeId) -> Option<TakenSnapshot>;
 
     /// The oldest position of a snapshot that is being fetched: the log is kept from there on.
     fn oldest_in_use(&self) -> Option<u64>;
@@ -216,8 +217,8 @@ impl<L: LogStore> Storage for CachedLog<L> {
         Ok(self.last)
     }
 
-    fn snapshot(&self, request_index: u64, _to: u64) -> raft::Result<Snapshot> {
-        let taken = self.snapshots.as_ref().and_then(|snapshots| snapshots.take());
+    fn snapshot(&self, request_index: u64, to: u64) -> raft::Result<Snapshot> {
+        let taken = self.snapshots.as_ref().and_then(|snapshots| snapshots.take(NodeId(u32::try_from(to).ok()?)));
         let Some(taken) = taken.filter(|taken| taken.index >= request_index) else {
             return Err(raft::Error::Store(StorageError::SnapshotTemporarilyUnavailable));
         };

@@ -4,7 +4,7 @@ use super::super::log::{LogError, LogStore, MemoryLog, SnapshotSource, TakenSnap
 use super::super::{ApplyError, ConfState, StateMachine};
 use super::history::History;
 use super::rng::SimRng;
-use cairn_common::ids::Stamp;
+use cairn_common::ids::{NodeId, Stamp};
 use cairn_common::seam::seeded_bug;
 use cairn_common::wire::command::{Command, CommandOutput, CommandResult, Envelope};
 use raft::eraftpb::{Entry, HardState};
@@ -247,7 +247,7 @@ pub(super) struct Giver {
 }
 
 impl SnapshotSource for Giver {
-    fn take(&self) -> Option<TakenSnapshot> {
+    fn take(&self, _: NodeId) -> Option<TakenSnapshot> {
         let (state, mut given) = (self.machine.state(), lock(&self.given));
         let number = given.keys().next_back().map_or(1, |last| last + 1);
         let data = number.to_be_bytes().to_vec();

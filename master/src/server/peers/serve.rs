@@ -8,7 +8,8 @@ use super::message::{PeerReply, SnapshotTag};
 use crate::raft::{ConfState, SnapshotSource, TakenSnapshot};
 use crate::server::stores::Stores;
 use crate::store::{Checkpoint, MetaStore as _, RocksStore, StoreError, export};
-use cairn_common::seam::{Clock, spawn_thread};
+use cairn_common::ids::NodeId;
+use cairn_common::seam::{Clock, Pool, spawn_thread};
 use cairn_common::wire;
 use std::collections::BTreeMap;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
@@ -19,15 +20,15 @@ use std::time::Duration;
 const PAGE_BYTES: usize = 1 << 20;
 /// Snapshots kept at a time.
 const KEPT_MAX: usize = 4;
-/// A snapshot without a request for this long is dropped when another is taken.
+/// A snapshot without a request for this long is dropped: it keeps RocksDB from freeing what was deleted since.
 const IDLE: Duration = Duration::from_secs(60);
-/// After this long it is dropped in any case: it keeps RocksDB from freeing what was deleted since.
+/// That of a backup may wait this long, unless another is taken.
 const ABANDONED: Duration = Duration::from_secs(10 * 60);
 /// One that was begun, and not requested for this long, is no longer being fetched.
 const STALLED: Duration = Duration::from_secs(10);
 /// A member that has all pages asks for the last one this often, until it has checked and synced them.
 pub(super) const KEEP_ALIVE: Duration = Duration::from_millis(500);
-/// A snapshot younger than this is given to the next member that needs one as well, if no member has begun to fetch it.
+/// A snapshot younger than this is offered to its member again, if that has not begun to fetch it.
 const FRESH: Duration = Duration::from_secs(10);
 
 /// What is given away now.
@@ -36,16 +37,16 @@ pub(crate) struct SnapshotServer {
     clock: Arc<dyn Clock>,
     /// The Raft thread takes this lock at every tick, so no page is read under it.
     kept: Mutex<BTreeMap<u64, ServedSnapshot>>,
-    /// Held while a checkpoint is made. Its flush may wait for compactions, and no threads are to queue behind that.
-    flushing: Mutex<()>,
+    /// Makes one checkpoint at a time. Its flush may wait for compactions, and no threads are to queue behind that.
+    flushing: Pool,
 }
 
 struct ServedSnapshot {
     tag: SnapshotTag,
     conf: ConfState,
     made: Duration,
-    /// Whether it may be given to a member that needs one.
-    for_members: bool,
+    /// Whom it is for; `None`: a backup.
+    member: Option<NodeId>,
     asked: Duration,
     /// Locked by the one request that is being answered.
     pages: Arc<Mutex<Receiver<PeerReply>>>,
@@ -63,13 +64,13 @@ impl ServedSnapshot {
 
 impl SnapshotServer {
     pub(crate) fn new(stores: Arc<Stores>, clock: Arc<dyn Clock>) -> SnapshotServer {
-        SnapshotServer { stores, clock, kept: Mutex::default(), flushing: Mutex::default() }
+        SnapshotServer { stores, clock, kept: Mutex::default(), flushing: Pool::new(1) }
     }
 
     fn kept(&self) -> MutexGuard<'_, BTreeMap<u64, ServedSnapshot>> {
         let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
         let now = self.clock.monotonic();
-        kept.retain(|_, snapshot| now.saturating_sub(snapshot.asked) < ABANDONED);
+        kept.retain(|_, it| now.saturating_sub(it.asked) < if it.member.is_some() { IDLE } else { ABANDONED });
         kept
     }
 
@@ -85,6 +86,10 @@ impl SnapshotServer {
                 let is_repeated = snapshot.next.checked_sub(1) == Some(page);
                 return snapshot.last.clone().filter(|_| is_repeated).unwrap_or(PeerReply::Gone);
             }
+            // A member fetches one at a time, so it is done with its earlier ones.
+            if let Some(member) = snapshot.member.filter(|_| page == 0) {
+                kept.retain(|other, it| *other >= id || it.member != Some(member));
+            }
         }
         let Ok(reply) = pages.recv() else { return PeerReply::Gone };
         if let Some(snapshot) = self.kept().get_mut(&id) {
@@ -94,11 +99,20 @@ impl SnapshotServer {
         reply
     }
 
+    /// [`SnapshotServer::switch_to_files`] on another thread, after those that were asked for before. If the future is dropped, it may still happen.
+    pub(crate) async fn switch_in_turn(self: &Arc<Self>, id: u64) -> bool {
+        if let Some(snapshot) = self.kept().get_mut(&id) {
+            snapshot.asked = self.clock.monotonic();
+        }
+        let server = Arc::clone(self);
+        self.flushing.run(move || server.switch_to_files(id)).await
+    }
+
     /// Whether the pages of a snapshot, of which none was asked for yet, are now those of files. Otherwise it is as it was. Blocks on the disk.
-    pub(crate) fn switch_to_files(&self, id: u64) -> bool {
+    pub(super) fn switch_to_files(&self, id: u64) -> bool {
         let unread =
-            || self.kept().get(&id).filter(|it| it.for_members && it.next == 0).map(|it| Arc::clone(&it.pages));
-        let (Ok(_only), Some(pages)) = (self.flushing.try_lock(), unread()) else { return false };
+            || self.kept().get(&id).filter(|it| it.member.is_some() && it.next == 0).map(|it| Arc::clone(&it.pages));
+        let Some(pages) = unread() else { return false };
         let mut pages = pages.lock().unwrap_or_else(PoisonError::into_inner);
         // A page may have been read until that lock was free.
         if unread().is_none() {
@@ -117,7 +131,7 @@ impl SnapshotServer {
         true
     }
 
-    /// Takes a snapshot that is given to no other caller.
+    /// Takes a snapshot for a backup.
     pub(crate) fn begin(&self) -> Result<SnapshotTag, StoreError> {
         let mut kept = self.kept();
         let now = self.clock.monotonic();
@@ -125,13 +139,13 @@ impl SnapshotServer {
             return Err(StoreError::Failed("the state is being given to others already; try again".to_owned()));
         }
         let id = next_id(&kept, now);
-        let snapshot = ServedSnapshot { for_members: false, ..self.take(id)? };
+        let snapshot = self.take(id, None)?;
         let tag = snapshot.tag.clone();
         kept.insert(id, snapshot);
         Ok(tag)
     }
 
-    fn take(&self, id: u64) -> Result<ServedSnapshot, StoreError> {
+    fn take(&self, id: u64, member: Option<NodeId>) -> Result<ServedSnapshot, StoreError> {
         let (sender, pages) = sync_channel(1);
         let (started, begun) = sync_channel(1);
         let store = self.stores.current();
@@ -142,7 +156,7 @@ impl SnapshotServer {
         };
         let now = self.clock.monotonic();
         let (tag, pages) = (SnapshotTag { id, position }, Arc::new(Mutex::new(pages)));
-        Ok(ServedSnapshot { tag, conf, made: now, for_members: true, asked: now, pages, next: 0, last: None })
+        Ok(ServedSnapshot { tag, conf, made: now, member, asked: now, pages, next: 0, last: None })
     }
 }
 
@@ -152,7 +166,7 @@ fn make_room(kept: &mut BTreeMap<u64, ServedSnapshot>, now: Duration) -> bool {
     kept.retain(|_, snapshot| now.saturating_sub(snapshot.asked) < IDLE);
     if kept.len() >= KEPT_MAX {
         let given = kept.iter().filter(|(_, snapshot)| snapshot.is_given());
-        let least = given.min_by_key(|(_, snapshot)| (snapshot.for_members, snapshot.asked)).map(|(id, _)| *id);
+        let least = given.min_by_key(|(_, snapshot)| (snapshot.member.is_some(), snapshot.asked)).map(|(id, _)| *id);
         least.and_then(|id| kept.remove(&id));
     }
     kept.len() < KEPT_MAX
@@ -208,12 +222,13 @@ fn end(pages: &SyncSender<PeerReply>, digest: Result<[u8; 32], StoreError>) {
 }
 
 impl SnapshotSource for SnapshotServer {
-    fn take(&self) -> Option<TakenSnapshot> {
+    fn take(&self, member: NodeId) -> Option<TakenSnapshot> {
         let now = self.clock.monotonic();
         let mut kept = self.kept();
-        let is_fresh = |snapshot: &&ServedSnapshot| {
-            snapshot.for_members && snapshot.next == 0 && now.saturating_sub(snapshot.made) < FRESH
-        };
+        let is_unread = |it: &ServedSnapshot| it.member == Some(member) && it.next == 0;
+        // Offers that one member ignores must not use up the room of the others.
+        kept.retain(|_, it| !is_unread(it) || now.saturating_sub(it.asked) < STALLED);
+        let is_fresh = |it: &&ServedSnapshot| is_unread(it) && now.saturating_sub(it.made) < FRESH;
         let both = |snapshot: &ServedSnapshot| (snapshot.tag.clone(), snapshot.conf.clone());
         let fresh = kept.values().find(is_fresh).map(both);
         let (tag, conf) = match fresh {
@@ -221,7 +236,7 @@ impl SnapshotSource for SnapshotServer {
             None if !make_room(&mut kept, now) => return None,
             None => {
                 let id = next_id(&kept, now);
-                let snapshot = match SnapshotServer::take(self, id) {
+                let snapshot = match SnapshotServer::take(self, id, Some(member)) {
                     Ok(snapshot) => snapshot,
                     Err(error) => {
                         tracing::error!(%error, "cannot take a snapshot of the state");
@@ -249,7 +264,7 @@ impl SnapshotSource for SnapshotServer {
         let kept = self.kept();
         kept.values().any(|snapshot| {
             let patience = if snapshot.is_given() { KEEP_ALIVE } else { STALLED };
-            snapshot.for_members && snapshot.next > 0 && now.saturating_sub(snapshot.asked) < patience
+            snapshot.member.is_some() && snapshot.next > 0 && now.saturating_sub(snapshot.asked) < patience
         })
     }
 }
@@ -291,6 +306,37 @@ mod tests {
         (SnapshotServer::new(Arc::new(stores), Arc::clone(&clock) as Arc<_>), clock, folder)
     }
 
+    fn offer(server: &SnapshotServer, member: u32) -> u64 {
+        wire::decode::<SnapshotTag>(&SnapshotSource::take(server, NodeId(member)).unwrap().data).unwrap().id
+    }
+
+    #[tokio::test]
+    async fn members_that_join_together_each_get_files() {
+        let (server, _, _folder) = server();
+        let (one, other, server) = (offer(&server, 2), offer(&server, 3), Arc::new(server));
+        assert_eq!(offer(&server, 2), one, "an offer is repeated");
+        assert_eq!(tokio::join!(server.switch_in_turn(one), server.switch_in_turn(other)), (true, true));
+        for (id, page) in [(one, 0), (one, 1), (other, 0), (one, 2), (other, 1)] {
+            assert!(matches!(server.page(id, page), PeerReply::File(_)), "page {page} of {id}");
+        }
+    }
+
+    #[test]
+    fn a_member_holds_only_what_it_fetches_and_its_last_offer() {
+        let (server, clock, _folder) = server();
+        let kept = || Vec::from_iter(server.kept().keys().copied());
+        let (backup, begun) = (server.begin().unwrap().id, offer(&server, 2));
+        server.page(begun, 0);
+        let _ignored = offer(&server, 2);
+        clock.0.store(STALLED.as_secs(), SeqCst);
+        let last = offer(&server, 2);
+        assert_eq!(kept(), [backup, begun, last]);
+        server.page(last, 0);
+        assert_eq!(kept(), [backup, last]);
+        clock.0.fetch_add(IDLE.as_secs(), SeqCst);
+        assert_eq!(kept(), [backup]);
+    }
+
     #[test]
     fn the_raft_thread_does_not_wait_for_a_slow_page() {
         let (server, clock, _folder) = server();
@@ -320,14 +366,13 @@ mod tests {
             server.is_read()
         };
         assert!(!is_read_with(server.begin().unwrap().id));
-        let offered = SnapshotSource::take(&server).unwrap();
-        assert!(is_read_with(wire::decode::<SnapshotTag>(&offered.data).unwrap().id));
+        assert!(is_read_with(offer(&server, 2)));
     }
 
     #[test]
     fn a_member_that_repeats_the_last_page_is_waited_for() {
         let (server, clock, _folder) = server();
-        let id = wire::decode::<SnapshotTag>(&SnapshotSource::take(&server).unwrap().data).unwrap().id;
+        let id = offer(&server, 2);
         read_to_the_end(&server, id);
         assert!(!server.switch_to_files(id), "it was begun as rows");
         clock.0.store(1, SeqCst);

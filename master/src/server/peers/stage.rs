@@ -188,7 +188,8 @@ mod tests {
     /// The same as files. The snapshot is offered at entry 0; a member and entry 9 follow before they are asked for.
     fn file_pages(stores: &Arc<Stores>) -> (SnapshotTag, Vec<PeerReply>) {
         let server = SnapshotServer::new(Arc::clone(stores), Arc::new(SystemClock::new()));
-        let tag: SnapshotTag = cairn_common::wire::decode(&SnapshotSource::take(&server).unwrap().data).unwrap();
+        let tag: SnapshotTag =
+            cairn_common::wire::decode(&SnapshotSource::take(&server, NodeId(2)).unwrap().data).unwrap();
         init_state(stores.current().as_ref(), NodeId(7)).unwrap();
         let mut long = vec![0; 3 << 20];
         blake3::Hasher::new().finalize_xof().fill(&mut long);
