@@ -13,6 +13,8 @@ use std::time::Duration;
 const DOWN_AFTER: Duration = Duration::from_millis(DOWN_AFTER_MS);
 /// A voter that lacks more entries of the log is far behind.
 pub(super) const LAG_MAX: u64 = 10_000;
+/// A member that needs more attempts to copy the state has a fault: the second is by rows, if files have failed.
+const COPY_ATTEMPTS_MAX: u32 = 2;
 
 /// What the leader knows of another voter.
 #[derive(Clone, Copy, Debug, Default)]
@@ -40,6 +42,16 @@ fn voter_alarm(name: &str, address: &str, voter: Voter) -> Option<String> {
             format!("master {name} is {lag} entries behind: do not stop another one until it has caught up")
         }
         Voter { .. } => return None,
+    })
+}
+
+/// Of a member that still lacks the state, whether or not it votes.
+fn copy_alarm(name: &str, attempts: u32) -> Option<String> {
+    (attempts > COPY_ATTEMPTS_MAX).then(|| {
+        format!(
+            "master {name} has repeatedly failed to copy the leader's state, and keeps trying: its log says why, at \"the state was not taken over\". \
+             Its data directory needs free space for the whole state"
+        )
     })
 }
 
@@ -87,6 +99,10 @@ impl MasterServer {
             let node = members.membership.nodes.get(&node)?;
             voter_alarm(&node.name, &node.address, voter)
         });
+        let of_copies = group.progress.iter().filter_map(|member| {
+            let name = &members.membership.nodes.get(&member.node)?.name;
+            copy_alarm(name, self.snapshots.attempts_of(member.node, member.matched))
+        });
         let paused = self.read(query::collection).is_ok_and(|collection| collection.paused).then(|| {
             "collection is paused, so deleted files free no space. After a restore, see `cairn admin audit` first; then run `cairn admin collect resume`"
                 .to_owned()
@@ -98,7 +114,12 @@ impl MasterServer {
         let missing = wanted.saturating_sub(nodes().filter(|node| node.roles.master).count());
         let idle = nodes().filter(|node| !node.roles.master).filter(runs_master).take(missing);
         let idle = idle.map(|node| idle_alarm(&node.name, wanted));
-        of_voters.chain(idle).chain(time_alarm(self.status().stamp.ms(), self.now_ms())).chain(paused).collect()
+        of_voters
+            .chain(of_copies)
+            .chain(idle)
+            .chain(time_alarm(self.status().stamp.ms(), self.now_ms()))
+            .chain(paused)
+            .collect()
     }
 }
 
@@ -115,6 +136,12 @@ mod tests {
         assert!(alarm(Voter { is_silent: true, ..fine }).contains("does not answer"));
         assert!(alarm(Voter { is_unreachable: true, ..fine }).contains("reaches http://m"));
         assert!(alarm(Voter { lag: LAG_MAX + 1, ..fine }).contains("entries behind"));
+    }
+
+    #[test]
+    fn one_failed_copy_is_no_alarm_and_two_are() {
+        assert_eq!(copy_alarm("m", 2), None);
+        assert!(copy_alarm("m", 3).unwrap().starts_with("master m "));
     }
 
     #[test]

@@ -77,7 +77,8 @@ impl FetchedStates {
             Ok((staged.message_for(offer)?, staged))
         });
         let (received, staged) = tokio::join!(receive((link, clock), tag.id, sender), writing);
-        let is_useless = matches!(staged, Err(FetchError::Store(_) | FetchError::Position));
+        let is_useless =
+            matches!(staged, Err(FetchError::Store(_) | FetchError::DamagedFiles(_) | FetchError::Position));
         self.wants_rows.fetch_or(is_useless, Ordering::Relaxed);
         let (message, staged) = received.and(staged)?;
         self.wants_rows.store(false, Ordering::Relaxed);

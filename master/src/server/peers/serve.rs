@@ -47,6 +47,8 @@ struct ServedSnapshot {
     made: Duration,
     /// Whom it is for; `None`: a backup.
     member: Option<NodeId>,
+    /// How many snapshots that member has begun to fetch in a row, with this one; 0 until it begins.
+    attempt: u32,
     asked: Duration,
     /// Locked by the one request that is being answered.
     pages: Arc<Mutex<Receiver<PeerReply>>>,
@@ -88,7 +90,9 @@ impl SnapshotServer {
             }
             // A member fetches one at a time, so it is done with its earlier ones.
             if let Some(member) = snapshot.member.filter(|_| page == 0) {
-                kept.retain(|other, it| *other >= id || it.member != Some(member));
+                let earlier = kept.extract_if(..id, |_, it| it.member == Some(member));
+                let attempts = earlier.map(|(_, it)| it.attempt).max().unwrap_or(0);
+                kept.entry(id).and_modify(|it| it.attempt = attempts.saturating_add(1));
             }
         }
         let Ok(reply) = pages.recv() else { return PeerReply::Gone };
@@ -97,6 +101,12 @@ impl SnapshotServer {
             snapshot.last = Some(reply.clone());
         }
         reply
+    }
+
+    /// How many snapshots a member has begun to fetch in a row; 0 once the index that it has `matched` reaches the last of them.
+    pub(crate) fn attempts_of(&self, member: NodeId, matched: u64) -> u32 {
+        let is_lacking = |it: &&ServedSnapshot| it.member == Some(member) && it.tag.position.index > matched;
+        self.kept().values().filter(is_lacking).map(|it| it.attempt).max().unwrap_or(0)
     }
 
     /// [`SnapshotServer::switch_to_files`] on another thread, after those that were asked for before. If the future is dropped, it may still happen.
@@ -156,7 +166,7 @@ impl SnapshotServer {
         };
         let now = self.clock.monotonic();
         let (tag, pages) = (SnapshotTag { id, position }, Arc::new(Mutex::new(pages)));
-        Ok(ServedSnapshot { tag, conf, made: now, member, asked: now, pages, next: 0, last: None })
+        Ok(ServedSnapshot { tag, conf, made: now, member, attempt: 0, asked: now, pages, next: 0, last: None })
     }
 }
 
@@ -217,7 +227,10 @@ fn end(pages: &SyncSender<PeerReply>, digest: Result<[u8; 32], StoreError>) {
     match digest.and_then(|digest| send(pages, PeerReply::End { digest })) {
         Ok(()) => {}
         Err(error @ StoreError::Damaged(_)) => tracing::error!(%error, "this master's state cannot be copied"),
-        Err(error) => tracing::debug!(%error, "a snapshot was not given to its end"),
+        Err(error) => match pages.send(PeerReply::Gone) {
+            Ok(()) => tracing::warn!(%error, "this master's state cannot be read for a copy"),
+            Err(_) => tracing::debug!(%error, "a snapshot was not given to its end"),
+        },
     }
 }
 
@@ -272,7 +285,7 @@ impl SnapshotSource for SnapshotServer {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::store::RocksMemory;
+    use crate::store::{Position, RocksMemory, WriteBatch};
     use cairn_common::seam::RealDisk;
     use futures::future::BoxFuture;
     use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
@@ -335,6 +348,20 @@ mod tests {
         assert_eq!(kept(), [backup, last]);
         clock.0.fetch_add(IDLE.as_secs(), SeqCst);
         assert_eq!(kept(), [backup]);
+    }
+
+    #[test]
+    fn attempts_are_counted_until_the_member_has_the_state() {
+        let (server, _, _folder) = server();
+        server.stores.current().write(&WriteBatch::new(), &Position { index: 9, ..Position::default() }).unwrap();
+        for attempt in 1..=2 * KEPT_MAX as u32 {
+            let id = offer(&server, 2);
+            assert_eq!(server.attempts_of(NodeId(2), 8), attempt - 1, "an offer is none");
+            server.page(id, 0);
+            server.page(id, 0);
+            assert_eq!(server.attempts_of(NodeId(2), 8), attempt, "nor is a repeated request");
+        }
+        assert_eq!((server.attempts_of(NodeId(2), 9), server.attempts_of(NodeId(3), 0)), (0, 0));
     }
 
     #[test]

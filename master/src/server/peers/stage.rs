@@ -15,11 +15,16 @@ pub(crate) enum FetchError {
     #[error(transparent)]
     Call(#[from] CallError),
     /// It has dropped the snapshot.
-    #[error("the other master no longer keeps the snapshot")]
+    #[error("the other master no longer keeps the snapshot, or cannot read it: see its log")]
     Gone,
     /// It was altered in transit.
     #[error("the hash over the snapshot, or the order of its rows, is wrong: it was altered on the way")]
     Damaged,
+    /// Its files arrived as they were sent, and RocksDB finds them damaged.
+    #[error(
+        "the other master's files arrived as it read them, and are damaged: {0}. Suspect its disk before this node's; to copy from another voter, make that the leader with `cairn admin master transfer`"
+    )]
+    DamagedFiles(String),
     /// Its files lack changes.
     #[error("the files of the other master are older than the snapshot that it has offered")]
     Position,
@@ -107,10 +112,12 @@ fn of_files(stores: &Stores, mut replies: impl Iterator<Item = PeerReply>) -> Re
             }
         }
         Ok(writer.finish()?)
-    })?;
+    });
     // The giver has not looked into them, and what its disk has damaged must not spread.
-    new.store.verify_checksums()?;
-    Ok(new)
+    match new.and_then(|new| Ok(new.store.verify_checksums().map(|()| new)?)) {
+        Err(FetchError::Store(StoreError::Damaged(reason))) => Err(FetchError::DamagedFiles(reason)),
+        checked => checked,
+    }
 }
 
 fn check_end(last: Option<&PeerReply>, so_far: [u8; 32]) -> Result<(), FetchError> {
@@ -250,7 +257,7 @@ mod tests {
         let flip = |page: &mut FilePage| page.bytes = [&[page.bytes[0] ^ 1][..], &page.bytes[1..]].concat().into();
         assert!(altered(|_| (), true).is_ok());
         assert!(matches!(altered(flip, false), Err(FetchError::Damaged)));
-        assert!(matches!(altered(flip, true), Err(FetchError::Store(StoreError::Damaged(_)))));
+        assert!(matches!(altered(flip, true), Err(FetchError::DamagedFiles(_))));
         assert!(altered(|page| page.name = "../outside".to_owned(), true).is_err());
         assert!(!folder.path().join("taker/outside").exists());
         assert!(matches!(stage(&taker, good[..middle].iter().cloned(), tag.position), Err(FetchError::Gone)));
