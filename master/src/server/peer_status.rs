@@ -171,7 +171,7 @@ impl MasterServer {
         // One at a time: a second message about the same state comes when the first was slow.
         let Some(_only) = self.staging.begin() else { return };
         tracing::info!(from = self.called(from), index = tag.position.index, "taking over the state of another master");
-        match self.staging.fetch(&self.stores, (&link, self.clock.as_ref()), tag, message).await {
+        match self.staging.fetch(&self.stores, (link.as_ref(), self.clock.as_ref()), tag, message).await {
             Ok(message) => {
                 if let Err(error) = self.group.step(message) {
                     tracing::debug!(%error, "a snapshot's message was lost");

@@ -29,6 +29,7 @@ pub(crate) async fn run(server: Weak<MasterServer>) {
     let mut looks = 0_u32;
     while let Some(server) = periodic::next_tick(&server, PAUSE).await {
         master_metrics::note(&server);
+        server.staging.discard_before(server.status().applied);
         if let Err(error) = server.check_inline_budget() {
             tracing::debug!(%error, "the inline bodies are not compared with their budget");
         }
