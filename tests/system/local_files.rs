@@ -3,9 +3,11 @@
 use crate::trees::{done, one_node, run, text, write};
 use cairn_tests::cluster::{Cluster, Plan, Shape};
 use cairn_tests::content::TestBody;
+use rustix::process::{Pid, Signal, kill_process};
 use std::fs::{OpenOptions, Permissions};
+use std::io::{BufRead as _, BufReader};
 use std::os::unix::fs::{FileTypeExt as _, PermissionsExt as _, symlink};
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::time::{Duration, UNIX_EPOCH};
 
 #[test]
@@ -92,5 +94,24 @@ fn a_sync_asks_only_for_files_whose_mode_or_time_differs() {
     let log = std::fs::read_to_string(cluster.folder().join("node-1/audit.log")).unwrap();
     let reads = log.lines().filter(|line| line.contains("\"GetObject\"") && line.contains("abc/same"));
     assert_eq!(reads.count(), 1, "only its download reads it: {log}");
+    cluster.wipe().unwrap();
+}
+
+#[test]
+fn the_summary_of_an_interrupted_command_has_what_was_done() {
+    let cluster = one_node();
+    let source = cluster.folder().join("source");
+    for (name, length) in [("a", 100), ("b", 100), ("takes-minutes", 16 << 20)] {
+        write(source.join(name), 1, length);
+    }
+    cluster.cli_json(&["mb", "abc"]).unwrap();
+    let arguments = ["--json", "--jobs", "1", "--limit-rate", "64K", "sync", text(&source), "cairn://abc/"];
+    let mut child = cluster.cli_command(&arguments).stdout(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(child.stdout.take().unwrap()).lines().map(Result::unwrap);
+    assert!(lines.nth(1).unwrap().contains("abc/b"));
+    kill_process(Pid::from_child(&child), Signal::INT).unwrap();
+    let summary: serde_json::Value = serde_json::from_str(&lines.last().unwrap()).unwrap();
+    assert_eq!(child.wait().unwrap().code(), Some(130));
+    assert!(summary["done"] == 2 && summary["bytes"] == 200 && summary["failed"] == 1, "{summary}");
     cluster.wipe().unwrap();
 }

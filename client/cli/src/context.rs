@@ -9,11 +9,12 @@ use crate::local::{DiskFull, SmallFiles};
 use crate::output::Output;
 use crate::profile::{ConnectionArgs, ConnectionSettings, Credential, KeySource};
 use crate::route::Gateways;
+use crate::transfer::Tally;
 use cairn_client::RateLimiter;
 use cairn_common::iam::TEMPORARY_KEY_PREFIX;
 use cairn_common::seam::Pool;
 use std::collections::BTreeMap;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, MutexGuard, OnceLock, PoisonError};
 use tokio::sync::Mutex;
 
 /// What a command works with.
@@ -44,6 +45,8 @@ pub(crate) struct CommandContext {
     pub(crate) pool: Pool,
     /// Local files that share turns on those.
     pub(crate) small: SmallFiles,
+    /// See [`CommandContext::so_far`].
+    pub(crate) counted: std::sync::Mutex<Tally>,
 }
 
 /// For every verb that changes something. [`CommandContext`] has what it says.
@@ -75,9 +78,15 @@ impl CommandContext {
             filter: OnceLock::new(),
             disk: DiskFull::default(),
             small: SmallFiles::new(&pool),
+            counted: std::sync::Mutex::default(),
             pool,
             jobs,
         }
+    }
+
+    /// The items of all parts of the command until now: its summary, if it is interrupted or ends with an error.
+    pub(crate) fn so_far(&self) -> MutexGuard<'_, Tally> {
+        self.counted.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Prints a failure on standard error.

@@ -80,11 +80,11 @@ async fn run(cli: Cli, name: &'static str, dry_run: bool) -> Exit {
         Err(failure) => {
             session.error(&failure);
             let mut tally = Tally::default();
-            tally.fail(failure.exit);
+            tally.fail(&session, failure.exit);
             (tally, failure.exit)
         }
     };
-    let Tally { done, failed, skipped, bytes, .. } = tally;
+    let Tally { done, failed, skipped, bytes, .. } = tally.or_more(*session.so_far());
     let seconds = clock.monotonic().as_secs_f64();
     let summary = Summary { verb: name, dry_run, done, failed, skipped, bytes, seconds, exit: exit as u8 };
     match session.out.summary(&summary) {

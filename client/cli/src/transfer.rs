@@ -54,8 +54,13 @@ impl Tally {
         Tally { done: 1, bytes, ..Tally::default() }
     }
 
-    /// Counts an item.
-    pub(crate) fn count(&mut self, did: ItemOutcome) {
+    /// Counts an item, also in [`CommandContext::so_far`].
+    pub(crate) fn count(&mut self, session: &CommandContext, did: ItemOutcome) {
+        self.add_item(did);
+        session.so_far().add_item(did);
+    }
+
+    fn add_item(&mut self, did: ItemOutcome) {
         match did {
             ItemOutcome::Done(bytes) => {
                 self.done += 1;
@@ -66,8 +71,13 @@ impl Tally {
         }
     }
 
-    /// Counts a failure.
-    pub(crate) fn fail(&mut self, exit: Exit) {
+    /// Counts a failure, also in [`CommandContext::so_far`].
+    pub(crate) fn fail(&mut self, session: &CommandContext, exit: Exit) {
+        self.add_failure(exit);
+        session.so_far().add_failure(exit);
+    }
+
+    fn add_failure(&mut self, exit: Exit) {
         self.failed += 1;
         self.last = Some(exit);
         self.passing |= passes(exit);
@@ -79,7 +89,7 @@ impl Tally {
             return Err(failure);
         }
         session.error(&failure);
-        self.fail(failure.exit);
+        self.fail(session, failure.exit);
         Ok(())
     }
 
@@ -104,6 +114,13 @@ impl Tally {
         self.passing |= other.passing;
         self.gave_up |= other.gave_up;
         self.differs |= other.differs;
+    }
+
+    /// The counts for the summary. A part of a command that ends with an error returns no tally, and its items are in `so_far` alone.
+    pub(crate) fn or_more(self, so_far: Tally) -> Tally {
+        let (done, bytes) = (self.done, self.bytes).max((so_far.done, so_far.bytes));
+        let (failed, skipped) = (self.failed.max(so_far.failed), self.skipped.max(so_far.skipped));
+        if self.failed == 0 { self } else { Tally { done, failed, skipped, bytes, ..self } }
     }
 
     /// Whether there was no item.
@@ -201,7 +218,7 @@ where
         match result {
             Ok(did) => {
                 in_a_row = 0;
-                tally.count(did);
+                tally.count(session, did);
                 session.out.progress().files(tally.done);
             }
             Err(failure) => {
@@ -236,17 +253,17 @@ mod tests {
     fn one_item_keeps_its_code_and_several_share_one() {
         let mut tally = Tally::default();
         assert_eq!(tally.exit(), Exit::Ok);
-        tally.fail(Exit::Corrupt);
+        tally.add_failure(Exit::Corrupt);
         assert_eq!(tally.exit(), Exit::Corrupt);
-        tally.count(ItemOutcome::Done(5));
+        tally.add_item(ItemOutcome::Done(5));
         assert_eq!(tally.exit(), Exit::SomeFailed);
         tally.add(Tally::one(7));
         assert_eq!((tally.done, tally.failed, tally.bytes), (2, 1, 12));
         let mut fine = Tally::one(1);
-        fine.count(ItemOutcome::Skipped);
+        fine.add_item(ItemOutcome::Skipped);
         assert_eq!(fine.exit(), Exit::Ok);
         assert!(!tally.is_worth_repeating());
-        tally.fail(Exit::NoSpace);
+        tally.add_failure(Exit::NoSpace);
         assert!(tally.is_worth_repeating());
         fine.differs();
         assert_eq!(fine.exit(), Exit::Other);
@@ -264,6 +281,8 @@ mod tests {
         let gone = |_| async { Err(Failure::new(Exit::Network, "gone")) };
         let tally = each(&session, items(1000), gone).await.unwrap();
         assert_eq!(tally.failed, u64::from(HOPELESS));
+        let all = tally.or_more(*session.so_far());
+        assert_eq!((all.done, all.bytes, all.failed), (5, 5, 5 + tally.failed), "the first part's tally was dropped");
         let full = |n: u32| {
             let disk = session.disk.clone();
             async move {

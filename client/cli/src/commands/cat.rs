@@ -93,7 +93,7 @@ async fn each_to_stdout(
     let mut tally = Tally::default();
     for text in addresses {
         match one(session, &text, at, most).await {
-            Ok(bytes) => tally.count(ItemOutcome::Done(bytes)),
+            Ok(bytes) => tally.count(session, ItemOutcome::Done(bytes)),
             Err(failure) => tally.tell(session, failure)?,
         }
     }

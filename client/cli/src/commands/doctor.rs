@@ -129,9 +129,9 @@ impl Doctor<'_> {
         advice: Option<String>,
     ) -> Result<(), Failure> {
         match state {
-            CheckState::Ok => self.tally.count(ItemOutcome::Done(0)),
-            CheckState::Warn => self.tally.count(ItemOutcome::Skipped),
-            CheckState::Fail => self.tally.fail(Exit::Other),
+            CheckState::Ok => self.tally.count(self.session, ItemOutcome::Done(0)),
+            CheckState::Warn => self.tally.count(self.session, ItemOutcome::Skipped),
+            CheckState::Fail => self.tally.fail(self.session, Exit::Other),
         }
         self.session.out.record(&CheckRecord { check, subject: subject.into(), state, detail, advice })
     }

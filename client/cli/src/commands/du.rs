@@ -52,7 +52,7 @@ pub(crate) async fn run(session: &CommandContext, args: DuArgs) -> Result<Tally,
             let (path, usage_hidden) = (format!("cairn://{}", info.name), info.usage.visible().is_none());
             let (files, bytes) = (info.usage.files, info.usage.bytes);
             session.out.record(&UsageRecord { path, usage_hidden, files, bytes })?;
-            tally.count(ItemOutcome::Done(bytes));
+            tally.count(session, ItemOutcome::Done(bytes));
             hidden |= usage_hidden;
         }
         explain_hidden(session, hidden);

@@ -46,7 +46,7 @@ pub(crate) async fn run(session: &CommandContext, args: FindArgs) -> Result<Tall
             let is_meant = wildcards.as_ref().is_none_or(|wildcards| wildcards.take(name, true));
             if is_meant && filter.takes(name) && selection.is_none_or(|it| it.takes(file.length, file.stamp)) {
                 let path = FilePath { bucket: remote.bucket.clone(), key: file.key.clone() };
-                tally.count(ItemOutcome::Done(file.length));
+                tally.count(session, ItemOutcome::Done(file.length));
                 session.out.record(&ListedRecord::new(address(remote.profile.as_deref(), &path), file))?;
             }
         }

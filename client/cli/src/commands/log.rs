@@ -87,7 +87,7 @@ pub(crate) async fn run(session: &CommandContext, args: LogArgs) -> Result<Tally
         for change in page.changes {
             if left > 0 && (change.key.as_str() == remote.key || change.key.as_str().starts_with(&below)) {
                 session.out.record(&ChangeRecord::new(&remote, change))?;
-                tally.count(ItemOutcome::Done(0));
+                tally.count(session, ItemOutcome::Done(0));
                 left -= 1;
             }
         }

@@ -52,7 +52,7 @@ pub(crate) async fn run(session: &CommandContext, args: LsArgs) -> Result<Tally,
     if args.addresses.is_empty() {
         let mut hidden = false;
         for info in session.clients.current().await?.buckets().await? {
-            tally.count(ItemOutcome::Done(info.usage.bytes));
+            tally.count(session, ItemOutcome::Done(info.usage.bytes));
             let record = BucketRecord::from(info);
             hidden |= record.usage_hidden;
             session.out.record(&record)?;
@@ -154,15 +154,15 @@ fn show(session: &CommandContext, remote: &Remote, page: FilesPage) -> Result<Ta
     for file in page.files {
         while let Some(earlier) = prefixes.next_if(|prefix| prefix.as_str() < file.key.as_str()) {
             prefix(earlier)?;
-            tally.count(ItemOutcome::Done(0));
+            tally.count(session, ItemOutcome::Done(0));
         }
         let path = FilePath { bucket: remote.bucket.clone(), key: file.key.clone() };
-        tally.count(ItemOutcome::Done(file.length));
+        tally.count(session, ItemOutcome::Done(file.length));
         session.out.record(&ListedRecord::new(address(profile, &path), file))?;
     }
     for last in prefixes {
         prefix(last)?;
-        tally.count(ItemOutcome::Done(0));
+        tally.count(session, ItemOutcome::Done(0));
     }
     Ok(tally)
 }

@@ -77,14 +77,15 @@ async fn together(
     let moved = way.source.apply_batch(bucket, placed.iter().map(|one| rename(way, one)).collect()).await;
     let mut done = moved.map_err(|error| refused(error, &placed, places))?.1.into_iter();
     for PlannedCopy { record, .. } in placed {
-        tally.count(match done.next() {
+        let outcome = match done.next() {
             Some(CommandOutput::Committed(committed)) => CopyOutcome::from(committed).tell(session, record)?,
             _ => {
                 let length = record.size.unwrap_or(0);
                 record.print(session)?;
                 ItemOutcome::Done(length)
             }
-        });
+        };
+        tally.count(session, outcome);
     }
     Ok(())
 }

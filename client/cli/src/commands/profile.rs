@@ -207,7 +207,7 @@ fn list(session: &CommandContext, config: &ConfigFile) -> Result<Tally, Failure>
         match config.named(name) {
             Ok(settings) => {
                 session.out.record(&ProfileRecord::new(name, name == current, settings))?;
-                tally.count(ItemOutcome::Done(0));
+                tally.count(session, ItemOutcome::Done(0));
             }
             Err(error) => tally.tell(session, error.into())?,
         }

@@ -248,9 +248,9 @@ impl<'a> Rollback<'a> {
             match removed {
                 DeleteOutcome::Removed | DeleteOutcome::Marked(_) => {
                     ActionRecord { size: Some(length), ..ActionRecord::of("rm", shown) }.print(self.session)?;
-                    tally.count(ItemOutcome::Done(0));
+                    tally.count(self.session, ItemOutcome::Done(0));
                 }
-                DeleteOutcome::Absent => tally.count(ItemOutcome::Skipped),
+                DeleteOutcome::Absent => tally.count(self.session, ItemOutcome::Skipped),
                 DeleteOutcome::ConditionFailed | DeleteOutcome::Locked | DeleteOutcome::MarkRemoved => {
                     let failure = Failure::new(Exit::Conflict, "it was changed meanwhile");
                     tally.tell(self.session, failure.at(shown))?;

@@ -87,12 +87,9 @@ async fn address_of(session: &CommandContext, args: &RmArgs, filter: &Filter, te
             match file {
                 Ok(file) => files.push(file),
                 Err(failure) if failure.exit == Exit::NotFound && (args.force || forgets) => {
-                    tally.count(ItemOutcome::Skipped);
+                    tally.count(session, ItemOutcome::Skipped);
                 }
-                Err(failure) => {
-                    session.error(&failure);
-                    tally.fail(failure.exit);
-                }
+                Err(failure) => tally.tell(session, failure)?,
             }
         }
         if !files.is_empty() {
@@ -204,14 +201,14 @@ async fn remove(
         match result {
             DeleteOutcome::Removed | DeleteOutcome::Marked(_) | DeleteOutcome::MarkRemoved => {
                 ActionRecord { size: file.length, ..ActionRecord::of("rm", path) }.print(session)?;
-                tally.count(ItemOutcome::Done(file.length.unwrap_or(0)));
+                tally.count(session, ItemOutcome::Done(file.length.unwrap_or(0)));
             }
             // Below a directory, another client was faster; an explicit name must exist.
-            DeleteOutcome::Absent if args.force || args.recursive => tally.count(ItemOutcome::Skipped),
+            DeleteOutcome::Absent if args.force || args.recursive => tally.count(session, ItemOutcome::Skipped),
             // What the history kept of it has gone.
             DeleteOutcome::Absent if args.now => {
                 session.out.note(&format!("{path} did not exist; its history is no longer kept"));
-                tally.count(ItemOutcome::Done(0));
+                tally.count(session, ItemOutcome::Done(0));
             }
             DeleteOutcome::Absent => {
                 let failure = Failure::new(Exit::NotFound, "there is no such file").at(path);

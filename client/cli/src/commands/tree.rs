@@ -64,7 +64,7 @@ pub(crate) async fn run(session: &CommandContext, args: OutlineArgs) -> Result<T
         if !filter.takes(name) {
             continue;
         }
-        tally.count(ItemOutcome::Done(file.length));
+        tally.count(session, ItemOutcome::Done(file.length));
         let (folders, own) = new_folders(&mut before, name);
         for (level, folder) in folders {
             let path = remote.with_key(format!("{prefix}{}/", before[..=level].join("/"))).to_string();

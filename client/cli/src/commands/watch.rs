@@ -89,7 +89,7 @@ fn show(session: &CommandContext, remote: &Remote, changes: Vec<FileEvent>, tall
     for change in changes {
         if change.key.as_str() == remote.key || change.key.as_str().starts_with(&below) {
             session.out.record(&ChangeRecord::new(remote, change))?;
-            tally.count(ItemOutcome::Done(0));
+            tally.count(session, ItemOutcome::Done(0));
         }
     }
     session.out.flush()

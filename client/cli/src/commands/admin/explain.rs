@@ -73,7 +73,7 @@ pub(super) async fn run(session: &CommandContext, args: ExplainArgs) -> Result<T
     let mut tally = Tally::default();
     match explanation.allowed {
         true => tally.done += 1,
-        false => tally.fail(Exit::Denied),
+        false => tally.fail(session, Exit::Denied),
     }
     Ok(tally)
 }

@@ -171,8 +171,8 @@ pub(crate) async fn run(session: &CommandContext, args: BenchArgs) -> Result<Tal
         for problem in &seen.problems {
             session.out.error(&Failure::new(Exit::Other, problem.as_str()).at(phase.name()));
         }
-        (0..seen.errors).for_each(|_| tally.fail(Exit::Other));
-        tally.count(ItemOutcome::Done(seen.bytes));
+        (0..seen.errors).for_each(|_| tally.fail(session, Exit::Other));
+        tally.count(session, ItemOutcome::Done(seen.bytes));
         session.out.record(&PhaseRecord::new(&run, phase, &seen))?;
         session.out.flush()?;
     }

@@ -8,7 +8,7 @@ use super::minio::{MinioGroup, MinioUser};
 use crate::context::CommandContext;
 use crate::failure::{Exit, Failure};
 use crate::output::OutputRecord;
-use crate::transfer::Tally;
+use crate::transfer::{ItemOutcome, Tally};
 use cairn_client::{ErrorKind, Iam};
 use cairn_common::iam::EntityKind::{self, Group, Policy, User};
 use cairn_common::iam::{Aspect, ClusterRights, Edit, EntityName, IamChange, Target, View, builtin_policies};
@@ -213,7 +213,7 @@ impl<'a> Identities<'a> {
                 _ => Err(failure),
             };
         }
-        self.tally.done += 1;
+        self.tally.count(self.session, ItemOutcome::Done(0));
         Ok((if self.session.dry_run { State::WouldBeMade } else { State::Made }, wanted.remark))
     }
 

@@ -119,7 +119,7 @@ pub(super) async fn status(session: &CommandContext, args: StatusArgs) -> Result
         if let Some(store) = client.old_store(&bucket).await.at(&bucket)?.0.filter(OldStore::is_switched) {
             let next = format!("cairn import finish {bucket} --dry-run lists what is left");
             session.out.note(&format!("cairn://{bucket} is switched, and continues with {store}: {next}"));
-            tally.count(ItemOutcome::Skipped);
+            tally.count(session, ItemOutcome::Skipped);
             tally.differs();
             continue;
         }
@@ -133,7 +133,7 @@ pub(super) async fn status(session: &CommandContext, args: StatusArgs) -> Result
                 "{more} more failed: logs of gateways name them, as does an import without --in-cluster"
             ));
         }
-        tally.count(ItemOutcome::Done(job.copied.bytes));
+        tally.count(session, ItemOutcome::Done(job.copied.bytes));
         if !job.report.as_ref().is_some_and(|report| report.is_complete()) {
             tally.differs();
         }

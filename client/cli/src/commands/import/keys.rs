@@ -9,7 +9,7 @@ use super::minio::MinioServiceAccount;
 use crate::context::CommandContext;
 use crate::failure::{Exit, Failure};
 use crate::output::OutputRecord;
-use crate::transfer::Tally;
+use crate::transfer::{ItemOutcome, Tally};
 use cairn_client::Iam;
 use cairn_common::iam::{KeyDetails, KeyFilter, NewKey, Page, SecretText};
 use cairn_common::limits::LIST_MAX_KEYS;
@@ -121,7 +121,7 @@ impl Keys<'_> {
         tally: &mut Tally,
     ) -> Result<(State, Option<String>), Failure> {
         let Some(file) = &mut self.file else {
-            tally.done += 1;
+            tally.count(self.session, ItemOutcome::Done(0));
             return Ok((State::WouldBeMade, None));
         };
         let (secret, keeps_id) = (random(SECRET_LENGTH), is_access_key(access));
@@ -134,7 +134,7 @@ impl Keys<'_> {
         let remark = (!keeps_id).then(|| format!("its access key is {id} here"));
         let Err(error) = self.iam.create_key(NewKey { given: Some((id, SecretText::Plain(secret))), ..new }).await
         else {
-            tally.done += 1;
+            tally.count(self.session, ItemOutcome::Done(0));
             return Ok((State::Made, remark));
         };
         let failure = Failure::from(error).at(format!("access key {access}"));

@@ -35,7 +35,7 @@ impl Pass<'_> {
         let mut tally = Tally::default();
         if args.all && mistakes::is_finished(&target).await? {
             session.out.note(&format!("{target} stays as it is: its import was finished"));
-            tally.count(ItemOutcome::Skipped);
+            tally.count(self.session, ItemOutcome::Skipped);
             return Ok(tally);
         }
         mistakes::refuse_switched(&target, args.again).await?;
@@ -70,7 +70,7 @@ impl Pass<'_> {
             report::expected(session, &importer, exists).await?.print(session)?;
         } else if args.in_cluster {
             self.start(&importer, options, quota).await?;
-            tally.add(Tally::one(0));
+            tally.count(self.session, ItemOutcome::Done(0));
         } else {
             tally.add(self.copy(&importer).await?);
             self.last_settings(&importer, quota, exists, &mut tally).await?;

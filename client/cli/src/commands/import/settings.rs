@@ -50,7 +50,7 @@ pub(super) fn tell(
     };
     session.out.record(&SettingRecord { bucket: &importer.target.name, setting: name, state, reason })?;
     let Err(failure) = outcome else {
-        tally.count(ItemOutcome::Skipped);
+        tally.count(session, ItemOutcome::Skipped);
         return Ok(());
     };
     let danger = match setting {

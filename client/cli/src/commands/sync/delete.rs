@@ -140,7 +140,7 @@ impl Removal<'_> {
                 DeleteOutcome::Removed | DeleteOutcome::Marked(_) | DeleteOutcome::MarkRemoved => {
                     self.done(shown, length)?
                 }
-                DeleteOutcome::Absent => self.tally.count(ItemOutcome::Skipped),
+                DeleteOutcome::Absent => self.tally.count(self.session, ItemOutcome::Skipped),
                 DeleteOutcome::Locked => {
                     self.tally.tell(self.session, Failure::new(Exit::Denied, "it is locked").at(shown))?;
                 }
@@ -155,7 +155,7 @@ impl Removal<'_> {
 
     fn done(&mut self, path: String, length: u64) -> Result<(), Failure> {
         ActionRecord { size: Some(length), ..ActionRecord::of("rm", path) }.print(self.session)?;
-        self.tally.count(ItemOutcome::Done(0));
+        self.tally.count(self.session, ItemOutcome::Done(0));
         Ok(())
     }
 }
