@@ -2,6 +2,7 @@
 //! under its name or not at all, and only its owner may read it.
 
 use crate::failure::{AtPath as _, Exit, Failure};
+use crate::local::create_durably;
 use crate::platform;
 use crate::profile::{ConfigFile, NewProfile};
 use cairn_common::seam::{OsRandom, Random as _};
@@ -112,7 +113,7 @@ impl ConfigEditor {
 
 /// Creates the directory, and locks it until the returned file is closed.
 fn lock(folder: &Path) -> io::Result<File> {
-    platform::create_private_folder(folder)?;
+    create_durably(folder, platform::create_private_folder)?;
     platform::lock_folder(folder)
 }
 

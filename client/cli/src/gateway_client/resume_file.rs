@@ -4,6 +4,7 @@
 //! local file it is, by attributes that every change updates. So what is found there belongs to the very same bytes, or is not found.
 //! Nothing depends on these files: without them an upload restarts.
 
+use crate::local::create_durably;
 use crate::platform;
 use cairn_common::limits::APPENDED_UPLOAD_MS;
 use serde::{Deserialize, Serialize};
@@ -60,7 +61,7 @@ impl ResumeFile {
     /// Opens the state under a name; empty at first. `None`: another process is using it. Removes the state of uploads that have
     /// expired as of `now`.
     pub(crate) fn open(folder: &Path, name: &str, now: SystemTime) -> io::Result<Option<ResumeFile>> {
-        platform::create_private_folder(folder)?;
+        create_durably(folder, platform::create_private_folder)?;
         remove_old(folder, now)?;
         let path = folder.join(format!("{name}.json"));
         let mut options = platform::exclusive();

@@ -294,10 +294,10 @@ pub(crate) fn make_folders(root: &Path, relative: &Path) -> Result<(), Failure> 
     Ok(())
 }
 
-/// Creates a directory and its parents. `Ok`: their names are durable, except in a directory that may not be read, and so cannot be synced.
-fn create_root(path: &Path) -> io::Result<()> {
+/// Has `create` make a directory and its parents. `Ok`: their names are durable, except in a directory that may not be read, and so cannot be synced.
+pub(crate) fn create_durably<'a>(path: &'a Path, create: fn(&'a Path) -> io::Result<()>) -> io::Result<()> {
     let missing = Vec::from_iter(path.ancestors().take_while(|it| !it.as_os_str().is_empty() && !it.exists()));
-    std::fs::create_dir_all(path)?;
+    create(path)?;
     missing.into_iter().try_for_each(|made| match platform::sync_folder(folder_of(made)) {
         Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Ok(()),
         synced => synced,
@@ -305,7 +305,11 @@ fn create_root(path: &Path) -> io::Result<()> {
 }
 
 fn make_folder(path: &Path, is_root: bool) -> Result<(), Failure> {
-    let made = if is_root { create_root(path) } else { spelling::create(path, || std::fs::create_dir(path)) };
+    let made = if is_root {
+        create_durably(path, std::fs::create_dir_all)
+    } else {
+        spelling::create(path, || std::fs::create_dir(path))
+    };
     match made {
         Ok(()) if is_root => return Ok(()),
         Ok(()) => {
