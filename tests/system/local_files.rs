@@ -6,7 +6,7 @@ use cairn_tests::content::TestBody;
 use rustix::process::{Pid, Signal, kill_process};
 use std::fs::{OpenOptions, Permissions};
 use std::io::{BufRead as _, BufReader};
-use std::os::unix::fs::{FileTypeExt as _, PermissionsExt as _, symlink};
+use std::os::unix::fs::{FileExt as _, FileTypeExt as _, PermissionsExt as _, symlink};
 use std::process::{Command, Stdio};
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -113,5 +113,28 @@ fn the_summary_of_an_interrupted_command_has_what_was_done() {
     let summary: serde_json::Value = serde_json::from_str(&lines.last().unwrap()).unwrap();
     assert_eq!(child.wait().unwrap().code(), Some(130));
     assert!(summary["done"] == 2 && summary["bytes"] == 200 && summary["failed"] == 1, "{summary}");
+    cluster.wipe().unwrap();
+}
+
+#[test]
+fn a_sync_finds_a_changed_last_byte_whatever_the_length() {
+    let cluster = one_node();
+    let source = cluster.folder().join("source");
+    // Shorter files follow longer ones into the buffer that they share.
+    let files = [("a", (1 << 20) + 1), ("b", 1 << 20), ("c", 256 << 10), ("d", 1)];
+    for (name, length) in files {
+        write(source.join(name), 1, length);
+    }
+    cluster.cli_json(&["mb", "abc"]).unwrap();
+    let sent = || done(&cluster, &["sync", text(&source), "cairn://abc/"]).len();
+    assert_eq!([sent(), sent()], [4, 0]);
+    for (name, length) in files {
+        let file = OpenOptions::new().read(true).write(true).open(source.join(name)).unwrap();
+        let (modified, mut last) = (file.metadata().unwrap().modified().unwrap(), [0]);
+        file.read_exact_at(&mut last, length - 1).unwrap();
+        file.write_all_at(&[!last[0]], length - 1).unwrap();
+        file.set_modified(modified).unwrap();
+    }
+    assert_eq!([sent(), sent()], [4, 0]);
     cluster.wipe().unwrap();
 }

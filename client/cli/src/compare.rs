@@ -73,7 +73,7 @@ impl LocalRoots {
     }
 }
 
-/// The root of a file below [`CHUNK_MIN_BYTES`]. Both ways make one chunk of it, and a file that masters keep whole has the root of that too.
+/// The root of a file that is one chunk, or that masters keep whole. Every file below [`CHUNK_MIN_BYTES`] has it, and most up to [`CHUNK_FIXED_BYTES`].
 pub(crate) fn root_of_short(bytes: &[u8]) -> Root {
     RootHasher::of((!bytes.is_empty()).then(|| entry_of(bytes)).as_slice())
 }

@@ -160,7 +160,7 @@ pub(crate) fn on_disk(files: TreeStream) -> TreeStream {
 pub(crate) fn pairs(left: TreeStream, right: TreeStream) -> BoxStream<'static, Result<Pair, Failure>> {
     let sides = (left.peekable(), right.peekable());
     let paired = stream::unfold(sides, |(mut left, mut right)| async move {
-        let order = match (Pin::new(&mut left).peek().await, Pin::new(&mut right).peek().await) {
+        let order = match future::join(Pin::new(&mut left).peek(), Pin::new(&mut right).peek()).await {
             (None, None) => return None,
             (Some(Ok(TreeEntry::File(one))), Some(Ok(TreeEntry::File(other)))) => one.name.cmp(&other.name),
             (Some(Ok(one)), Some(Ok(other))) => match one.name().cmp(other.name()) {

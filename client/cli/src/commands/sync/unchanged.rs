@@ -5,7 +5,7 @@ use super::attributes::{needs_download, needs_upload};
 use crate::compare::root_of_short;
 use crate::failure::Failure;
 use crate::merge::{FileLocation, Pair};
-use cairn_common::limits::CHUNK_MIN_BYTES;
+use cairn_common::limits::CHUNK_FIXED_BYTES;
 use cairn_common::seam::Pool;
 use futures::stream::{self, BoxStream, Stream, StreamExt as _};
 use std::fs::File;
@@ -27,15 +27,19 @@ pub(super) fn sift(
     pool: Pool,
     size_only: bool,
 ) -> impl Stream<Item = Result<Option<Pair>, Failure>> {
-    let remaining = move |pair: Pair| (size_only || !is_unchanged(&pair)).then_some(pair);
+    let turn = move |pairs: Vec<Result<Pair, Failure>>| {
+        let mut buffer = Vec::new();
+        let mut remaining = |pair: Pair| (size_only || !is_unchanged(&pair, &mut buffer)).then_some(pair);
+        Vec::from_iter(pairs.into_iter().map(|pair| pair.map(&mut remaining)))
+    };
     let (sender, mut turns) = mpsc::channel(TURNS_AHEAD);
     let listing = tokio::spawn(async move {
         let mut pairs = pin!(pairs.chunks(PAIRS_PER_TURN).take_until(sender.closed()));
         while let Ok(place) = sender.reserve().await
             && let Some(pairs) = pairs.next().await
         {
-            let (pool, turn) = (pool.clone(), move || Vec::from_iter(pairs.into_iter().map(|it| it.map(remaining))));
-            place.send(tokio::spawn(async move { pool.run(turn).await }));
+            let pool = pool.clone();
+            place.send(tokio::spawn(async move { pool.run(move || turn(pairs)).await }));
         }
         Vec::new()
     });
@@ -52,7 +56,7 @@ async fn joined<T>(task: JoinHandle<T>) -> T {
 
 /// Whether a small local file has the bytes, the mode and the time that a listing has shown. `false` in every doubt: the pair then gets the
 /// whole comparison, which reports errors. Blocks on the disk.
-fn is_unchanged(pair: &Pair) -> bool {
+fn is_unchanged(pair: &Pair, buffer: &mut Vec<u8>) -> bool {
     let Pair::Both(source, destination) = pair else { return false };
     let (local, listed, root, is_upload) = match (&source.place, &destination.place) {
         (FileLocation::Local(local), FileLocation::Remote(_, tags)) => (local, destination.stored, tags.root, true),
@@ -60,13 +64,14 @@ fn is_unchanged(pair: &Pair) -> bool {
         _ => return false,
     };
     let length = source.length;
-    let Some(listed) = listed.filter(|_| length == destination.length && length < u64::from(CHUNK_MIN_BYTES)) else {
+    let Some(listed) = listed.filter(|_| length == destination.length && length <= u64::from(CHUNK_FIXED_BYTES)) else {
         return false;
     };
     let Ok(mut file) = File::open(local) else { return false };
     // One read, with room for a byte too many.
-    let mut bytes = vec![0; length as usize + 1];
+    buffer.resize(buffer.len().max(length as usize + 1), 0);
+    let bytes = &mut buffer[..=length as usize];
     let differs = if is_upload { needs_upload } else { needs_download };
     file.metadata().is_ok_and(|found| found.is_file() && found.len() == length && !differs(listed, &found))
-        && file.read(&mut bytes).is_ok_and(|read| read as u64 == length && root_of_short(&bytes[..read]) == root)
+        && file.read(bytes).is_ok_and(|read| read as u64 == length && root_of_short(&bytes[..read]) == root)
 }
