@@ -49,8 +49,8 @@ fn voter_alarm(name: &str, address: &str, voter: Voter) -> Option<String> {
 fn copy_alarm(name: &str, attempts: u32) -> Option<String> {
     (attempts > COPY_ATTEMPTS_MAX).then(|| {
         format!(
-            "master {name} has repeatedly failed to copy the leader's state, and keeps trying: its log says why, at \"the state was not taken over\". \
-             Its data directory needs free space for the whole state"
+            "master {name} keeps beginning to copy the leader's state, and still lacks it: unless it was restarted, its log says why, at \
+             \"the state was not taken over\". Its data directory needs free space for the whole state"
         )
     })
 }

@@ -58,6 +58,11 @@ struct ServedSnapshot {
 }
 
 impl ServedSnapshot {
+    /// Whether a request waits for its flush, or for a page.
+    fn is_being_answered(&self) -> bool {
+        Arc::strong_count(&self.pages) > 1
+    }
+
     /// Whether it was given to its end: all that may still come is its last page being asked for again.
     fn is_given(&self) -> bool {
         matches!(self.last, Some(PeerReply::End { .. }))
@@ -88,10 +93,11 @@ impl SnapshotServer {
                 let is_repeated = snapshot.next.checked_sub(1) == Some(page);
                 return snapshot.last.clone().filter(|_| is_repeated).unwrap_or(PeerReply::Gone);
             }
-            // A member fetches one at a time, so it is done with its earlier ones.
+            // A member fetches one at a time, so its unfinished ones have broken off. It may be installing a finished one, which holds only the log.
             if let Some(member) = snapshot.member.filter(|_| page == 0) {
-                let earlier = kept.extract_if(..id, |_, it| it.member == Some(member));
-                let attempts = earlier.map(|(_, it)| it.attempt).max().unwrap_or(0);
+                let is_its = |it: &ServedSnapshot| it.member == Some(member);
+                let attempts = kept.values().filter(|it| is_its(it)).map(|it| it.attempt).max().unwrap_or(0);
+                kept.retain(|other, it| *other >= id || !is_its(it) || it.is_given());
                 kept.entry(id).and_modify(|it| it.attempt = attempts.saturating_add(1));
             }
         }
@@ -240,7 +246,7 @@ impl SnapshotSource for SnapshotServer {
         let mut kept = self.kept();
         let is_unread = |it: &ServedSnapshot| it.member == Some(member) && it.next == 0;
         // Offers that one member ignores must not use up the room of the others.
-        kept.retain(|_, it| !is_unread(it) || now.saturating_sub(it.asked) < STALLED);
+        kept.retain(|_, it| !is_unread(it) || it.is_being_answered() || now.saturating_sub(it.asked) < STALLED);
         let is_fresh = |it: &&ServedSnapshot| is_unread(it) && now.saturating_sub(it.made) < FRESH;
         let both = |snapshot: &ServedSnapshot| (snapshot.tag.clone(), snapshot.conf.clone());
         let fresh = kept.values().find(is_fresh).map(both);
@@ -335,10 +341,11 @@ mod tests {
     }
 
     #[test]
-    fn a_member_holds_only_what_it_fetches_and_its_last_offer() {
+    fn a_member_holds_only_what_it_may_still_use() {
         let (server, clock, _folder) = server();
         let kept = || Vec::from_iter(server.kept().keys().copied());
         let (backup, begun) = (server.begin().unwrap().id, offer(&server, 2));
+        assert!(server.switch_to_files(begun));
         server.page(begun, 0);
         let _ignored = offer(&server, 2);
         clock.0.store(STALLED.as_secs(), SeqCst);
@@ -346,6 +353,13 @@ mod tests {
         assert_eq!(kept(), [backup, begun, last]);
         server.page(last, 0);
         assert_eq!(kept(), [backup, last]);
+        let flushing = offer(&server, 2);
+        let _request = Arc::clone(&server.kept()[&flushing].pages);
+        clock.0.fetch_add(STALLED.as_secs(), SeqCst);
+        let next = offer(&server, 2);
+        assert_eq!(kept(), [backup, last, flushing, next]);
+        server.page(next, 0);
+        assert_eq!(kept(), [backup, last, next], "the log stays behind one that was given to its end");
         clock.0.fetch_add(IDLE.as_secs(), SeqCst);
         assert_eq!(kept(), [backup]);
     }
