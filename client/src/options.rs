@@ -91,7 +91,7 @@ impl std::fmt::Debug for PutOptions {
 /// Why an [`Inspector`] refused a body: an error of its own, which its maker can downcast to.
 pub type RefusedBody = Box<dyn std::error::Error + Send + Sync>;
 
-/// Sees a body on its way into the store, and may refuse it before anything is visible.
+/// Sees a body on its way into the store, and may refuse it before anything is visible. It must not block: small pieces reach it on the async thread.
 pub trait Inspector: Send {
     /// The next bytes of the body.
     fn update(&mut self, bytes: &[u8]);
@@ -101,7 +101,7 @@ pub trait Inspector: Send {
     fn finish(self: Box<Self>, md5: Option<[u8; 16]>) -> Result<BTreeMap<String, Checksum>, RefusedBody>;
 }
 
-/// Encrypts one body.
+/// Encrypts one body. Like an [`Inspector`], it must not block.
 pub trait Encryptor: Send {
     /// Encrypts the next bytes of the body in place.
     fn seal(&mut self, bytes: &mut [u8]);
