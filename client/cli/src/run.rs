@@ -72,7 +72,7 @@ async fn run(cli: Cli, name: &'static str, dry_run: bool) -> Exit {
                 () = clock.sleep(INTERRUPT_PATIENCE) => {}
             }
             let failure = Failure::new(Exit::Interrupted, "interrupted");
-            Err(failure.advise("what was in flight may or may not have been stored; repeating the command is safe"))
+            Err(failure.advise("what was in flight may have been done too, though it is not shown or counted; repeating the command is safe"))
         }
     };
     let (tally, exit) = match result {
