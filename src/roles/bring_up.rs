@@ -4,15 +4,18 @@ use super::admission;
 use super::announce::announce;
 use super::identity::{DataFolder, Identity};
 use super::modes;
+use super::readiness;
 use super::server::Shared;
 use cairn_chunkserver::store::index::RocksIndexes;
 use cairn_chunkserver::{Chunkserver, DiskConfig, FailedDisk, StartError};
 use cairn_common::ids::{BootCount, KeyId, NodeId};
 use cairn_common::seam::{Pool, RealDisk};
 use cairn_common::wire::master::{
-    Call as _, Caller, Master, MasterError, MasterMember, MasterRole, MastersStatus, call,
+    Call as _, Caller, Heartbeat, Master, MasterCall, MasterError, MasterMember, MasterRequest, MasterRole,
+    MastersStatus, call,
 };
 use cairn_master::MasterServer;
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -69,12 +72,28 @@ pub(super) async fn start_with_masters(
             _ => return Err(error),
         },
     };
-    if let Some(own) = own
-        && !wait_for_group(shared, own, identity.node, master.as_ref()).await
-    {
+    let Some(own) = own else { return Ok(started) };
+    let is_complete = tokio::select! {
+        biased;
+        is_complete = wait_for_group(shared, own, identity.node, master.as_ref()) => is_complete,
+        never = send_heartbeats(shared, identity.node, started.boot, master.as_ref()) => match never {},
+    };
+    if !is_complete {
         tracing::warn!("the Raft group is not complete yet; see `cairn admin master ls`");
     }
     Ok(started)
+}
+
+/// Keeps a node without disks from counting as silent before its readiness check begins. A chunkserver, which has no `boot` here, sends its own.
+async fn send_heartbeats(shared: &Shared, node: NodeId, boot: Option<BootCount>, master: &dyn Master) -> Infallible {
+    let Some(boot) = boot else { return std::future::pending().await };
+    loop {
+        shared.clock.sleep(readiness::PAUSE).await;
+        let request = MasterRequest::Heartbeat(Heartbeat::diskless(boot));
+        if let Err(error) = master.call(&Caller::Node(node), MasterCall { actor: None, request }).await {
+            tracing::debug!(%error, "a heartbeat has failed during the start");
+        }
+    }
 }
 
 /// Waits until the group has the members that it should have and this one has caught up: from then on the loss of one of three stops

@@ -15,7 +15,7 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 /// Pause between two questions.
-const PAUSE: Duration = Duration::from_secs(1);
+pub(super) const PAUSE: Duration = Duration::from_secs(1);
 /// A node stays ready this long without an answer. An election takes less, and must not make all nodes look lost together.
 const PATIENCE: Duration = Duration::from_secs(4);
 /// Pause after the masters have refused this node, which rarely changes.

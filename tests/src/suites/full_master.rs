@@ -158,6 +158,49 @@ pub fn small_files_fill_the_disk() -> Result<()> {
     result
 }
 
+/// A master joins with less free space than the state takes. An alarm says so, and not that it is silent; with space it joins by itself.
+pub fn the_state_does_not_fit_a_joining_master() -> Result<()> {
+    let images = new_folder()?;
+    let result = block_on(async {
+        let shape = Shape::Split { masters: 1, chunkservers: 1, gateways: 0 };
+        let plan = Plan { replicas: Some(1), config: "backup-pause = 0\ninline-budget = \"1G\"\n", ..Plan::new(shape) };
+        let cluster = Cluster::start(plan)?;
+        let client = client_with_bucket(&cluster).await?;
+        put_small(&client, 0..12_000).await?;
+        let folder = cluster.folder().join("master-2");
+        let (mut disk, filler) =
+            (LoopDisk::make(images.join("master"), folder.clone(), 1 << 30)?, folder.join("filler"));
+        fill(&filler)?;
+        std::fs::OpenOptions::new().write(true).open(&filler)?.set_len(filler.metadata()?.len() - (150 << 20))?;
+        let status = || anyhow::Ok(String::from_utf8(cluster.cli(&["--json", "admin", "status"])?.stdout)?);
+        let starting = std::thread::scope(|scope| {
+            // Halfway through the time for which its start waits for the state.
+            let look = scope.spawn(|| {
+                std::thread::sleep(Duration::from_secs(15));
+                status()
+            });
+            cluster.add("master", &[])?;
+            look.join().ok().context("no status")?
+        })?;
+        ensure!(starting.contains("master-2") && !starting.contains("is silent"), "{starting}");
+        let has_alarm = async || Ok(status()?.contains("master master-2 keeps beginning to copy"));
+        ensure!(eventually(PATIENCE, has_alarm).await?, "no alarm names it: {}", status()?);
+        std::fs::remove_file(&filler)?;
+        let has_joined = async || {
+            let members = cluster.cli_json(&["admin", "master", "ls"])?;
+            Ok(members.iter().filter(|member| member["lag"] == 0).count() == 2)
+        };
+        ensure!(eventually(PATIENCE, has_joined).await?, "it does not join with space on its disk");
+        ensure!(!has_alarm().await?, "the alarm stays");
+        client.close().await;
+        cluster.down()?;
+        disk.unmount()?;
+        cluster.wipe()
+    });
+    std::fs::remove_dir_all(&images)?;
+    result
+}
+
 /// Takes nearly all the room there is, at once, and nothing of what is given back then.
 fn nearly_fill(path: &Path) -> Result<()> {
     let file = RealDisk.open(path, OpenMode::CreateNew)?;
