@@ -46,11 +46,13 @@ fn voter_alarm(name: &str, address: &str, voter: Voter) -> Option<String> {
 }
 
 /// Of a member that still lacks the state, whether or not it votes.
-fn copy_alarm(name: &str, attempts: u32) -> Option<String> {
+fn copy_alarm(name: &str, attempts: u32, state_bytes: impl FnOnce() -> Option<u64>) -> Option<String> {
     (attempts > COPY_ATTEMPTS_MAX).then(|| {
+        let size = state_bytes().map(|bytes| format!(", which takes about {} MiB", bytes.div_ceil(1 << 20)));
         format!(
             "master {name} keeps beginning to copy the leader's state, and still lacks it: unless it was restarted, its log says why, at \
-             \"the state was not taken over\". Its data directory needs free space for the whole state"
+             \"the state was not taken over\". Its data directory needs free space for twice the state{}",
+            size.unwrap_or_default()
         )
     })
 }
@@ -101,7 +103,8 @@ impl MasterServer {
         });
         let of_copies = group.progress.iter().filter_map(|member| {
             let name = &members.membership.nodes.get(&member.node)?.name;
-            copy_alarm(name, self.snapshots.attempts_of(member.node, member.matched))
+            let attempts = self.snapshots.attempts_of(member.node, member.matched);
+            copy_alarm(name, attempts, || self.stores.current().stored_bytes().ok())
         });
         let paused = self.read(query::collection).is_ok_and(|collection| collection.paused).then(|| {
             "collection is paused, so deleted files free no space. After a restore, see `cairn admin audit` first; then run `cairn admin collect resume`"
@@ -140,8 +143,9 @@ mod tests {
 
     #[test]
     fn one_failed_copy_is_no_alarm_and_two_are() {
-        assert_eq!(copy_alarm("m", 2), None);
-        assert!(copy_alarm("m", 3).unwrap().starts_with("master m "));
+        assert_eq!(copy_alarm("m", 2, || None), None);
+        let alarm = copy_alarm("m", 3, || Some(5 << 30)).unwrap();
+        assert!(alarm.starts_with("master m ") && alarm.ends_with("about 5120 MiB"), "{alarm}");
     }
 
     #[test]

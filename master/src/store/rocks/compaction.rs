@@ -31,11 +31,20 @@ impl RocksStore {
         Ok(())
     }
 
-    /// With the rows that are yet to be flushed.
+    /// Bytes of all tables: about what a copy takes.
+    pub fn stored_bytes(&self) -> Result<u64, StoreError> {
+        Table::ALL.into_iter().map(|table| self.stored_bytes_of(table)).sum()
+    }
+
     fn compaction_bytes_of(&self, table: Table) -> Result<u64, StoreError> {
+        Ok(self.stored_bytes_of(table)?.min(COMPACTION_MAX_BYTES))
+    }
+
+    /// With the rows that are yet to be flushed.
+    fn stored_bytes_of(&self, table: Table) -> Result<u64, StoreError> {
         let bytes = |name| self.db.property_int_value_cf(self.family(table), name).map_err(failed);
         let (flushed, unflushed) = (bytes(LIVE_SST_FILES_SIZE)?, bytes(CUR_SIZE_ALL_MEM_TABLES)?);
-        Ok((flushed.unwrap_or(0) + unflushed.unwrap_or(0)).min(COMPACTION_MAX_BYTES))
+        Ok(flushed.unwrap_or(0) + unflushed.unwrap_or(0))
     }
 }
 
