@@ -109,10 +109,16 @@ impl SnapshotServer {
         reply
     }
 
-    /// How many snapshots a member has begun to fetch in a row; 0 once the index that it has `matched` reaches the last of them.
+    /// How many snapshots a member has begun to fetch in a row. The count begins anew once the index that it has `matched` reaches the last of them.
     pub(crate) fn attempts_of(&self, member: NodeId, matched: u64) -> u32 {
-        let is_lacking = |it: &&ServedSnapshot| it.member == Some(member) && it.tag.position.index > matched;
-        self.kept().values().filter(is_lacking).map(|it| it.attempt).max().unwrap_or(0)
+        let mut most = 0;
+        for snapshot in self.kept().values_mut().filter(|it| it.member == Some(member)) {
+            if snapshot.tag.position.index <= matched {
+                snapshot.attempt = 0;
+            }
+            most = most.max(snapshot.attempt);
+        }
+        most
     }
 
     /// [`SnapshotServer::switch_to_files`] on another thread, after those that were asked for before. If the future is dropped, it may still happen.
@@ -376,6 +382,9 @@ mod tests {
             assert_eq!(server.attempts_of(NodeId(2), 8), attempt, "nor is a repeated request");
         }
         assert_eq!((server.attempts_of(NodeId(2), 9), server.attempts_of(NodeId(3), 0)), (0, 0));
+        server.stores.current().write(&WriteBatch::new(), &Position { index: 20, ..Position::default() }).unwrap();
+        server.page(offer(&server, 2), 0);
+        assert_eq!(server.attempts_of(NodeId(2), 9), 1, "it has fallen behind again");
     }
 
     #[test]
