@@ -153,7 +153,7 @@ pub(crate) fn list<R: OutputRecord>(
     let mut tally = Tally::default();
     for record in records {
         session.out.record(&record)?;
-        tally.done += 1;
+        tally.count(session, ItemOutcome::Done(0));
     }
     Ok(tally)
 }
