@@ -39,6 +39,14 @@ impl ReadinessCheck<'_> {
         if self.is_behind().await { Readiness::Behind } else { Readiness::Ready }
     }
 
+    /// Logs why a node that has started does not serve yet. [`ReadinessCheck::run`] logs only changes.
+    pub(super) fn warn_unless_ready(&self) {
+        match self.health.readiness() {
+            Readiness::Ready => {}
+            reason => tracing::warn!("{reason}"),
+        }
+    }
+
     /// Runs until it is dropped.
     pub(super) async fn run(self) -> Infallible {
         let (caller, mut answered) = (Caller::Node(self.node), self.clock.monotonic());

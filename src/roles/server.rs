@@ -329,6 +329,7 @@ async fn run(
         ready::write(data, &addresses)?;
         let console = addresses.api.as_ref().map(|api| format!("{api}/console/"));
         tracing::info!(node = ?addresses.node, s3 = ?addresses.s3, api = ?addresses.api, console, "ready");
+        readiness.warn_unless_ready();
         welcome::print(data, &addresses);
     }
     let (own_master, identity) = (own.as_deref(), identity.clone());
