@@ -103,7 +103,7 @@ impl MasterServer {
         });
         let of_copies = group.progress.iter().filter_map(|member| {
             let name = &members.membership.nodes.get(&member.node)?.name;
-            let attempts = self.snapshots.attempts_of(member.node, member.matched);
+            let attempts = self.snapshots.attempts_of(member.node);
             copy_alarm(name, attempts, || self.stores.current().stored_bytes().ok())
         });
         let paused = self.read(query::collection).is_ok_and(|collection| collection.paused).then(|| {

@@ -38,6 +38,9 @@ pub(crate) async fn run(server: Weak<MasterServer>) {
             continue;
         }
         server.sample_figures();
+        for member in server.group_members().progress {
+            server.snapshots.note_matched(member.node, member.matched);
+        }
         if let Err(error) = adjust_group(&server).await {
             tracing::debug!(%error, "the members of the Raft group are not changed yet");
         }

@@ -109,16 +109,15 @@ impl SnapshotServer {
         reply
     }
 
-    /// How many snapshots a member has begun to fetch in a row. The count begins anew once the index that it has `matched` reaches the last of them.
-    pub(crate) fn attempts_of(&self, member: NodeId, matched: u64) -> u32 {
-        let mut most = 0;
-        for snapshot in self.kept().values_mut().filter(|it| it.member == Some(member)) {
-            if snapshot.tag.position.index <= matched {
-                snapshot.attempt = 0;
-            }
-            most = most.max(snapshot.attempt);
-        }
-        most
+    /// How many snapshots a member has begun to fetch in a row, without getting the state.
+    pub(crate) fn attempts_of(&self, member: NodeId) -> u32 {
+        self.kept().values().filter(|it| it.member == Some(member)).map(|it| it.attempt).max().unwrap_or(0)
+    }
+
+    /// Forgets the attempts of a member up to the index that it has `matched`.
+    pub(crate) fn note_matched(&self, member: NodeId, matched: u64) {
+        let is_passed = |it: &&mut ServedSnapshot| it.member == Some(member) && it.tag.position.index <= matched;
+        self.kept().values_mut().filter(is_passed).for_each(|it| it.attempt = 0);
     }
 
     /// [`SnapshotServer::switch_to_files`] on another thread, after those that were asked for before. If the future is dropped, it may still happen.
@@ -376,15 +375,18 @@ mod tests {
         server.stores.current().write(&WriteBatch::new(), &Position { index: 9, ..Position::default() }).unwrap();
         for attempt in 1..=2 * KEPT_MAX as u32 {
             let id = offer(&server, 2);
-            assert_eq!(server.attempts_of(NodeId(2), 8), attempt - 1, "an offer is none");
+            server.note_matched(NodeId(2), 8);
+            assert_eq!(server.attempts_of(NodeId(2)), attempt - 1, "an offer is none");
             server.page(id, 0);
             server.page(id, 0);
-            assert_eq!(server.attempts_of(NodeId(2), 8), attempt, "nor is a repeated request");
+            assert_eq!(server.attempts_of(NodeId(2)), attempt, "nor is a repeated request");
         }
-        assert_eq!((server.attempts_of(NodeId(2), 9), server.attempts_of(NodeId(3), 0)), (0, 0));
+        assert_eq!(server.attempts_of(NodeId(3)), 0);
+        server.note_matched(NodeId(2), 9);
+        assert_eq!(server.attempts_of(NodeId(2)), 0);
         server.stores.current().write(&WriteBatch::new(), &Position { index: 20, ..Position::default() }).unwrap();
         server.page(offer(&server, 2), 0);
-        assert_eq!(server.attempts_of(NodeId(2), 9), 1, "it has fallen behind again");
+        assert_eq!(server.attempts_of(NodeId(2)), 1, "it has fallen behind again");
     }
 
     #[test]
