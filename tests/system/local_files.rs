@@ -138,3 +138,26 @@ fn a_sync_finds_a_changed_last_byte_whatever_the_length() {
     assert_eq!([sent(), sent()], [4, 0]);
     cluster.wipe().unwrap();
 }
+
+#[test]
+fn a_sync_that_deletes_removes_abandoned_downloads_and_no_others() {
+    let cluster = one_node();
+    let (source, mirror) = (cluster.folder().join("source"), cluster.folder().join("mirror"));
+    let part = |folder: &str| mirror.join(folder).join(".0123456789abcdef.cairn-part");
+    write(source.join("now-a-file"), 1, 10);
+    cluster.cli_json(&["mb", "abc"]).unwrap();
+    for key in ["now-a-file", "stored/.0123456789abcdef.cairn-part"] {
+        done(&cluster, &["put", text(&source.join("now-a-file")), &format!("cairn://abc/{key}")]);
+    }
+    for folder in ["gone", "now-a-file", "running"] {
+        write(part(folder), 2, 10);
+    }
+    let running = OpenOptions::new().write(true).open(part("running")).unwrap();
+    running.lock().unwrap();
+    run(&cluster, &["sync", "--delete", "-n", "cairn://abc/", text(&mirror)]);
+    assert!(part("gone").exists(), "after a dry run");
+    done(&cluster, &["sync", "--delete", "cairn://abc/", text(&mirror)]);
+    assert!(mirror.join("now-a-file").is_file() && !mirror.join("gone").exists());
+    assert!(part("running").exists() && part("stored").exists());
+    cluster.wipe().unwrap();
+}

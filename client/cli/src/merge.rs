@@ -91,6 +91,14 @@ pub(crate) enum Pair {
 
 /// The files below a directory; none if it does not exist. Partial downloads are skipped.
 pub(crate) fn local(root: PathBuf, links: Links, filter: Filter, pool: Pool) -> TreeStream {
+    let is_whole = |entry: &Result<TreeEntry, Failure>| {
+        future::ready(!matches!(entry, Ok(TreeEntry::File(file)) if is_partial(Path::new(&file.name))))
+    };
+    local_with_partials(root, links, filter, pool).filter(is_whole).boxed()
+}
+
+/// The same with partial downloads.
+pub(crate) fn local_with_partials(root: PathBuf, links: Links, filter: Filter, pool: Pool) -> TreeStream {
     if matches!(std::fs::metadata(&root), Err(error) if error.kind() == std::io::ErrorKind::NotFound) {
         return stream::empty().boxed();
     }
@@ -99,7 +107,7 @@ pub(crate) fn local(root: PathBuf, links: Links, filter: Filter, pool: Pool) -> 
             WalkEntry::Unread(name, failure) => Some(Ok(TreeEntry::Unread(name, failure))),
             WalkEntry::Skipped(path, why) => Some(Ok(TreeEntry::Skipped(path, why))),
             // The directory itself exists on both sides.
-            WalkEntry::File(file) if file.name.is_empty() || is_partial(&file.path) => None,
+            WalkEntry::File(file) if file.name.is_empty() => None,
             WalkEntry::File(file) => Some(Ok(TreeEntry::File(TreeFile {
                 name: file.name,
                 length: file.length,

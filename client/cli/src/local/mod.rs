@@ -33,6 +33,13 @@ pub(crate) fn is_partial(path: &Path) -> bool {
     number.is_some_and(|number| number.len() == 16 && number.iter().all(u8::is_ascii_hexdigit))
 }
 
+/// Keeps downloads from an unfinished one until the returned file is closed. `None`: one is writing it, or it is another user's. Blocks on the disk.
+pub(crate) fn lock_abandoned(path: &Path) -> Option<File> {
+    // NFS locks only what is open for writing, and a download that was nearly done may have made it read-only.
+    let file = private().open(path).or_else(|_| private().write(false).open(path)).ok()?;
+    is_ours(&file, path).then_some(file)
+}
+
 /// Pieces between the network and the disk.
 const PIECES_WAITING: usize = 4;
 
@@ -99,6 +106,8 @@ impl Partial {
     pub(crate) fn alone(target: &Path, disk: &DiskFull) -> io::Result<Partial> {
         let temporary = folder_of(target).join(format!(".{:016x}{PARTIAL}", OsRandom.number()));
         let file = private().create_new(true).open(&temporary)?;
+        // Against `lock_abandoned`, which gets no lock either on a file system that has none.
+        let _ = file.try_lock();
         Ok(Partial::new(file, temporary, target, (false, disk)))
     }
 

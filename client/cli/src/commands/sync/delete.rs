@@ -8,6 +8,7 @@ use crate::commands::trees::Tree;
 use crate::context::CommandContext;
 use crate::download_paths::{InvalidPath, relative_path};
 use crate::failure::{AtPath as _, Exit, Failure};
+use crate::local::{is_partial, lock_abandoned};
 use crate::merge::{FileLocation, Pair, TreeFile};
 use crate::transfer::{ItemOutcome, Tally};
 use cairn_client::Client;
@@ -115,14 +116,16 @@ impl Removal<'_> {
 
     async fn local(&mut self, root: &Path, side: TreeFile) -> Result<(), Failure> {
         let FileLocation::Local(path) = side.place else { return Ok(()) };
-        if !self.session.dry_run {
-            let (path, root) = (path.clone(), root.to_owned());
-            let removed = self.session.pool.run(move || remove_file(&root, &path)).await;
-            if let Err(failure) = removed {
-                return self.tally.tell(self.session, failure);
-            }
+        let (shown, root, dry_run) = (path.display().to_string(), root.to_owned(), self.session.dry_run);
+        let remove = move || {
+            let _lock = if is_partial(&path) { Some(lock_abandoned(&path)?) } else { None };
+            Some(if dry_run { Ok(()) } else { remove_file(&root, &path) })
+        };
+        match self.session.pool.run(remove).await {
+            Some(Ok(())) => self.done(shown, side.length),
+            Some(Err(failure)) => self.tally.tell(self.session, failure),
+            None => Ok(()),
         }
-        self.done(path.display().to_string(), side.length)
     }
 
     async fn remote(

@@ -91,11 +91,13 @@ pub(crate) async fn run(session: &CommandContext, args: SyncArgs) -> Result<Tall
     session.out.start_progress();
     let filter = destination.rooted(source.rooted(args.compared.filter.build(session)?));
     let links = args.compared.links;
+    let wanted = |metadata: &[&str]| {
+        let wanted = source.files_with_metadata(session, links, &filter, metadata);
+        if let Tree::Local(_) = &destination { merge::on_disk(wanted) } else { wanted }
+    };
     // What is written to or removed from is never found through a link.
     let both = |metadata: &[&str]| {
-        let wanted = source.files_with_metadata(session, links, &filter, metadata);
-        let wanted = if let Tree::Local(_) = &destination { merge::on_disk(wanted) } else { wanted };
-        pairs(wanted, destination.files_with_metadata(session, Links::Skip, &filter, metadata))
+        pairs(wanted(metadata), destination.files_with_metadata(session, Links::Skip, &filter, metadata))
     };
     let sync = SyncRun {
         session,
@@ -128,7 +130,15 @@ pub(crate) async fn run(session: &CommandContext, args: SyncArgs) -> Result<Tall
     }
     let is_file = |seen| future::ready(matches!(seen, Ok(TreeEntry::File(side)) if !side.is_mark()));
     let may_remove = args.yes || source.files(session, links, &filter).any(is_file).await;
-    let removed = match delete::run(session, both(&[]), (&source, &destination), may_remove).await {
+    let listed = match &destination {
+        // No download is left to be resumed.
+        Tree::Local(root) if may_remove && tally.failed == 0 => {
+            let present = merge::local_with_partials(root.clone(), Links::Skip, filter.clone(), session.pool.clone());
+            pairs(wanted(&[]), present)
+        }
+        _ => both(&[]),
+    };
+    let removed = match delete::run(session, listed, (&source, &destination), may_remove).await {
         Ok(removed) => removed,
         Err(failure) => return tally.give_up(session, failure),
     };
