@@ -3,7 +3,7 @@
 use crate::trees::{done, one_node, run, text, write};
 use cairn_tests::cluster::{Cluster, Plan, Shape};
 use cairn_tests::content::TestBody;
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, geteuid, kill_process};
 use std::fs::{OpenOptions, Permissions};
 use std::io::{BufRead as _, BufReader};
 use std::os::unix::fs::{FileExt as _, FileTypeExt as _, PermissionsExt as _, symlink};
@@ -159,5 +159,24 @@ fn a_sync_that_deletes_removes_abandoned_downloads_and_no_others() {
     done(&cluster, &["sync", "--delete", "cairn://abc/", text(&mirror)]);
     assert!(mirror.join("now-a-file").is_file() && !mirror.join("gone").exists());
     assert!(part("running").exists() && part("stored").exists());
+    cluster.wipe().unwrap();
+}
+
+#[test]
+fn a_download_into_a_directory_that_may_not_be_read_succeeds() {
+    let cluster = one_node();
+    let (file, inbox) = (cluster.folder().join("file"), cluster.folder().join("inbox"));
+    write(file.clone(), 1, 10);
+    cluster.cli_json(&["mb", "abc"]).unwrap();
+    done(&cluster, &["put", text(&file), "cairn://abc/file"]);
+    std::fs::create_dir(&inbox).unwrap();
+    std::fs::set_permissions(&inbox, Permissions::from_mode(0o300)).unwrap();
+    let get = cluster.cli_command(&["get", "cairn://abc/file", text(&inbox.join("file"))]);
+    let mut limited = Command::new("setpriv");
+    limited.args(geteuid().is_root().then_some("--bounding-set=-dac_override,-dac_read_search"));
+    limited.arg(get.get_program()).args(get.get_args());
+    let output = limited.envs(get.get_envs().filter_map(|(name, value)| Some((name, value?)))).output().unwrap();
+    std::fs::set_permissions(&inbox, Permissions::from_mode(0o700)).unwrap();
+    assert!(output.status.success() && inbox.join("file").is_file(), "{output:?}");
     cluster.wipe().unwrap();
 }

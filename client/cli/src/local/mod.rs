@@ -303,14 +303,11 @@ pub(crate) fn make_folders(root: &Path, relative: &Path) -> Result<(), Failure> 
     Ok(())
 }
 
-/// Has `create` make a directory and its parents. `Ok`: their names are durable, except in a directory that may not be read, and so cannot be synced.
+/// Has `create` make a directory and its parents. `Ok`: their names are durable.
 pub(crate) fn create_durably<'a>(path: &'a Path, create: fn(&'a Path) -> io::Result<()>) -> io::Result<()> {
     let missing = Vec::from_iter(path.ancestors().take_while(|it| !it.as_os_str().is_empty() && !it.exists()));
     create(path)?;
-    missing.into_iter().try_for_each(|made| match platform::sync_folder(folder_of(made)) {
-        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Ok(()),
-        synced => synced,
-    })
+    missing.into_iter().try_for_each(|made| platform::sync_folder(folder_of(made)))
 }
 
 fn make_folder(path: &Path, is_root: bool) -> Result<(), Failure> {

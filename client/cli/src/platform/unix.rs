@@ -104,7 +104,14 @@ pub(crate) fn release_pages(_file: &File) {
 
 /// Makes the names in a directory durable.
 pub(crate) fn sync_folder(path: &Path) -> io::Result<()> {
-    File::open(path)?.sync_all()
+    match File::open(path) {
+        // It may be written and not read, so there is only the sync of everything.
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
+            rustix::fs::sync();
+            Ok(())
+        }
+        folder => folder?.sync_all(),
+    }
 }
 
 pub(crate) fn read_at(file: &File, bytes: &mut [u8], offset: u64) -> io::Result<usize> {
