@@ -76,6 +76,8 @@ fn a_node_is_ready_while_a_majority_of_masters_answers_it() {
     let names = ["Missing: node-", "node-2 (", "node-3 ("];
     soon("its master does not name the others", || names.iter().all(|name| says(&doors[..1], name)));
     assert_eq!(ask(&doors[1].0, "/livez", None).0, 200);
+    let doctor = cluster.cli_command(&["doctor"]).env("CAIRN_CLUSTER_THROUGH", &doors[1].0).output().unwrap();
+    assert!(String::from_utf8_lossy(&doctor.stdout).contains("cairn doctor --masters"), "{doctor:?}");
     cluster.start_process("node-2").unwrap();
     soon("it is not ready again", || is_ready(&doors));
 
