@@ -27,3 +27,15 @@ fn a_run_compares_what_it_reads_and_leaves_nothing() {
     assert!(lines.iter().any(|line| line["phase"] == "put" && line["errors"] == 0), "{lines:?}");
     cluster.wipe().unwrap();
 }
+
+#[test]
+fn a_run_names_its_prefix_and_the_options_that_have_no_effect() {
+    let cluster = crate::trees::one_node();
+    let options = ["--phases", "get", "--time", "1s", "--limit-rate", "1M", "--prefix", "mine"];
+    let output =
+        cluster.cli(&[&["--s3-endpoint", cluster.s3.as_str(), "bench", "load"][..], &options].concat()).unwrap();
+    let said = String::from_utf8_lossy(&output.stderr);
+    let is_told = ["load/mine/", "--limit-rate", "--time", "--phases"].iter().all(|word| said.contains(word));
+    assert!(output.status.success() && is_told, "{said}");
+    cluster.wipe().unwrap();
+}

@@ -29,10 +29,13 @@ use target::{S3, Target};
 /// Largest object, in bytes: bodies are made in memory.
 const SIZE_MAX: u64 = 1 << 30;
 
+/// Shortest phase.
+const TIME_MIN: Duration = Duration::from_secs(5);
+
 /// Arguments of `bench`.
 #[derive(Args, Debug)]
 pub(crate) struct BenchArgs {
-    /// Bucket to use; created over S3 if it does not exist
+    /// Bucket to use; the target s3 creates it if it does not exist
     #[arg(value_name = "BUCKET")]
     bucket: String,
     /// What to put under load
@@ -151,6 +154,7 @@ pub(crate) async fn run(session: &CommandContext, args: BenchArgs) -> Result<Tal
         return Err(Failure::new(Exit::Usage, "objects of at most 1 GiB, since they are made in memory"));
     }
     let target = target(session, &args).await?;
+    note_ineffective(session, &args);
     let number = OsRandom.number();
     let run = Arc::new(Run {
         target,
@@ -158,13 +162,18 @@ pub(crate) async fn run(session: &CommandContext, args: BenchArgs) -> Result<Tal
         size: args.size,
         prefix: args.prefix.unwrap_or_else(|| format!("bench-{number:016x}")),
         concurrency: usize::from(args.concurrency),
-        seconds: args.time.max(Duration::from_secs(5)),
+        seconds: args.time.max(TIME_MIN),
         count: args.count,
         ramp: args.ramp,
         verify: args.verify,
         stored: AtomicU64::new(0),
     });
-    run.target.prepare().await.map_err(|problem| Failure::new(Exit::Network, problem).at(&args.bucket))?;
+    let advice = "--s3-endpoint must be the port of S3 (9000), and the access key must be allowed to create the bucket";
+    run.target
+        .prepare()
+        .await
+        .map_err(|problem| Failure::new(Exit::Network, problem).at(&args.bucket).advise(advice))?;
+    session.out.note(&format!("objects go to {}/{}/, and only the phase delete removes them", args.bucket, run.prefix));
     let mut tally = Tally::default();
     for phase in args.phases {
         let seen = load::run(&run, phase).await;
@@ -177,6 +186,18 @@ pub(crate) async fn run(session: &CommandContext, args: BenchArgs) -> Result<Tal
         session.out.flush()?;
     }
     Ok(tally)
+}
+
+fn note_ineffective(session: &CommandContext, args: &BenchArgs) {
+    if session.pace.bytes_per_second().is_some() {
+        session.out.note("--limit-rate does not slow a bench; for less load, lower --concurrency");
+    }
+    if args.time < TIME_MIN {
+        session.out.note(&format!("--time is raised to {} seconds", TIME_MIN.as_secs()));
+    }
+    if args.phases.first() != Some(&Phase::Put) {
+        session.out.note("phases have no objects before put, and measure nothing: begin --phases with put");
+    }
 }
 
 async fn target(session: &CommandContext, args: &BenchArgs) -> Result<Target, Failure> {
