@@ -60,7 +60,7 @@ pub(super) struct Run {
     pub(super) seconds: Duration,
     /// At least so many objects are stored.
     pub(super) count: u64,
-    /// Over this time the workers begin; what they do in it is not counted.
+    /// Over this time the workers begin; of what they do in it, only failures count.
     pub(super) ramp: Duration,
     pub(super) verify: bool,
     /// Objects that were stored.
@@ -145,7 +145,7 @@ impl LoadWorker {
             let begun = self.clock.monotonic();
             let (took, result) = self.operation(number).await;
             // What began while others had not yet begun says nothing about the full load.
-            if begun < self.ramp {
+            if begun < self.ramp && result.is_ok() {
                 continue;
             }
             match result {
