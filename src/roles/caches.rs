@@ -23,6 +23,11 @@ impl CacheSizes {
         CacheSizes::within(roles, given, memory_bytes(Path::new("/")))
     }
 
+    /// What a node with these roles uses of them.
+    pub(super) fn bytes_of(self, roles: Roles) -> usize {
+        usize::from(roles.master) * self.master_bytes + usize::from(roles.chunkserver) * self.indexes_bytes
+    }
+
     fn within(roles: Roles, given: Option<u64>, memory: Option<u64>) -> anyhow::Result<CacheSizes> {
         if let Some((given, memory)) = given.zip(memory).filter(|(given, memory)| given > memory) {
             bail!(

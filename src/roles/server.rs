@@ -124,7 +124,8 @@ pub(super) async fn serve(mut settings: RoleSettings, shutdown: Shutdown, health
         // Now it is known whom the cluster trusts.
         shared.trust.renew(&shared.settings, &data)?;
     }
-    tracing::info!(cluster = %identity.cluster, node = %identity.node, name = shared.settings.name, "starting");
+    let (name, cache_mib) = (&shared.settings.name, shared.settings.caches.bytes_of(shared.settings.roles) >> 20);
+    tracing::info!(cluster = %identity.cluster, node = %identity.node, name, cache_mib, "starting");
     let files = shared.settings.tls.as_ref().zip(slots.public.as_ref());
     let stopping = tokio::select! {
         biased;

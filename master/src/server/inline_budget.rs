@@ -6,6 +6,7 @@
 use super::MasterServer;
 use crate::query;
 use cairn_common::wire::master::MasterError;
+use std::sync::Once;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The default is this part of the smallest master's disk…
@@ -19,11 +20,13 @@ pub(crate) struct InlineBudget {
     /// `None`: the default.
     configured: Option<u64>,
     is_used_up: AtomicBool,
+    /// A cluster at its budget crosses it all the time.
+    logged: Once,
 }
 
 impl InlineBudget {
     pub(crate) fn new(configured: Option<u64>) -> InlineBudget {
-        InlineBudget { configured, is_used_up: AtomicBool::new(false) }
+        InlineBudget { configured, is_used_up: AtomicBool::new(false), logged: Once::new() }
     }
 
     /// As of the last check.
@@ -46,7 +49,17 @@ impl MasterServer {
         });
         metrics::gauge!("cairn_master_inline_bytes").set(bytes as f64);
         metrics::gauge!("cairn_master_inline_budget_bytes").set(budget as f64);
-        self.inline_budget.is_used_up.store(bytes >= budget, Ordering::Relaxed);
+        let is_used_up = bytes >= budget;
+        self.inline_budget.is_used_up.store(is_used_up, Ordering::Relaxed);
+        if is_used_up && self.status().leading {
+            self.inline_budget.logged.call_once(|| {
+                tracing::info!(
+                    bytes,
+                    budget,
+                    "the inline budget is used up: while it is, small files are stored as chunks"
+                );
+            });
+        }
         Ok(())
     }
 }
