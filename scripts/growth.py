@@ -16,8 +16,12 @@ TICK_MS = 1000 / os.sysconf("SC_CLK_TCK")
 class Cluster:
     """Servers of `scripts/cluster`, and one connection to their HTTP API."""
 
-    def __init__(self, folder, nodes):
+    def __init__(self, folder, nodes, settings: str = ""):
         self.folder = folder
+        if settings:
+            os.makedirs(folder)
+            with open(os.path.join(folder, "config.toml"), "w") as file:
+                file.write(settings + "\n")
         command = ["scripts/cluster", "up", folder, "--nodes", str(nodes), "--replicas", str(min(nodes, 3))]
         last = subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout.splitlines()[-1]
         self.fields = dict(field.split("=", 1) for field in last.split())
@@ -350,7 +354,8 @@ def removed(folder, nodes, table):
     """Background work: expiring history, releasing references and aborting uploads."""
     for total in table.steps:
         print(f"{total} files, and a tenth as many open uploads", file=sys.stderr)
-        cluster = Cluster(folder, nodes)
+        # A backup would hold the references for hours.
+        cluster = Cluster(folder, nodes, "backup-pause = 0")
         ask, run = cluster.ask, cluster.cli
 
         def timed(what, count, walk):
@@ -401,10 +406,7 @@ def removed(folder, nodes, table):
 def expired(folder: str, nodes: int, table: Table) -> None:
     for total in table.steps:
         print(f"{total} files", file=sys.stderr)
-        os.makedirs(folder)
-        with open(os.path.join(folder, "config.toml"), "w") as settings:
-            settings.write("test-lifecycle-day = 1\n")
-        cluster = Cluster(folder, nodes)
+        cluster = Cluster(folder, nodes, "test-lifecycle-day = 1")
         new_bucket(cluster)
         fill(cluster, 1, total)
         cluster.settle()
