@@ -155,7 +155,8 @@ fn a_sync_that_deletes_removes_abandoned_downloads_and_no_others() {
     let running = OpenOptions::new().write(true).open(part("running")).unwrap();
     running.lock().unwrap();
     run(&cluster, &["sync", "--delete", "-n", "cairn://abc/", text(&mirror)]);
-    assert!(part("gone").exists(), "after a dry run");
+    run(&cluster, &["sync", "--delete", "--exclude", "*.iso", "cairn://abc/", text(&mirror)]);
+    assert!(part("gone").exists(), "after a dry run, and one with a filter");
     done(&cluster, &["sync", "--delete", "cairn://abc/", text(&mirror)]);
     assert!(mirror.join("now-a-file").is_file() && !mirror.join("gone").exists());
     assert!(part("running").exists() && part("stored").exists());

@@ -131,8 +131,8 @@ pub(crate) async fn run(session: &CommandContext, args: SyncArgs) -> Result<Tall
     let is_file = |seen| future::ready(matches!(seen, Ok(TreeEntry::File(side)) if !side.is_mark()));
     let may_remove = args.yes || source.files(session, links, &filter).any(is_file).await;
     let listed = match &destination {
-        // No download is left to be resumed.
-        Tree::Local(root) if may_remove && tally.failed == 0 => {
+        // No download is left to be resumed. The name of one does not show whether a filter takes its file.
+        Tree::Local(root) if may_remove && tally.failed == 0 && filter.is_empty() => {
             let present = merge::local_with_partials(root.clone(), Links::Skip, filter.clone(), session.pool.clone());
             pairs(wanted(&[]), present)
         }
