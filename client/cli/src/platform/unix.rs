@@ -105,13 +105,20 @@ pub(crate) fn release_pages(_file: &File) {
 /// Makes the names in a directory durable.
 pub(crate) fn sync_folder(path: &Path) -> io::Result<()> {
     match File::open(path) {
-        // It may be written and not read, so there is only the sync of everything.
-        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
-            rustix::fs::sync();
-            Ok(())
-        }
+        // It may be written and not read.
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => sync_file_system(path),
         folder => folder?.sync_all(),
     }
+}
+
+/// Syncs the file system of a directory, through a file without a name. Where there are none such, it asks all file systems, and learns of no error.
+fn sync_file_system(_folder: &Path) -> io::Result<()> {
+    #[cfg(target_os = "linux")]
+    if let Ok(file) = private().write(true).custom_flags(rustix::fs::OFlags::TMPFILE.bits() as i32).open(_folder) {
+        return Ok(rustix::fs::syncfs(file)?);
+    }
+    rustix::fs::sync();
+    Ok(())
 }
 
 pub(crate) fn read_at(file: &File, bytes: &mut [u8], offset: u64) -> io::Result<usize> {
