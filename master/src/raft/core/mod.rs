@@ -40,6 +40,23 @@ pub(super) struct Proposal {
     pub(super) waiter: Waiter,
 }
 
+/// What an entry that is not full still takes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct EntryRoom {
+    commands: usize,
+    bytes: usize,
+}
+
+impl EntryRoom {
+    pub(super) const WHOLE: EntryRoom = EntryRoom { commands: ENTRY_COMMANDS_MAX, bytes: ENTRY_MAX_BYTES };
+
+    /// What one more command leaves; `None`: it fills the entry.
+    pub(super) fn after(self, proposal: &Proposal) -> Option<EntryRoom> {
+        let left = EntryRoom { commands: self.commands - 1, bytes: self.bytes.saturating_sub(proposal.encoded.len()) };
+        (left.commands > 0 && left.bytes > 0).then_some(left)
+    }
+}
+
 /// A change of the group's members.
 pub(super) struct MemberChange {
     pub(super) change: ConfChangeV2,
@@ -452,8 +469,12 @@ impl<L: LogStore> Core<L> {
     /// While an entry is on its way to a majority, commands wait for the next one unless they fill it: each entry costs every member a sync, two messages and a
     /// write of the state, which is more than most commands do. A command that comes alone waits for nothing.
     fn is_entry_due(&self) -> bool {
-        let bytes = || self.pending.iter().map(|proposal| proposal.encoded.len()).sum::<usize>();
-        !self.pending.is_empty() && (self.in_flight.is_empty() || self.is_full() || bytes() >= ENTRY_MAX_BYTES)
+        !self.pending.is_empty() && self.entry_room().is_none()
+    }
+
+    /// What further commands must fill before an entry is due; `None`: any command makes one.
+    pub(super) fn entry_room(&self) -> Option<EntryRoom> {
+        if self.in_flight.is_empty() { None } else { self.pending.iter().try_fold(EntryRoom::WHOLE, EntryRoom::after) }
     }
 
     /// Makes entries of the commands that wait.

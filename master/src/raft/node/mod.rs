@@ -3,6 +3,8 @@
 //! Everything that reaches the core comes through one bounded queue, so that only one thread ever touches raft-rs. Committed entries go to
 //! the applier's thread.
 
+mod inbox;
+
 use super::StateMachine;
 use super::applier::{Applier, ApplierEvent, ApplierTask};
 use super::batch::encode_command;
@@ -12,10 +14,11 @@ use cairn_common::ids::{NodeId, Stamp};
 use cairn_common::limits::PROPOSALS_QUEUED_MAX;
 use cairn_common::seam::{Clock, spawn_thread};
 use cairn_common::wire::command::{CommandResult, Envelope};
+use inbox::Inbox;
 use raft::eraftpb::{ConfChangeV2, ConfState, Message};
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, TrySendError, sync_channel};
+use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -212,7 +215,7 @@ impl CoreStatus {
 
 /// A running member of a group. Dropping it does not stop the member; [`RaftMember::stop`] does.
 pub struct RaftMember {
-    inputs: SyncSender<CoreInput>,
+    inputs: Arc<Inbox>,
     shared: Arc<CoreStatus>,
     threads: Mutex<Vec<JoinHandle<()>>>,
 }
@@ -234,19 +237,19 @@ impl RaftMember {
         core.retain(retention).map_err(LogError)?;
         let shared = Arc::new(CoreStatus::default());
         shared.publish(core.status());
-        let (inputs, received) = sync_channel(PROPOSALS_QUEUED_MAX);
+        let inputs = Arc::new(Inbox::default());
         let (work, to_apply) = sync_channel(APPLY_QUEUE);
         let progress = {
-            let (shared, inputs) = (Arc::clone(&shared), inputs.clone());
+            let (shared, inputs) = (Arc::clone(&shared), Arc::clone(&inputs));
             move |progress| {
                 shared.progress.lock().unwrap_or_else(PoisonError::into_inner).push_back(progress);
                 // A full queue wakes the loop as well.
-                let _ = inputs.try_send(CoreInput::Wake);
+                let _ = inputs.offer(CoreInput::Wake);
             }
         };
         let applier = Applier::new(machine);
         let effects = MemberEffects { outbox, work };
-        let driver = Driver { core, inputs: received, shared: Arc::clone(&shared), clock, effects };
+        let driver = Driver { core, inputs: Arc::clone(&inputs), shared: Arc::clone(&shared), clock, effects };
         let threads = Mutex::new(vec![
             spawn_thread("raft-apply", move || applier.run(&to_apply, &progress)),
             spawn_thread("raft", move || {
@@ -263,7 +266,7 @@ impl RaftMember {
     pub async fn propose(&self, envelope: Envelope) -> Result<CommandResult, GroupError> {
         let (waiter, answer) = oneshot::channel();
         let encoded = encode_command(&envelope);
-        self.send(CoreInput::Propose(Box::new(Proposal { envelope, encoded, waiter })))?;
+        self.inputs.offer(CoreInput::Propose(Box::new(Proposal { envelope, encoded, waiter })))?;
         self.shared.commands.fetch_add(1, Ordering::Relaxed);
         answer.await.unwrap_or(Err(GroupError::Unknown))
     }
@@ -271,18 +274,18 @@ impl RaftMember {
     /// Changes the members. `Ok`: the change is durable on a majority and in force here. One change at a time.
     pub async fn change_members(&self, change: ConfChangeV2) -> Result<(), GroupError> {
         let (waiter, answer) = oneshot::channel();
-        self.send(CoreInput::Change(Box::new(MemberChange { change, waiter })))?;
+        self.inputs.offer(CoreInput::Change(Box::new(MemberChange { change, waiter })))?;
         answer.await.unwrap_or(Err(GroupError::Unknown))
     }
 
     /// Requests a leadership transfer, which may not happen.
     pub fn transfer_leader(&self, to: NodeId) -> Result<(), GroupError> {
-        self.send(CoreInput::TransferLeader(to))
+        self.inputs.offer(CoreInput::TransferLeader(to))
     }
 
     /// Asks the leader for its state in place of this member's. That may not happen: ask again until it is installed.
     pub fn request_snapshot(&self) -> Result<(), GroupError> {
-        self.send(CoreInput::RequestSnapshot)
+        self.inputs.offer(CoreInput::RequestSnapshot)
     }
 
     /// Returns when the local state holds everything that was acknowledged anywhere before the call. Concurrent callers share one round.
@@ -301,13 +304,13 @@ impl RaftMember {
 
     /// Takes a message from another member.
     pub fn step(&self, message: Message) -> Result<(), GroupError> {
-        self.send(CoreInput::Step(Box::new(message)))
+        self.inputs.offer(CoreInput::Step(Box::new(message)))
     }
 
     /// Reports that a member could not be reached.
     pub fn unreachable(&self, node: NodeId) {
         // A full queue has more urgent news.
-        let _ = self.send(CoreInput::Unreachable(node));
+        let _ = self.inputs.offer(CoreInput::Unreachable(node));
     }
 
     /// Members of the group as applied here, and their progress, if this member leads. Slightly stale.
@@ -318,20 +321,20 @@ impl RaftMember {
     /// Makes the state durable without the log; the index up to which it is.
     pub async fn flush(&self) -> Result<u64, GroupError> {
         let (waiter, flushed) = oneshot::channel();
-        self.send(CoreInput::Flush(waiter))?;
+        self.inputs.offer(CoreInput::Flush(waiter))?;
         flushed.await.map_err(|_| GroupError::Stopped)?.map_err(|_| GroupError::Stopped)
     }
 
     /// Says what the log is kept for. A member that is very busy may miss it: say it periodically.
     pub fn retain_log(&self, retention: LogRetention) {
-        let _ = self.send(CoreInput::Retain(retention));
+        let _ = self.inputs.offer(CoreInput::Retain(retention));
     }
 
     /// Applied entries from `from` on, without gaps: about `bytes_max` of them and at most 4 MiB, but one at least. None: `from` is not
     /// applied yet. Blocks.
     pub fn read_log(&self, from: u64, bytes_max: usize) -> Result<Vec<AppliedEntry>, ReadLogError> {
         let (reply, entries) = sync_channel(1);
-        self.inputs.send(CoreInput::ReadLog { from, bytes_max, reply }).map_err(|_| ReadLogError::Stopped)?;
+        self.inputs.force(CoreInput::ReadLog { from, bytes_max, reply }).map_err(|_| ReadLogError::Stopped)?;
         entries.recv().unwrap_or(Err(ReadLogError::Stopped))
     }
 
@@ -343,7 +346,7 @@ impl RaftMember {
     /// Stops the member: what is committed is applied, the state flushed, the rest given up. Blocks for as long as that takes.
     pub fn stop(&self) {
         // A loop that has ended takes no more.
-        let _ = self.inputs.send(CoreInput::Stop);
+        let _ = self.inputs.force(CoreInput::Stop);
         let threads = std::mem::take(&mut *self.threads.lock().unwrap_or_else(PoisonError::into_inner));
         for thread in threads.into_iter().rev() {
             // A thread that panicked has already reported it.
@@ -352,18 +355,11 @@ impl RaftMember {
     }
 
     fn wake(&self) -> Result<(), GroupError> {
-        match self.send(CoreInput::Wake) {
+        match self.inputs.offer(CoreInput::Wake) {
             // A full queue wakes the thread as well.
             Err(GroupError::Overloaded) => Ok(()),
             sent => sent,
         }
-    }
-
-    fn send(&self, input: CoreInput) -> Result<(), GroupError> {
-        self.inputs.try_send(input).map_err(|error| match error {
-            TrySendError::Full(_) => GroupError::Overloaded,
-            TrySendError::Disconnected(_) => GroupError::Stopped,
-        })
     }
 }
 
@@ -393,10 +389,17 @@ impl Effects for MemberEffects {
 
 struct Driver<L: LogStore> {
     core: Core<L>,
-    inputs: Receiver<CoreInput>,
+    inputs: Arc<Inbox>,
     shared: Arc<CoreStatus>,
     clock: Arc<dyn Clock>,
     effects: MemberEffects,
+}
+
+impl<L: LogStore> Drop for Driver<L> {
+    // Also after a panic.
+    fn drop(&mut self) {
+        self.inputs.close();
+    }
 }
 
 impl<L: LogStore> Driver<L> {
@@ -427,19 +430,15 @@ impl<L: LogStore> Driver<L> {
         let mut next_tick = self.clock.monotonic() + TICK;
         loop {
             self.advance()?;
-            let wait = next_tick.saturating_sub(self.clock.monotonic());
-            let mut input = match self.inputs.recv_timeout(wait) {
-                Ok(input) => Some(input),
-                Err(RecvTimeoutError::Timeout) => None,
-                Err(RecvTimeoutError::Disconnected) => return self.finish(),
-            };
+            self.inputs.wait(next_tick.saturating_sub(self.clock.monotonic()), self.core.entry_room());
+            let mut input = self.inputs.pop();
             // Everything that waits goes into one entry, or one read round.
             while let Some(next) = input {
                 if matches!(next, CoreInput::Stop) {
                     return self.finish();
                 }
                 self.take(next)?;
-                input = if self.core.is_full() { None } else { self.inputs.try_recv().ok() };
+                input = if self.core.is_full() { None } else { self.inputs.pop() };
             }
             self.take_progress()?;
             if self.clock.monotonic() >= next_tick {
