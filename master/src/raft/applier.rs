@@ -6,7 +6,7 @@ use super::{ApplyError, StateMachine};
 use cairn_common::ids::Stamp;
 use raft::eraftpb::{ConfState, Entry};
 use std::collections::BTreeMap;
-use std::sync::mpsc::Receiver;
+use tokio::sync::mpsc::Receiver;
 use tokio::sync::oneshot;
 
 /// Log entries between two flushes of the state.
@@ -60,8 +60,8 @@ impl<M: StateMachine> Applier<M> {
     }
 
     /// Works until the core hangs up.
-    pub(super) fn run(mut self, work: &Receiver<ApplierTask>, progress: &dyn Fn(ApplierEvent)) {
-        while let Ok(work) = work.recv() {
+    pub(super) fn run(mut self, mut work: Receiver<ApplierTask>, progress: &dyn Fn(ApplierEvent)) {
+        while let Some(work) = work.blocking_recv() {
             if let Err(error) = self.work(work, progress) {
                 tracing::error!(%error, "applying has stopped");
                 return progress(ApplierEvent::Failed(error.to_string()));

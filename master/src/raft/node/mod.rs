@@ -22,7 +22,7 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
-use tokio::sync::oneshot;
+use tokio::sync::{mpsc, oneshot};
 
 /// Time between two ticks of raft-rs.
 const TICK: Duration = Duration::from_millis(50);
@@ -238,7 +238,8 @@ impl RaftMember {
         let shared = Arc::new(CoreStatus::default());
         shared.publish(core.status());
         let inputs = Arc::new(Inbox::default());
-        let (work, to_apply) = sync_channel(APPLY_QUEUE);
+        // Unlike that of the standard library, this channel holds no lock while it wakes a thread.
+        let (work, to_apply) = mpsc::channel(APPLY_QUEUE);
         let progress = {
             let (shared, inputs) = (Arc::clone(&shared), Arc::clone(&inputs));
             move |progress| {
@@ -251,7 +252,7 @@ impl RaftMember {
         let effects = MemberEffects { outbox, work };
         let driver = Driver { core, inputs: Arc::clone(&inputs), shared: Arc::clone(&shared), clock, effects };
         let threads = Mutex::new(vec![
-            spawn_thread("raft-apply", move || applier.run(&to_apply, &progress)),
+            spawn_thread("raft-apply", move || applier.run(to_apply, &progress)),
             spawn_thread("raft", move || {
                 if let Err(reason) = driver.run() {
                     fatal(reason);
@@ -366,7 +367,7 @@ impl RaftMember {
 /// What the core asks for, done by this process.
 struct MemberEffects {
     outbox: Outbox,
-    work: SyncSender<ApplierTask>,
+    work: mpsc::Sender<ApplierTask>,
 }
 
 impl Effects for MemberEffects {
@@ -377,7 +378,7 @@ impl Effects for MemberEffects {
     }
 
     fn work(&mut self, work: ApplierTask) -> Result<(), String> {
-        self.work.send(work).map_err(|_| "the applier has stopped".to_owned())
+        self.work.blocking_send(work).map_err(|_| "the applier has stopped".to_owned())
     }
 
     fn install(&mut self, index: u64, term: u64) -> Result<Stamp, String> {
