@@ -27,8 +27,7 @@ pub mod unattested;
 pub use extensible::Extensible;
 pub use level::feature_level;
 pub use repair as heal;
-use serde::Serialize;
-use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 
 /// First byte of every encoded message, and of every stored record.
 pub const FORMAT: u8 = 1;
@@ -62,12 +61,12 @@ pub fn encode_format<T: Serialize>(format: u8, value: &T, mut bytes: Vec<u8>) ->
 }
 
 /// Decodes what [`encode`] made. The whole input must be used up.
-pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
+pub fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, DecodeError> {
     decode_format(FORMAT, bytes)
 }
 
 /// Decodes what [`encode_format`] made with this format byte.
-pub fn decode_format<T: DeserializeOwned>(wanted: u8, bytes: &[u8]) -> Result<T, DecodeError> {
+pub fn decode_format<'a, T: Deserialize<'a>>(wanted: u8, bytes: &'a [u8]) -> Result<T, DecodeError> {
     match bytes.split_first() {
         None => Err(DecodeError::Malformed),
         Some((format, body)) if *format == wanted => match postcard::take_from_bytes(body) {

@@ -12,10 +12,10 @@ use std::sync::Arc;
 
 /// Messages of raft-rs, each encoded by it. Only masters of the cluster may send them: its decoder is not made for strangers.
 #[derive(Serialize, Deserialize)]
-struct Messages {
+struct Messages<B> {
     /// The run of the sending process: see `process_fence`.
     run: u64,
-    messages: Vec<Bytes>,
+    messages: Vec<B>,
 }
 
 /// Encodes messages for one frame.
@@ -26,7 +26,7 @@ pub(super) fn encode_messages(run: u64, messages: &[Message]) -> Bytes {
 
 /// Decodes what [`encode_messages`] made: the sender's run, and its messages.
 pub(crate) fn decode_messages(body: &[u8]) -> Result<(u64, Vec<Message>), DecodeError> {
-    let Messages { run, messages } = wire::decode(body)?;
+    let Messages { run, messages } = wire::decode::<Messages<&[u8]>>(body)?;
     let parsed = messages.iter().map(|bytes| Message::parse_from_bytes(bytes).map_err(|_| DecodeError::Malformed));
     Ok((run, parsed.collect::<Result<_, _>>()?))
 }
