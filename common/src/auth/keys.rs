@@ -50,12 +50,19 @@ impl Secret {
     pub fn seal(&self, random: &dyn Random, context: &[u8], plain: &[u8]) -> Vec<u8> {
         let mut nonce = [0; NONCE_LEN];
         random.fill(&mut nonce);
-        let mut sealed = plain.to_vec();
+        let mut sealed = Vec::with_capacity(NONCE_LEN + plain.len() + AES_256_GCM.tag_len());
+        sealed.extend_from_slice(&nonce);
+        sealed.extend_from_slice(plain);
         let tag = self
             .cipher()
-            .seal_in_place_separate_tag(Nonce::assume_unique_for_key(nonce), Aad::from(context), &mut sealed)
+            .seal_in_place_separate_tag(
+                Nonce::assume_unique_for_key(nonce),
+                Aad::from(context),
+                &mut sealed[NONCE_LEN..],
+            )
             .expect("records are far below the cipher's limit");
-        [nonce.as_slice(), &sealed, tag.as_ref()].concat()
+        sealed.extend_from_slice(tag.as_ref());
+        sealed
     }
 
     /// Reverse of [`Secret::seal`].
@@ -66,7 +73,9 @@ impl Secret {
             .cipher()
             .open_in_place(Nonce::assume_unique_for_key(*nonce), Aad::from(context), &mut body)
             .map_err(|_| SealError)?;
-        Ok(opened.to_vec())
+        let length = opened.len();
+        body.truncate(length);
+        Ok(body)
     }
 
     /// The bytes, for the file that keeps them.
