@@ -3,7 +3,7 @@
 use axum::Router;
 use axum::extract::Request;
 use axum::response::{IntoResponse as _, Response};
-use cairn_common::listen::Health;
+use cairn_common::listen::{ChooseRouter, Health};
 use http::{StatusCode, header};
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,6 +27,12 @@ impl LateRoutes {
             let (late, health) = (late.clone(), health.clone());
             async move { late.answer(request, &health, patience).await }
         })
+    }
+
+    /// The same for a port that serves nothing else: after the start its requests pass the role's router alone.
+    pub(super) fn chooser(&self, health: &Health, patience: Duration) -> ChooseRouter {
+        let (late, waiting) = (self.clone(), self.router(health, patience));
+        Arc::new(move || late.0.get().unwrap_or(&waiting).clone())
     }
 
     async fn answer(&self, request: Request, health: &Health, patience: Duration) -> Response {
@@ -59,11 +65,13 @@ mod tests {
     #[tokio::test]
     async fn requests_wait_for_the_start_and_questions_for_health_do_not() {
         let (late, health) = (LateRoutes::default(), Health::new());
-        let (hasty, patient) = (late.router(&health, Duration::ZERO), late.router(&health, Duration::from_secs(60)));
+        let choose = late.chooser(&health, Duration::from_secs(60));
+        let (hasty, patient) = (late.router(&health, Duration::ZERO), choose());
         assert_eq!((ask(&patient, "/readyz").await, ask(&patient, "/-/readyz").await), (503, 503));
         assert_eq!((ask(&patient, "/livez").await, ask(&hasty, "/file").await), (200, 503));
         let start = async { late.set(Router::new().route("/file", get(|| async { "x" }))) };
         assert_eq!(tokio::join!(ask(&patient, "/file"), start).0, 200);
+        assert_eq!(ask(&choose(), "/file").await, 200);
         assert_eq!(
             (ask(&hasty, "/file").await, ask(&hasty, "/readyz").await),
             (200, 404),

@@ -177,9 +177,9 @@ async fn run(
     // From now on these ports can be asked how this node is.
     let (s3, api) = (LateRoutes::default(), LateRoutes::default());
     for (port, routes) in [(ports.s3, &s3), (ports.api, &api)] {
-        let router = routes.router(&shared.health, START_PATIENCE);
+        let chooser = routes.chooser(&shared.health, START_PATIENCE);
         if let Some(port) = port {
-            serving.spawn(port.serve(router, shared.shutdown.clone(), GRACE));
+            serving.spawn(port.serve_chosen(chooser, shared.shutdown.clone(), GRACE));
         }
     }
     let node_port = Arc::new(NodePort::new(identity.cluster, identity.generation));

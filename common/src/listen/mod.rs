@@ -21,6 +21,6 @@ pub use authority::{CertificateAuthority, IssueError, LeafKey, PUBLIC_KEY_BYTES}
 pub use forwarded::{ParseTrustedProxyError, TrustedProxy};
 pub use frames::{FrameService, frames_route};
 pub use health::{Health, Readiness, detailed_health_routes, health_routes};
-pub use server::{ListenError, ListenOptions, Listener, Shutdown};
+pub use server::{ChooseRouter, ListenError, ListenOptions, Listener, Shutdown};
 pub use timed_send::ReaderMayPause;
 pub use tls::{Certificate, CertificateSlot, TlsError, TlsFiles, TlsSession};

@@ -23,6 +23,9 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio_rustls::TlsAcceptor;
 use tower::ServiceExt as _;
 
+/// Returns the router for the next request. Must not block.
+pub type ChooseRouter = Arc<dyn Fn() -> axum::Router + Send + Sync>;
+
 /// Bounds of a listener.
 #[derive(Clone, Debug)]
 pub struct ListenOptions {
@@ -184,6 +187,11 @@ impl Listener {
 
     /// Serves `router` until `shutdown` begins, then closes the port and lets running requests finish for at most `grace`.
     pub async fn serve(self, router: axum::Router, shutdown: Shutdown, grace: Duration) {
+        self.serve_chosen(Arc::new(move || router.clone()), shutdown, grace).await;
+    }
+
+    /// The same for routes that may change, also between two requests of a connection.
+    pub async fn serve_chosen(self, routes: ChooseRouter, shutdown: Shutdown, grace: Duration) {
         let Listener { listener, tls, options } = self;
         let permits = Arc::new(Semaphore::new(options.connections_max));
         let peers = ConnectionLimiter::new(options.connections_per_peer_max);
@@ -214,7 +222,7 @@ impl Listener {
                 continue;
             }
             let permit = Arc::clone(&permits).acquire_owned().await.expect("never closed");
-            let (router, shutdown, tls) = (router.clone(), shutdown.clone(), tls.clone());
+            let (routes, shutdown, tls) = (Arc::clone(&routes), shutdown.clone(), tls.clone());
             let options = options.clone();
             let mut place = ConnectionPlace { _place: Arc::new((permit, admitted)), session: None, shutdown };
             tokio::spawn(async move {
@@ -222,7 +230,7 @@ impl Listener {
                 if let Some((io, session, version)) = secure(stream, tls, Arc::clone(&may_pause)).await {
                     place.session = session.filter(|_| !is_proxy);
                     let peer = Peer { tls_version: version.filter(|_| !is_proxy), ..peer };
-                    serve_connection((io, may_pause), peer, router, place, options).await;
+                    serve_connection((io, may_pause), peer, routes, place, options).await;
                 }
             });
         }
@@ -261,7 +269,7 @@ async fn secure(
 async fn serve_connection(
     (io, may_pause): (BoxedIo, PauseSwitch),
     peer: Peer,
-    router: axum::Router,
+    routes: ChooseRouter,
     place: ConnectionPlace,
     options: ListenOptions,
 ) {
@@ -269,7 +277,7 @@ async fn serve_connection(
     let turn = Turn::default();
     let io = TimedHeads::new(io, turn.clone(), options.head_timeout);
     let service = hyper::service::service_fn(move |mut request: hyper::Request<Incoming>| {
-        let (router, turn, shutdown) = (router.clone(), turn.clone(), place.shutdown.clone());
+        let (router, turn, shutdown) = (routes(), turn.clone(), place.shutdown.clone());
         let may_pause = Arc::clone(&may_pause);
         turn.begin();
         let address = client_of(&options.trusted_proxies, peer.address, request.headers());
