@@ -10,6 +10,7 @@ use crate::api::Api;
 use crate::bucket_log::{BucketLogs, FinishedRequest, RequestNotes};
 use crate::context::GatewayContext;
 use crate::credentials::AccessKey;
+use crate::request_ids::RequestIds;
 use crate::request_metrics::RequestMetrics;
 use crate::shares::{SharePermit, Sharer, Shares};
 use crate::upload::Arrived;
@@ -40,12 +41,13 @@ pub(crate) struct AccessLog {
     running: Arc<Shares>,
     /// The same, shared among access keys.
     signed: Arc<Shares>,
+    ids: RequestIds,
 }
 
 impl AccessLog {
     pub(crate) fn new(context: Arc<GatewayContext>, bucket_logs: Arc<BucketLogs>) -> AccessLog {
         let (running, signed) = (Shares::new(context.options.requests_max), Shares::new(context.options.requests_max));
-        AccessLog { context, bucket_logs, metrics: RequestMetrics::new(), running, signed }
+        AccessLog { context, bucket_logs, metrics: RequestMetrics::new(), running, signed, ids: RequestIds::default() }
     }
 
     /// The requests for files that have ended.
@@ -147,10 +149,10 @@ pub(crate) async fn observe<F>(
 where
     F: Future<Output = Response>,
 {
-    let AccessLog { context, bucket_logs, running, .. } = &**access_log;
+    let AccessLog { context, bucket_logs, running, ids, .. } = &**access_log;
     let begun = context.clock.monotonic();
     let notes = bucket_logs.are_wanted(begun).then(|| Box::new(RequestNotes::new(&request, context.clock.wall_ms())));
-    let log = Arc::new(RequestLog::new(format!("{:016X}", context.random.number()), notes));
+    let log = Arc::new(RequestLog::new(ids.take(context.random.as_ref()), notes));
     let span = tracing::info_span!("request", id = %log.id);
     let (method, path) = (request.method().clone(), request.uri().path());
     // The log is read on terminals, which obey control characters in untrusted text.

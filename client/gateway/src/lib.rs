@@ -52,6 +52,7 @@ mod options;
 mod ownership;
 mod reading;
 mod request_facts;
+mod request_ids;
 mod request_metrics;
 mod s3;
 mod shares;
