@@ -69,7 +69,9 @@ fn is_unchanged(pair: &Pair, buffer: &mut Vec<u8>) -> bool {
     };
     let Ok(mut file) = File::open(local) else { return false };
     // One read, with room for a byte too many.
-    buffer.resize(buffer.len().max(length as usize + 1), 0);
+    if buffer.len() <= length as usize {
+        *buffer = vec![0; length as usize + 1];
+    }
     let bytes = &mut buffer[..=length as usize];
     let differs = if is_upload { needs_upload } else { needs_download };
     file.metadata().is_ok_and(|found| found.is_file() && found.len() == length && !differs(listed, &found))
