@@ -57,7 +57,7 @@ pub(crate) struct BenchArgs {
     /// Minimum number of objects to store
     #[arg(long, value_name = "N", default_value_t = 1)]
     count: u64,
-    /// Ramp-up time over which the workers start; operations during it are not counted
+    /// Ramp-up time over which the workers start; operations during it count only if they fail
     #[arg(long, value_name = "TIME", value_parser = parse_age, default_value = "1s")]
     ramp: Duration,
     /// Compare what is read with what was stored
