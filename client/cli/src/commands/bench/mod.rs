@@ -84,6 +84,8 @@ enum ApiKind {
 struct PhaseRecord {
     target: &'static str,
     phase: &'static str,
+    /// The keys of the run begin with it and a slash.
+    prefix: String,
     size: u64,
     concurrency: usize,
     /// Stored by the run so far. A listing has them all, and a faster store has more.
@@ -131,6 +133,7 @@ impl PhaseRecord {
         PhaseRecord {
             target: if matches!(run.target, Target::S3(_)) { "s3" } else { "direct" },
             phase: phase.name(),
+            prefix: run.prefix.clone(),
             size: run.size,
             concurrency: run.concurrency,
             objects: run.stored.load(Ordering::Relaxed),
