@@ -44,8 +44,8 @@ pub struct RemoteMaster {
 
 struct RemoteMasterState {
     clients: BTreeMap<String, Arc<FrameClient>>,
-    /// Addresses in the order in which to ask them; the first one answered last time.
-    order: Vec<String>,
+    /// Addresses in the order in which to ask them; the first one answered last time. Calls share them: every node may be a master.
+    order: Arc<Vec<String>>,
     /// Addresses that were unresponsive, and when on the clock.
     silent: BTreeMap<String, Duration>,
     /// Addresses of masters of 0.2.0, each with the first words of the connection on which that was found.
@@ -64,7 +64,7 @@ impl RemoteMaster {
     ) -> RemoteMaster {
         let state = Mutex::new(RemoteMasterState {
             clients: BTreeMap::new(),
-            order: addresses,
+            order: Arc::new(addresses),
             silent: BTreeMap::new(),
             earlier: BTreeMap::new(),
         });
@@ -87,7 +87,7 @@ impl RemoteMaster {
     pub fn asked_by(&self, credential: PeerCredential, more: Option<String>) -> RemoteMaster {
         let (transport, clock, random) =
             (Arc::clone(&self.transport), Arc::clone(&self.clock), Arc::clone(&self.random));
-        let addresses = more.into_iter().chain(self.order()).collect();
+        let addresses = more.into_iter().chain(self.order().iter().cloned()).collect();
         RemoteMaster::new(addresses, transport, clock, random, credential, self.cluster)
     }
 
@@ -100,16 +100,14 @@ impl RemoteMaster {
 
     /// Replaces the addresses, when the membership has changed.
     pub fn set_addresses(&self, addresses: &[String]) {
+        let wanted = BTreeSet::from_iter(addresses);
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        state.order.retain(|address| addresses.contains(address));
-        for address in addresses {
-            if !state.order.contains(address) {
-                state.order.push(address.clone());
-            }
-        }
-        state.clients.retain(|address, _| addresses.contains(address));
-        state.silent.retain(|address, _| addresses.contains(address));
-        state.earlier.retain(|address, _| addresses.contains(address));
+        let mut unplaced = wanted.clone();
+        let order = state.order.iter().chain(addresses).filter(|address| unplaced.remove(*address));
+        state.order = Arc::new(order.cloned().collect());
+        state.clients.retain(|address, _| wanted.contains(address));
+        state.silent.retain(|address, _| wanted.contains(address));
+        state.earlier.retain(|address, _| wanted.contains(address));
     }
 
     /// Address of the master that answered last, or of any if none did yet.
@@ -120,8 +118,8 @@ impl RemoteMaster {
     /// Which cluster the masters belong to.
     pub async fn cluster(&self) -> Result<ClusterId, MasterError> {
         let mut reason = "no master address is known".to_owned();
-        for address in self.order() {
-            match self.client(&address).hello().await {
+        for address in self.order().iter() {
+            match self.client(address).hello().await {
                 Ok(hello) => return Ok(hello.cluster),
                 Err(CallError::Refused { reason, .. }) => return Err(refused(&reason)),
                 Err(error) => reason = error.to_string(),
@@ -130,19 +128,21 @@ impl RemoteMaster {
         Err(MasterError::Unavailable(reason))
     }
 
-    fn order(&self) -> Vec<String> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner).order.clone()
+    fn order(&self) -> Arc<Vec<String>> {
+        Arc::clone(&self.state.lock().unwrap_or_else(PoisonError::into_inner).order)
     }
 
     /// Whom to ask in this round, and how long each may take to connect: those under suspicion only if all are, and then with time
     /// enough, for they may only be far away.
-    fn round(&self) -> (Vec<String>, Duration) {
-        let order = self.order();
-        let trusted: Vec<String> = order.iter().filter(|address| !self.is_suspect(address)).cloned().collect();
-        match trusted.is_empty() {
-            true => (order, Duration::from_millis(CONNECT_TIMEOUT_MS)),
-            false => (trusted, Duration::from_millis(MASTER_CONNECT_MS)),
+    fn round(&self) -> (impl Iterator<Item = String> + use<>, Duration) {
+        let (order, mut suspects) = (self.order(), self.suspects());
+        let mut connect_ms = MASTER_CONNECT_MS;
+        if order.iter().all(|address| suspects.contains(address)) {
+            (suspects, connect_ms) = (BTreeSet::new(), CONNECT_TIMEOUT_MS);
         }
+        // Nearly every call ends with the first.
+        let all = (0..order.len()).map(move |at| order[at].clone());
+        (all.filter(move |address| !suspects.contains(address)), Duration::from_millis(connect_ms))
     }
 
     /// How long a call keeps trying.
@@ -156,15 +156,15 @@ impl RemoteMaster {
     /// barrier, but nodes by what it alone knows: it may have missed a change of the cluster key.
     fn refusals_needed(&self) -> usize {
         match self.credential.identity {
-            Caller::Node(_) => BTreeSet::from_iter(self.order()).len() / 2 + 1,
+            Caller::Node(_) => BTreeSet::from_iter(self.order().iter()).len() / 2 + 1,
             _ => 1,
         }
     }
 
-    fn is_suspect(&self, address: &str) -> bool {
-        let state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        let since = state.silent.get(address);
-        since.is_some_and(|since| self.clock.monotonic() < *since + Duration::from_millis(MASTER_SUSPECT_MS))
+    fn suspects(&self) -> BTreeSet<String> {
+        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        state.silent.retain(|_, since| self.clock.monotonic() < *since + Duration::from_millis(MASTER_SUSPECT_MS));
+        state.silent.keys().cloned().collect()
     }
 
     fn suspect(&self, address: &str) {
@@ -197,15 +197,17 @@ impl RemoteMaster {
         if state.order.first().is_some_and(|first| first == address) {
             return;
         }
-        state.order.retain(|other| other != address);
-        state.order.insert(0, address.to_owned());
+        let order = Arc::make_mut(&mut state.order);
+        order.retain(|other| other != address);
+        order.insert(0, address.to_owned());
     }
 
     /// A master that did not answer is asked last the next time.
     fn avoid(&self, address: &str) {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        state.order.retain(|other| other != address);
-        state.order.push(address.to_owned());
+        let order = Arc::make_mut(&mut state.order);
+        order.retain(|other| other != address);
+        order.push(address.to_owned());
     }
 
     /// Sends `call`, which `body` encodes, to one master.
@@ -308,7 +310,7 @@ impl Master for RemoteMaster {
                     match self.ask(&at, &call, body.clone(), (connect_limit, patience)).await {
                         Ok(Err(MasterError::NotLeader { leader })) => {
                             reasons.push(format!("{at} does not lead"));
-                            hint = leader.filter(|leader| *leader != at && !self.is_suspect(leader));
+                            hint = leader.filter(|leader| *leader != at && !self.suspects().contains(leader));
                         }
                         Ok(Err(MasterError::Unknown)) => {
                             self.avoid(&at);
@@ -435,6 +437,23 @@ mod tests {
         answer.unwrap();
         assert!(new.asked.load(Ordering::Relaxed) > 0, "the other one was asked");
         assert_eq!(two.tried_a.load(Ordering::Relaxed), 1, "the silent one was not tried again");
+    }
+
+    #[test]
+    fn new_addresses_come_after_the_known_ones_and_suspects_only_if_all_are() {
+        let list = |letters: &str| Vec::from_iter(letters.chars().map(String::from));
+        let (transport, clock) =
+            (Arc::new(StoppableServer::new(candidate(true, "a"))), Arc::new(QuickClock::default()));
+        let masters =
+            RemoteMaster::new(list("abc"), transport, clock, Arc::new(OsRandom), PeerCredential::anonymous(), None);
+        let asked = || String::from_iter(masters.round().0);
+        masters.prefer("c");
+        masters.set_addresses(&list("dbcd"));
+        assert_eq!(asked(), "cbd");
+        masters.suspect("b");
+        assert_eq!(asked(), "cd");
+        masters.set_addresses(&list("b"));
+        assert_eq!(asked(), "b");
     }
 
     /// A master that runs 0.2.0 or this release, and notes of each call whether it has a context.
