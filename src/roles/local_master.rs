@@ -13,28 +13,41 @@ use cairn_common::wire::master::{
     Call as _, Caller, Master, MasterCall, MasterError, MasterReply, MasterRequest, call,
 };
 use cairn_master::{MasterFrames, MasterServer};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// Calls the member in this process, which answers every query itself and every command while it leads; the rest is forwarded
 /// to the others.
 pub(super) struct LocalMaster {
     own: Arc<MasterServer>,
     others: Arc<RemoteMaster>,
+    /// The revision of the membership from which `others` last got their addresses here.
+    told: Mutex<Option<u64>>,
 }
 
 impl LocalMaster {
     pub(super) fn new(own: Arc<MasterServer>, others: Arc<RemoteMaster>) -> LocalMaster {
-        LocalMaster { own, others }
+        LocalMaster { own, others, told: Mutex::default() }
     }
 
     /// Calls the other masters as currently known: when this process started, its log may not have been applied far enough to
     /// name them. The state of a node outside the group grows stale, and names no new masters.
     async fn forward(&self, caller: &Caller, call: MasterCall) -> Result<MasterReply, MasterError> {
-        let known = self.own.other_masters();
-        if !known.is_empty() && (self.own.can_answer() || self.others.nearest().is_none()) {
-            self.others.set_addresses(&known);
+        if self.own.can_answer() || self.others.nearest().is_none() {
+            self.tell_addresses();
         }
         self.others.call(caller, call).await
+    }
+
+    /// Once for each membership: there may be a thousand.
+    fn tell_addresses(&self) {
+        let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
+        let revision = self.own.membership_revision();
+        if std::mem::replace(&mut *told, revision) != revision {
+            let known = self.own.other_masters();
+            if !known.is_empty() {
+                self.others.set_addresses(&known);
+            }
+        }
     }
 }
 

@@ -428,6 +428,11 @@ impl MasterServer {
         self.group.status().leading && !self.checkpoints.is_outvoted()
     }
 
+    /// The revision of the membership in the state; `None`: it has none.
+    pub fn membership_revision(&self) -> Option<u64> {
+        self.members.load().as_ref().map(|members| members.membership.revision)
+    }
+
     /// Where the other masters are, as far as the state knows.
     pub fn other_masters(&self) -> Vec<String> {
         let Some(members) = self.members.load_full() else { return Vec::new() };
