@@ -19,6 +19,8 @@ pub struct MembershipIndex {
     stamp: Stamp,
     /// Oldest first, as in the membership.
     rings: Vec<Arc<Ring>>,
+    /// How many nodes are masters. The commit of every inline file needs it.
+    masters: usize,
 }
 
 impl MembershipIndex {
@@ -55,7 +57,9 @@ impl MembershipIndex {
                 None => Ring::new(spec.clone()).map_err(|error| StoreError::Damaged(error.to_string()))?,
             });
         }
-        Ok(MembershipIndex { membership, coding: None, stamp, rings })
+        let nodes = membership.nodes.values();
+        let masters = nodes.filter(|node| node.roles.master && node.state != NodeState::Removed).count();
+        Ok(MembershipIndex { membership, coding: None, stamp, rings, masters })
     }
 
     /// The stamp of the command that last changed anything here.
@@ -108,9 +112,7 @@ impl MembershipIndex {
 
     /// Masters that hold a log entry when it is committed: a majority of those that vote, which are an odd number.
     pub(super) fn log_copies(&self) -> u8 {
-        let nodes = self.membership.nodes.values();
-        let masters = nodes.filter(|node| node.roles.master && node.state != NodeState::Removed).count();
-        let voters = u8::try_from(masters).unwrap_or(u8::MAX).min(self.membership.voters);
+        let voters = u8::try_from(self.masters).unwrap_or(u8::MAX).min(self.membership.voters);
         voters.div_ceil(2).max(1)
     }
 }
