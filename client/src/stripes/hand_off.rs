@@ -5,6 +5,12 @@ use cairn_common::ids::{NodeId, Slot};
 use cairn_common::stripe::Code;
 use std::collections::BTreeMap;
 
+/// Whether these fragments are a quorum, with all that are `required` among them. Unlike [`hand_offs`], it looks at no other node.
+pub(super) fn is_enough(coding: &Coding, code: Code, stored: &BTreeMap<u8, Holder>, required: &[u8]) -> bool {
+    required.iter().all(|number| stored.contains_key(number))
+        && coding.outlasts(coding.quorum, code, stored.values().copied())
+}
+
 /// The hand-offs that are needed beside the fragments that are `expected` to be stored; `None`: no quorum is possible. The fragments `required`
 /// get a node in any case: repair could not make up for one that a full disk has refused.
 pub(super) fn hand_offs(
@@ -15,12 +21,8 @@ pub(super) fn hand_offs(
     is_usable: impl Fn(NodeId) -> bool,
 ) -> Option<Vec<(u8, NodeId)>> {
     let mut added = Vec::new();
-    loop {
-        let number = match required.iter().find(|number| !expected.contains_key(number)) {
-            Some(number) => *number,
-            None if coding.outlasts(coding.quorum, code, expected.values().copied()) => return Some(added),
-            None => code.numbers().find(|number| !expected.contains_key(number))?,
-        };
+    while !is_enough(coding, code, &expected, required) {
+        let number = required.iter().copied().chain(code.numbers()).find(|number| !expected.contains_key(number))?;
         let on_node = |member: &CodeMember| expected.values().filter(|holder| holder.node == member.node).count();
         let holding: Vec<(&str, usize)> =
             coding.members.iter().map(|it| (it.zone.as_str(), on_node(it))).filter(|it| it.1 > 0).collect();
@@ -38,6 +40,7 @@ pub(super) fn hand_offs(
         expected.insert(number, Holder { node, volume: None });
         added.push((number, node));
     }
+    Some(added)
 }
 
 #[cfg(test)]

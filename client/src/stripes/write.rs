@@ -4,7 +4,7 @@
 //! get as long again to answer, and then go on in the background. Where nodes or disks that are absent prevent that, even after hand-offs, the chunk is written as copies (1+m), and
 //! converted later. Where full disks do, the write fails: copies would fill the others faster.
 
-use super::hand_off::hand_offs;
+use super::hand_off::{hand_offs, is_enough};
 use crate::budget::MemoryPermit;
 use crate::durable::{Attempt, Receipts, is_over};
 use crate::replicas::{ReplicaOp, note_health};
@@ -149,7 +149,8 @@ impl<'a> StripeWrite<'a> {
     fn places(self, code: Code) -> Vec<Place> {
         let owners = self.coding.table(code).map(|table| table.owners(self.attempt.address.slot())).unwrap_or_default();
         let disks = |node| {
-            self.coding.members.iter().find(|member| member.node == node).map_or(0, |member| usize::from(member.disks))
+            let members = &self.coding.members;
+            members.binary_search_by_key(&node, |member| member.node).map_or(0, |at| usize::from(members[at].disks))
         };
         let has_disk = |(at, (_, node)): &(usize, &Place)| {
             owners[..*at].iter().filter(|(_, other)| other == node).count() < disks(*node)
@@ -195,14 +196,17 @@ impl<'a> StripeWrite<'a> {
         self,
         code: Code,
         expected: BTreeMap<u8, Holder>,
-        required: &[u8],
+        refused: &[u8],
         without: &BTreeSet<NodeId>,
     ) -> Option<Vec<Place>> {
         let is_usable =
             |node| !without.contains(&node) && self.attempt.tokens.contains_key(&node) && !self.attempt.needs_all;
-        let all: Vec<u8> = code.numbers().collect();
-        let required = if self.attempt.needs_all { &all } else { required };
-        hand_offs(self.coding, (code, self.attempt.address.slot()), expected, required, is_usable)
+        hand_offs(self.coding, (code, self.attempt.address.slot()), expected, &self.required(code, refused), is_usable)
+    }
+
+    /// The fragments that must be stored, whatever the quorum is.
+    fn required(self, code: Code, refused: &[u8]) -> Vec<u8> {
+        if self.attempt.needs_all { code.numbers().collect() } else { refused.to_vec() }
     }
 
     /// Begins with `places`, and hands fragments off until the stripe has its quorum, or cannot get it.
@@ -228,7 +232,7 @@ impl<'a> StripeWrite<'a> {
             let mut expected = progress.stored();
             let failed: BTreeSet<NodeId> =
                 progress.failures.iter().map(|(node, _)| *node).chain(progress.doubtful.clone()).collect();
-            if self.hand_offs(code, expected.clone(), &progress.refused, &failed).is_some_and(|more| more.is_empty()) {
+            if is_enough(self.coding, code, &expected, &self.required(code, &progress.refused)) {
                 if progress.running.iter().any(|(_, node)| !progress.doubtful.contains(node)) {
                     // A node gives its last fragment to its fullest disk, so a refusal can come just after the quorum. The receipts of a touch
                     // tell a relay's client whether the stripe is whole.
