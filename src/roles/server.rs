@@ -327,6 +327,7 @@ async fn run(
     let readiness = ReadinessCheck { clock, master: &*master, own: own.as_deref(), node, boot, health };
     if !shared.shutdown.has_begun() {
         health.set(readiness.first().await);
+        own.iter().for_each(|own| own.note_started());
         ready::write(data, &addresses)?;
         let console = addresses.api.as_ref().map(|api| format!("{api}/console/"));
         tracing::info!(node = ?addresses.node, s3 = ?addresses.s3, api = ?addresses.api, console, "ready");

@@ -80,6 +80,7 @@ use process_fence::ProcessFence;
 use raft::eraftpb::ConfChangeV2;
 use state_digests::Checkpoints;
 use std::collections::BTreeMap;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use stores::Stores;
@@ -168,6 +169,8 @@ pub struct MasterServer {
     /// Up to where the state is seen here.
     pub(crate) seen: Arc<VisibleStamp>,
     runs: ProcessFence,
+    /// See [`MasterServer::note_started`].
+    has_started: AtomicBool,
     pub(crate) disk: Arc<ReservedDisk>,
     /// The alarm that this master's state differs from another's.
     divergence: ArcSwapOption<String>,
@@ -289,6 +292,7 @@ impl MasterServer {
             checkpoints,
             seen,
             runs: ProcessFence::default(),
+            has_started: AtomicBool::new(false),
             disk,
             divergence: ArcSwapOption::empty(),
             backups: ArcSwapOption::empty(),

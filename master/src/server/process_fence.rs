@@ -3,7 +3,8 @@
 //! A data directory that was copied with its identity, and started in two places, would be one member that votes twice and
 //! forgets what it acknowledged. So each process draws a random number, its run, which all its messages carry, and every member
 //! accepts one run of another: the one that it heard last, until that has been unresponsive for [`ALIVE`]. Followers do not
-//! talk to each other, so a running process contacts all voters, several times in that time.
+//! talk to each other, so a running process contacts all voters, several times in that time. One without a state knows no voters, and
+//! contacts the masters that it joined: on standby only the oldest that answer, or every node's idle work would grow with the cluster.
 //!
 //! Before a process takes part it asks all other voters whether they accept another one, which changes nothing: one that does
 //! not start must not have taken the place of one that runs. Only when none does, it asks them, the lowest first, to accept it;
@@ -24,6 +25,7 @@ use cairn_common::wire::frame::Service;
 use cairn_common::wire::{decode, encode};
 use futures::future::join_all;
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
@@ -39,6 +41,8 @@ const TRIES: u32 = 8;
 const PAUSE: Duration = Duration::from_millis(200);
 /// Consecutive refused checks after which the process exits.
 const REFUSALS: u32 = 10;
+/// Masters whose answers are enough for a standby.
+const STANDBY_WITNESSES: usize = 3;
 
 const _: () =
     assert!(RETRY.as_millis() * (TRIES as u128 - 1) > ALIVE.as_millis(), "a killed process would be a hindrance");
@@ -153,7 +157,8 @@ pub(crate) async fn check(peers: &PeerConnections, voters: impl Iterator<Item = 
 
 /// The witness that accepts another process as this node; if there is none, all accept this one from now on.
 async fn refused_at_start(peers: &PeerConnections, witnesses: &[Arc<FrameClient>]) -> Option<String> {
-    if let Some(witness) = refused(peers, witnesses, &PeerRequest::CanClaimNode(peers.run), PATIENCE).await {
+    let answers = ask_all(peers, witnesses, &PeerRequest::CanClaimNode(peers.run), PATIENCE).await;
+    if let Some(witness) = refusing(witnesses, &answers) {
         return Some(witness);
     }
     for witness in witnesses {
@@ -166,15 +171,19 @@ async fn refused_at_start(peers: &PeerConnections, witnesses: &[Arc<FrameClient>
     None
 }
 
-/// Asks all concurrently; returns the first that refuses.
-async fn refused(
+/// Asks all concurrently.
+async fn ask_all(
     peers: &PeerConnections,
     witnesses: &[Arc<FrameClient>],
     request: &PeerRequest,
     patience: Duration,
-) -> Option<String> {
-    let answers = join_all(witnesses.iter().map(|witness| ask(peers, witness, request, patience))).await;
-    let refusing = witnesses.iter().zip(answers).find(|(_, answer)| *answer == Some(false));
+) -> Vec<Option<bool>> {
+    join_all(witnesses.iter().map(|witness| ask(peers, witness, request, patience))).await
+}
+
+/// The address of the first that has refused.
+fn refusing(witnesses: &[Arc<FrameClient>], answers: &[Option<bool>]) -> Option<String> {
+    let refusing = witnesses.iter().zip(answers).find(|(_, answer)| **answer == Some(false));
     refusing.map(|(witness, _)| witness.address().to_owned())
 }
 
@@ -191,18 +200,37 @@ async fn ask(peers: &PeerConnections, link: &FrameClient, request: &PeerRequest,
     }
 }
 
+/// How many of the oldest masters a standby contacts next, after these answers of theirs. Two copies of it come to the same ones.
+fn enough_for_standby(answers: &[Option<bool>]) -> usize {
+    let mut answering = answers.iter().enumerate().filter(|(_, answer)| answer.is_some());
+    answering.nth(STANDBY_WITNESSES - 1).map_or(answers.len() + STANDBY_WITNESSES, |(at, _)| at + 1)
+}
+
+impl MasterServer {
+    /// This node has started all its roles, and the leader hears its heartbeats from now on.
+    pub fn note_started(&self) {
+        self.has_started.store(true, Ordering::Relaxed);
+    }
+}
+
 /// Shows the others periodically that this process runs, until the master stops; ends it if they accept another one.
 pub(crate) async fn run(server: Weak<MasterServer>) {
-    let mut refusals = 0;
+    let (mut refusals, mut enough) = (0, usize::MAX);
     while let Some(server) = periodic::next_tick(&server, PAUSE).await {
         let peers = server.peers();
         let ConfState { voters, voters_outgoing, learners, .. } = server.group_members().conf;
         let others = peers.witnesses(&voters);
+        // Whichever master leads must hear of a node that it is bringing in, or that sends no heartbeats yet.
+        let is_standby =
+            voters.is_empty() && server.status().leader.is_none() && server.has_started.load(Ordering::Relaxed);
         server.runs.forget_progress(&[voters, voters_outgoing, learners].concat());
-        let others = others.into_iter().filter_map(|node| server.link(node));
+        let others =
+            others.into_iter().filter_map(|node| server.link(node)).take(if is_standby { enough } else { usize::MAX });
         let witnesses: Vec<_> = others.chain(peers.link_to_own_address()).collect();
         let request = PeerRequest::ClaimNode(peers.run, server.sign());
-        refusals = match refused(peers, &witnesses, &request, PAUSE).await {
+        let answers = ask_all(peers, &witnesses, &request, PAUSE).await;
+        enough = enough_for_standby(&answers);
+        refusals = match refusing(&witnesses, &answers) {
             Some(_) if refusals + 1 < REFUSALS => refusals + 1,
             Some(witness) => {
                 let (node, called) = (server.node, server.called(server.node));
@@ -220,6 +248,18 @@ mod tests {
 
     const NODE: NodeId = NodeId(2);
     const MOMENT: Duration = Duration::from_millis(200);
+
+    #[test]
+    fn a_standby_contacts_the_oldest_masters_up_to_the_third_that_answers() {
+        let mut contacted = 1000;
+        for (silent, expected) in [(0..0, 3), (1..2, 4), (0..7, 10), (5..900, 3)] {
+            for _ in 0..4 {
+                let answers = (0..contacted).map(|master| (!silent.contains(&master)).then_some(master % 2 == 0));
+                contacted = enough_for_standby(&Vec::from_iter(answers));
+            }
+            assert_eq!(contacted, expected, "without {silent:?}");
+        }
+    }
 
     #[test]
     fn of_two_processes_that_speak_as_one_member_the_one_that_came_first_is_heard() {
