@@ -58,6 +58,8 @@ impl GroupChange {
 
 /// Learners that are kept while no voter is needed.
 const SPARES: usize = 1;
+/// Learners that answer, beyond one for each vote that is free or soon will be: any of them may catch up first, and each copies the state.
+const RIVALS: usize = 2;
 
 /// The leader's next step towards the wanted group.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -106,8 +108,9 @@ pub(crate) fn next_step(membership: &Membership, group: &GroupView<'_>) -> Optio
     let votes = usize::from(membership.voters);
     let new = wanted.iter().find(|node| !voters.contains(node) && !learners.contains(node));
     let staying = voters.intersection(&wanted).count();
-    // While a voter is missing, or soon will be, every master becomes a learner: any of them may catch up first.
-    if let Some(new) = new.filter(|_| staying < votes || learners.len() < SPARES) {
+    let (free, answering) = (votes.saturating_sub(staying), learners.intersection(group.active).count());
+    let needs_candidate = group.caught_up.len() < free && answering < free + RIVALS;
+    if let Some(new) = new.filter(|_| needs_candidate || learners.len() < SPARES) {
         return Some(GroupStep::Change(GroupChange::AddLearners(vec![*new])));
     }
     if !gone.is_empty() {
@@ -257,6 +260,18 @@ mod tests {
             change(GroupChange::Remove, &[4]),
             "who is silent is of no use as a spare"
         );
+    }
+
+    #[test]
+    fn a_free_vote_brings_in_few_masters_of_many_and_none_if_the_spare_can_take_it() {
+        let many = live(3, &Vec::from_iter(1..100));
+        assert_eq!(next(&many, &conf(&[1, 2], &[4]), &[4]), change(GroupChange::Promote, &[4]));
+        let group = conf(&[1, 2], &[3, 4, 5]);
+        let with_active = |active: &[u64]| {
+            next_step(&many, &GroupView { conf: &group, caught_up: &[], active: &ids(active), leader: Some(NodeId(1)) })
+        };
+        assert_eq!(with_active(&[1, 2, 3, 4, 5]), None);
+        assert_eq!(with_active(&[1, 2, 3, 5]), change(GroupChange::AddLearners, &[6]));
     }
 
     #[test]
