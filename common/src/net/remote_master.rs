@@ -27,6 +27,10 @@ const SEARCH_MS: u64 = 8_000;
 const FIRST_SEARCH_MS: u64 = 1_000;
 /// Pause between two rounds over all masters.
 const ROUND_PAUSE_MS: u64 = 50;
+/// For so long, which is more than an election takes, a round ends when [`ELECTION_ASKED_MAX`] masters have said that they do not lead. Voters are
+/// mostly among the oldest nodes, and otherwise every caller would connect to every node.
+const ELECTION_MS: u64 = 2_000;
+const ELECTION_ASKED_MAX: usize = 8;
 
 /// All masters of a cluster, as one. A call is sent to one master at a time. It is sent to another only when the first
 /// cannot have acted; a call whose answer was lost ends as `Unknown`, and the caller decides.
@@ -303,13 +307,20 @@ impl Master for RemoteMaster {
         loop {
             let (mut hint, mut reasons, mut refusing) = (None, Vec::new(), BTreeSet::new());
             let (addresses, connect_limit) = self.round();
+            let mut following = BTreeSet::new();
             for address in addresses {
+                if following.len() >= ELECTION_ASKED_MAX
+                    && self.clock.monotonic() - begun < Duration::from_millis(ELECTION_MS)
+                {
+                    break;
+                }
                 let mut at = address;
                 // A hint is followed immediately, but only once: two masters may each name the other as leader.
                 for _ in 0..2 {
                     match self.ask(&at, &call, body.clone(), (connect_limit, patience)).await {
                         Ok(Err(MasterError::NotLeader { leader })) => {
                             reasons.push(format!("{at} does not lead"));
+                            following.insert(at.clone());
                             hint = leader.filter(|leader| *leader != at && !self.suspects().contains(leader));
                         }
                         Ok(Err(MasterError::Unknown)) => {
@@ -437,6 +448,29 @@ mod tests {
         answer.unwrap();
         assert!(new.asked.load(Ordering::Relaxed) > 0, "the other one was asked");
         assert_eq!(two.tried_a.load(Ordering::Relaxed), 1, "the silent one was not tried again");
+    }
+
+    #[tokio::test]
+    async fn during_an_election_few_masters_of_many_are_asked_and_later_all() {
+        for (place, connections) in [(2, ELECTION_ASKED_MAX as u64 - 1), (30, 30)] {
+            let (clock, new) = (Arc::new(QuickClock::default()), candidate(false, "0"));
+            let (a, b) = (StoppableServer::new(candidate(false, "0")), StoppableServer::new(Arc::clone(&new) as _));
+            let two = Arc::new(Two { a, b, tried_a: AtomicU64::new(0) });
+            let mut addresses = Vec::from_iter((0..100).map(|master| master.to_string()));
+            addresses.insert(place, "b".to_owned());
+            let (transport, time) = (Arc::clone(&two) as _, Arc::clone(&clock) as _);
+            let masters =
+                RemoteMaster::new(addresses, transport, time, Arc::new(OsRandom), PeerCredential::anonymous(), None);
+            let elected = async {
+                while new.asked.load(Ordering::Relaxed) < 2 && place < ELECTION_ASKED_MAX {
+                    tokio::task::yield_now().await;
+                }
+                new.leads.store(true, Ordering::Relaxed);
+            };
+            let call = MasterCall { actor: None, request: MasterRequest::Membership { revision: 0 } };
+            tokio::join!(masters.call(&Caller::Anonymous, call), elected).0.unwrap();
+            assert_eq!(two.tried_a.load(Ordering::Relaxed), connections);
+        }
     }
 
     #[test]
