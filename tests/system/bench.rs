@@ -19,6 +19,7 @@ fn a_run_compares_what_it_reads_and_leaves_nothing() {
             assert!(errors == 0 && operations > 0 && bytes == operations * moved, "{phase}");
             assert!(phase["target"] == target && phase["p50_ms"].as_f64() <= phase["max_ms"].as_f64(), "{phase}");
         }
+        assert!(phases[0]["prefix"].as_str().unwrap().starts_with("bench-"));
         assert_eq!(phases[0]["objects"], phases[2]["operations"], "all that were stored are removed");
         assert_eq!(cluster.cli_json(&["du", "load"]).unwrap()[0]["files"], 0, "objects were left");
     }
