@@ -31,6 +31,16 @@ fn current_state(data: &Path) -> PathBuf {
     data.join(format!("master/state-{}", named["number"]))
 }
 
+/// Copies the directory of a stopped master; `false`: it has changed meanwhile. Its database is still open, and work that had begun, such as a
+/// compaction or a change of options, replaces files.
+fn copy_at_rest(from: &Path, to: &Path) -> bool {
+    let _may_be_missing = std::fs::remove_dir_all(to);
+    let run = |program: &str, flag: &str| {
+        std::process::Command::new(program).arg(flag).args([from, to]).status().unwrap().success()
+    };
+    run("cp", "-a") && run("diff", "-rq")
+}
+
 /// Deletes the row of the first file, as a fault in applying would have.
 fn lose_a_file(data: &Path) {
     let store = RocksStore::open(&current_state(data), &RocksMemory::new(1 << 20, 1 << 20)).unwrap();
@@ -63,7 +73,7 @@ async fn an_outvoted_master_takes_over_the_state(leads: bool) {
     let (third, data, node) = (group.pop().unwrap(), folders[3].path().join("copy"), NodeId(3));
     third.shutdown.begin();
     third.server.stop().await;
-    assert!(std::process::Command::new("cp").arg("-a").arg(folders[2].path()).arg(&data).status().unwrap().success());
+    until("the copy is of one moment", || copy_at_rest(folders[2].path(), &data)).await;
     lose_a_file(&data);
     let (damaged, (listener, address)) = (current_state(&data), bind().await);
     let (zone, volumes, new_disks) = ("z".to_owned(), Vec::new(), Vec::new());
