@@ -59,7 +59,7 @@ impl GroupChange {
 /// Learners that are kept while no voter is needed.
 const SPARES: usize = 1;
 /// Learners that answer, beyond one for each vote that is free or soon will be: any of them may catch up first, and each copies the state.
-const RIVALS: usize = 2;
+const EXTRA_LEARNERS: usize = 2;
 
 /// The leader's next step towards the wanted group.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -109,7 +109,7 @@ pub(crate) fn next_step(membership: &Membership, group: &GroupView<'_>) -> Optio
     let new = wanted.iter().find(|node| !voters.contains(node) && !learners.contains(node));
     let staying = voters.intersection(&wanted).count();
     let (free, answering) = (votes.saturating_sub(staying), learners.intersection(group.active).count());
-    let needs_candidate = group.caught_up.len() < free && answering < free + RIVALS;
+    let needs_candidate = group.caught_up.len() < free && answering < free + EXTRA_LEARNERS;
     if let Some(new) = new.filter(|_| needs_candidate || learners.len() < SPARES) {
         return Some(GroupStep::Change(GroupChange::AddLearners(vec![*new])));
     }
