@@ -316,6 +316,52 @@ def nodes(folder, _, table):
         cluster.wipe()
 
 
+def large(folder: str, _: int, table: Table) -> None:
+    for count in table.steps:
+        print(f"{count} nodes", file=sys.stderr)
+        cluster = Cluster(folder, count)
+        cluster.cli("admin", "code", "set", "4+2")
+        cluster.ask("PUT", "buckets/growth")
+        cluster.ask("PUT", "objects/growth/large", Body(64 << 20))
+        time.sleep(20)
+        masters = [json.loads(line) for line in cluster.cli("--json", "admin", "master", "ls").splitlines()]
+        leader, voters, standbys = ([it["name"] for it in masters if it.get("role") == role] for role in ("leader", "voter", "waiting"))
+
+        # Those that were never ended.
+        pids = {node[0]: node[1] for node in cluster.listed() if node[0] != standbys[-1]}
+
+        def run(verb: str, node: str) -> None:
+            pids.pop(node, None)
+            subprocess.run(["scripts/cluster", verb, folder, node], check=True, stdout=subprocess.DEVNULL)
+
+        def watch(what: str, seconds: int) -> None:
+            members, others = [pid for node, pid in pids.items() if node not in standbys], [pids[node] for node in standbys[:-1]]
+            before = cluster.cpu_ms(members), cluster.cpu_ms(others)
+            time.sleep(seconds)
+            table.note(f"{what}: CPU ms a second of the Raft group", (cluster.cpu_ms(members) - before[0]) / seconds, digits=0)
+            table.note(f"{what}: CPU ms a second of a standby", (cluster.cpu_ms(others) - before[1]) / seconds / len(others), digits=1)
+            table.note(f"{what}: open files of a standby", statistics.median(len(os.listdir(f"/proc/{pid}/fd")) for pid in others), digits=0)
+
+        def until_written(what: str, verb: str, node: str) -> None:
+            begin = time.perf_counter()
+            run(verb, node)
+            while subprocess.run(["scripts/cluster", "cli", folder, "mb", f"at-{time.time_ns()}"], capture_output=True).returncode:
+                if time.perf_counter() - begin > 300:
+                    sys.exit(f"nothing is written for five minutes after {what}")
+            table.note(f"from {what} to the next write, s", time.perf_counter() - begin, digits=1)
+
+        watch("at rest", 60)
+        run("kill", standbys[-1])
+        run("start", standbys[-1])
+        watch("after a restart", 10)
+        until_written("the leader's death", "kill", leader[0])
+        run("kill", voters[0])
+        time.sleep(10)
+        watch("without a majority", 10)
+        until_written("the start of a second voter", "start", voters[0])
+        cluster.wipe()
+
+
 def sizes(folder, count, table):
     cluster = Cluster(folder, count)
     cluster.ask("PUT", "buckets/growth")
@@ -437,8 +483,8 @@ def joined(folder: str, nodes: int, table: Table) -> None:
 
 def main():
     what, folder, count, file, *steps = sys.argv[1:]
-    table = Table({"sizes": "KiB"}.get(what, what), sorted(map(int, steps)))
-    measurements = {"files": files, "nodes": nodes, "sizes": sizes, "clients": clients, "removed": removed, "expired": expired, "joined": joined}
+    table = Table({"sizes": "KiB", "large": "nodes"}.get(what, what), sorted(map(int, steps)))
+    measurements = {"files": files, "nodes": nodes, "large": large, "sizes": sizes, "clients": clients, "removed": removed, "expired": expired, "joined": joined}
     measurements[what](folder, int(count), table)
     table.show()
     if file:
