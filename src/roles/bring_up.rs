@@ -61,7 +61,12 @@ pub(super) async fn start_with_masters(
     let started = match started {
         Ok(Some(chunkserver)) => Started { chunkserver: Some(chunkserver), ..Started::default() },
         Ok(None) => {
-            Started { boot: Some(announce(shared, identity.node, master.as_ref()).await?), ..Started::default() }
+            let explain = |error: anyhow::Error| match error.downcast_ref() {
+                Some(MasterError::Denied) => StartError::Refused(MasterError::Denied).into(),
+                _ => error,
+            };
+            let boot = announce(shared, identity.node, master.as_ref()).await.map_err(explain)?;
+            Started { boot: Some(boot), ..Started::default() }
         }
         Err(error) => match error.downcast_ref() {
             // The other masters may need its vote. As a chunkserver the node is silent.

@@ -89,7 +89,7 @@ impl LocalMasterFrames {
 impl FrameHandler for LocalMasterFrames {
     async fn request(&self, caller: &Caller, peer: Option<Peer>, service: Service, body: Bytes) -> Option<Bytes> {
         if service == Service::Master && self.own.is_waiting() {
-            let elsewhere: Result<MasterReply, _> = Err(MasterError::NotLeader { leader: self.others.nearest() });
+            let elsewhere: Result<MasterReply, _> = Err(MasterError::NotLeader { leader: self.others.answering() });
             return Some(encode(&elsewhere).into());
         }
         self.frames.request(caller, peer, service, body).await

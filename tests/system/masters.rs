@@ -2,7 +2,7 @@
 
 use cairn_tests::settings::{Effort, by_effort, effort, last_release_program, seed};
 use cairn_tests::suites::masters::{self, Failovers, Loss};
-use cairn_tests::suites::{backup, clocks, duplicate_master, full_master, lost_answers, upgrade};
+use cairn_tests::suites::{backup, clocks, duplicate_master, full_master, lost_answers, standbys, upgrade};
 
 /// Writes go on within this time, whatever was lost, on a busy machine with two cores that runs everything.
 const PATIENCE_MS: u64 = 3_500;
@@ -178,4 +178,9 @@ fn an_address_that_resets_or_answers_502_does_not_keep_a_client_from_the_next() 
         cluster.cli_json(&["--masters", &masters, "admin", "join-token", "create"]).unwrap();
     }
     cluster.wipe().unwrap();
+}
+
+#[test]
+fn a_removed_node_learns_so_although_most_masters_are_standbys() {
+    standbys::removed_among_standbys().unwrap();
 }

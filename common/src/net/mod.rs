@@ -6,6 +6,7 @@
 
 mod client;
 pub mod handshake;
+mod leader_search;
 mod pipe;
 mod remote_chunk;
 mod remote_master;

@@ -8,6 +8,7 @@
 
 use super::FrameClient;
 use super::handshake::{Hello, PeerCredential, SecretSlot};
+use super::leader_search::{ASKED_MAX, ELECTION, Miss, Outage, PAUSE_MIN, Round, SAMPLED};
 use crate::ids::ClusterId;
 use crate::limits::{CONNECT_TIMEOUT_MS, MASTER_CONNECT_MS, MASTER_SILENCE_MAX_MS, MASTER_SUSPECT_MS};
 use crate::seam::{CallError, Clock, Random, Transport};
@@ -25,12 +26,6 @@ const SEARCH_MS: u64 = 8_000;
 /// The same for a caller that wants to fail fast, while no address accepts connections: a server that is just being replaced
 /// by another is back by then.
 const FIRST_SEARCH_MS: u64 = 1_000;
-/// Pause between two rounds over all masters.
-const ROUND_PAUSE_MS: u64 = 50;
-/// For so long, which is more than an election takes, a round ends when [`ELECTION_ASKED_MAX`] masters have said that they do not lead. Voters are
-/// mostly among the oldest nodes, and otherwise every caller would connect to every node.
-const ELECTION_MS: u64 = 2_000;
-const ELECTION_ASKED_MAX: usize = 8;
 
 /// All masters of a cluster, as one. A call is sent to one master at a time. It is sent to another only when the first
 /// cannot have acted; a call whose answer was lost ends as `Unknown`, and the caller decides.
@@ -54,6 +49,10 @@ struct RemoteMasterState {
     silent: BTreeMap<String, Duration>,
     /// Addresses of masters of 0.2.0, each with the first words of the connection on which that was found.
     earlier: BTreeMap<String, Hello>,
+    /// The address that took the last call, unless it has failed or refused one since.
+    answering: Option<String>,
+    /// From a round that found no master until the next answer.
+    outage: Option<Outage>,
 }
 
 impl RemoteMaster {
@@ -71,6 +70,8 @@ impl RemoteMaster {
             order: Arc::new(addresses),
             silent: BTreeMap::new(),
             earlier: BTreeMap::new(),
+            answering: None,
+            outage: None,
         });
         let (next_secret, fails_early) = (SecretSlot::default(), false);
         RemoteMaster { transport, clock, random, credential, next_secret, cluster, fails_early, state }
@@ -117,6 +118,15 @@ impl RemoteMaster {
     /// Address of the master that answered last, or of any if none did yet.
     pub fn nearest(&self) -> Option<String> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner).order.first().cloned()
+    }
+
+    /// Address of the master that answered last, unless it has failed or refused a call since: one that others can be sent to.
+    pub fn answering(&self) -> Option<String> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner).answering.clone()
+    }
+
+    fn note_failure(&self, address: &str) {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner).answering.take_if(|answering| answering == address);
     }
 
     /// Which cluster the masters belong to.
@@ -172,7 +182,6 @@ impl RemoteMaster {
     }
 
     fn suspect(&self, address: &str) {
-        self.avoid(address);
         let now = self.clock.monotonic();
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         state.silent.insert(address.to_owned(), now);
@@ -198,6 +207,8 @@ impl RemoteMaster {
     fn prefer(&self, address: &str) {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         state.silent.remove(address);
+        state.outage = None;
+        address.clone_into(state.answering.get_or_insert_default());
         if state.order.first().is_some_and(|first| first == address) {
             return;
         }
@@ -206,12 +217,121 @@ impl RemoteMaster {
         order.insert(0, address.to_owned());
     }
 
-    /// A master that did not answer is asked last the next time.
+    /// A master that has failed a call is asked after the others, but still in every round: it may be one of the few that can lead.
     fn avoid(&self, address: &str) {
+        self.put_back(address, ASKED_MAX - 1);
+    }
+
+    /// Moves an address to this place in the order, or to its end, unless it is further back.
+    fn put_back(&self, address: &str, place: usize) {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let order = Arc::make_mut(&mut state.order);
+        let place = place.max(order.iter().position(|other| other == address).unwrap_or(0));
         order.retain(|other| other != address);
-        order.push(address.to_owned());
+        order.insert(place.min(order.len()), address.to_owned());
+    }
+
+    /// Asks a master, then the one that it names, and so on. `None`: none has acted, and `round` says why.
+    async fn try_master(
+        &self,
+        mut at: String,
+        (call, body): (&MasterCall, &Bytes),
+        connect_limit: Duration,
+        round: &mut Round,
+    ) -> Option<Result<MasterReply, MasterError>> {
+        let patience = Duration::from_millis(call.request.answer_ms());
+        for _ in 0..ASKED_MAX {
+            if round.has_asked(&at) {
+                break;
+            }
+            let mut hint = None;
+            let answer = self.ask(&at, call, body.clone(), (connect_limit, patience)).await;
+            if matches!(answer, Err(_) | Ok(Err(MasterError::Unknown))) {
+                self.note_failure(&at);
+            }
+            let miss = match answer {
+                Ok(Err(MasterError::NotLeader { leader })) => {
+                    hint = leader.filter(|leader| !self.suspects().contains(leader));
+                    Miss::Follows(hint.clone())
+                }
+                Ok(Err(MasterError::Unknown)) => {
+                    self.avoid(&at);
+                    return Some(Err(MasterError::Unknown));
+                }
+                Ok(answer) => {
+                    self.prefer(&at);
+                    return Some(answer);
+                }
+                Err(CallError::Refused { reason, .. }) if round.refusing() + 1 >= self.refusals_needed() => {
+                    return Some(Err(refused(&reason)));
+                }
+                Err(CallError::Refused { reason, .. }) => Miss::Refuses(reason),
+                Err(error) if error.nothing_was_sent() => Miss::Unreachable(error.to_string()),
+                Err(error) => {
+                    tracing::debug!(%error, "a call to a master was lost");
+                    self.suspect(&at);
+                    self.avoid(&at);
+                    return Some(Err(MasterError::Unknown));
+                }
+            };
+            round.note(at, miss);
+            at = hint?;
+        }
+        None
+    }
+
+    /// One round of a call that has `begun` at that time. `Err`: no master has acted.
+    async fn try_round(
+        &self,
+        call: (&MasterCall, &Bytes),
+        begun: Duration,
+    ) -> Result<Result<MasterReply, MasterError>, Round> {
+        let (mut round, (mut addresses, connect_limit)) = (Round::default(), self.round());
+        for address in addresses.by_ref() {
+            if let Some(answer) = self.try_master(address, call, connect_limit, &mut round).await {
+                return Ok(answer);
+            }
+            if round.is_over(self.is_late(begun)) {
+                break;
+            }
+        }
+        let since = self.with_outage(|outage, _| outage.since()).min(begun);
+        if self.clock.monotonic() < since + ELECTION || self.is_late(begun) {
+            return Err(round);
+        }
+        let mut others = Vec::from_iter(addresses.filter(|address| !round.has_asked(address)));
+        for _ in 0..SAMPLED.min(others.len()) {
+            let address = others.swap_remove(self.random.number() as usize % others.len());
+            if let Some(answer) = self.try_master(address.clone(), call, connect_limit, &mut round).await {
+                return Ok(answer);
+            }
+            // Otherwise a long outage would connect every node to every other.
+            self.state.lock().unwrap_or_else(PoisonError::into_inner).clients.remove(&address);
+        }
+        Err(round)
+    }
+
+    fn is_late(&self, begun: Duration) -> bool {
+        self.clock.monotonic() - begun >= self.search()
+    }
+
+    /// Calls `work` with the outage, which begins now if there is none, and the time.
+    fn with_outage<T>(&self, work: impl FnOnce(&mut Outage, Duration) -> T) -> T {
+        let now = self.clock.monotonic();
+        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        work(state.outage.get_or_insert_with(|| Outage::new(now)), now)
+    }
+
+    /// Waits until a call may begin its next round: in its turn, or when another has found a master. `false`: its time is up.
+    async fn wait_for_turn(&self, begun: Duration) -> bool {
+        while !self.is_late(begun) {
+            self.clock.sleep(PAUSE_MIN).await;
+            let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+            if state.outage.as_mut().is_none_or(|outage| outage.take_turn(self.clock.monotonic())) {
+                return true;
+            }
+        }
+        false
     }
 
     /// Sends `call`, which `body` encodes, to one master.
@@ -230,6 +350,7 @@ impl RemoteMaster {
             () = self.clock.sleep(connect_limit) => {
                 let reason = "connecting took too long".to_owned();
                 self.suspect(address);
+                self.put_back(address, usize::MAX);
                 return Err(CallError::Unreachable { address: address.to_owned(), reason });
             }
         };
@@ -301,58 +422,19 @@ impl Master for RemoteMaster {
             // There is no master to wait for.
             return Err(MasterError::Unavailable("no master address is known".to_owned()));
         }
-        let body = Bytes::from(encode(&call));
-        let patience = Duration::from_millis(call.request.answer_ms());
-        let begun = self.clock.monotonic();
+        let (body, begun) = (Bytes::from(encode(&call)), self.clock.monotonic());
         loop {
-            let (mut hint, mut reasons, mut refusing) = (None, Vec::new(), BTreeSet::new());
-            let (addresses, connect_limit) = self.round();
-            let mut following = BTreeSet::new();
-            for address in addresses {
-                if following.len() >= ELECTION_ASKED_MAX
-                    && self.clock.monotonic() - begun < Duration::from_millis(ELECTION_MS)
-                {
-                    break;
-                }
-                let mut at = address;
-                // A hint is followed immediately, but only once: two masters may each name the other as leader.
-                for _ in 0..2 {
-                    match self.ask(&at, &call, body.clone(), (connect_limit, patience)).await {
-                        Ok(Err(MasterError::NotLeader { leader })) => {
-                            reasons.push(format!("{at} does not lead"));
-                            following.insert(at.clone());
-                            hint = leader.filter(|leader| *leader != at && !self.suspects().contains(leader));
-                        }
-                        Ok(Err(MasterError::Unknown)) => {
-                            self.avoid(&at);
-                            return Err(MasterError::Unknown);
-                        }
-                        Ok(answer) => {
-                            self.prefer(&at);
-                            return answer;
-                        }
-                        Err(CallError::Refused { reason, .. }) => {
-                            reasons.push(format!("{at}: {reason}"));
-                            refusing.insert(at.clone());
-                            if refusing.len() >= self.refusals_needed() {
-                                return Err(refused(&reason));
-                            }
-                        }
-                        Err(error) if error.nothing_was_sent() => reasons.push(error.to_string()),
-                        Err(error) => {
-                            tracing::debug!(%error, "a call to a master was lost");
-                            self.suspect(&at);
-                            return Err(MasterError::Unknown);
-                        }
-                    }
-                    let Some(leader) = hint.take() else { break };
-                    at = leader;
-                }
+            let round = match self.try_round((&call, &body), begun).await {
+                Ok(answer) => return answer,
+                Err(round) => round,
+            };
+            let is_refused = round.refusing() > 0 && round.is_refused_by_leaders(self.refusals_needed());
+            if self.with_outage(|outage, now| outage.note_round(is_refused, now)) {
+                return Err(refused(&round.reasons()));
             }
-            if self.clock.monotonic() - begun >= self.search() {
-                return Err(MasterError::Unavailable(reasons.join("; ")));
+            if !self.wait_for_turn(begun).await {
+                return Err(MasterError::Unavailable(round.reasons()));
             }
-            self.clock.sleep(Duration::from_millis(ROUND_PAUSE_MS)).await;
         }
     }
 }
@@ -450,27 +532,86 @@ mod tests {
         assert_eq!(two.tried_a.load(Ordering::Relaxed), 1, "the silent one was not tried again");
     }
 
+    /// So many masters that `others` answers for, and `b` at a place among them.
+    fn many(count: usize, others: &Arc<Candidate>, place: usize, b: &Arc<Candidate>) -> (RemoteMaster, Arc<Two>) {
+        let [a, b] = [others, b].map(|it| StoppableServer::new(Arc::clone(it) as _));
+        let two = Arc::new(Two { a, b, tried_a: AtomicU64::new(0) });
+        let mut addresses = Vec::from_iter((0..count).map(|master| master.to_string()));
+        addresses.insert(place, "b".to_owned());
+        let (transport, clock) = (Arc::clone(&two) as _, Arc::new(QuickClock::default()));
+        (RemoteMaster::new(addresses, transport, clock, Arc::new(OsRandom), PeerCredential::anonymous(), None), two)
+    }
+
+    async fn any_call(masters: &RemoteMaster) -> Result<MasterReply, MasterError> {
+        let call = MasterCall { actor: None, request: MasterRequest::Membership { revision: 0 } };
+        masters.call(&Caller::Anonymous, call).await
+    }
+
     #[tokio::test]
-    async fn during_an_election_few_masters_of_many_are_asked_and_later_all() {
-        for (place, connections) in [(2, ELECTION_ASKED_MAX as u64 - 1), (30, 30)] {
-            let (clock, new) = (Arc::new(QuickClock::default()), candidate(false, "0"));
-            let (a, b) = (StoppableServer::new(candidate(false, "0")), StoppableServer::new(Arc::clone(&new) as _));
-            let two = Arc::new(Two { a, b, tried_a: AtomicU64::new(0) });
-            let mut addresses = Vec::from_iter((0..100).map(|master| master.to_string()));
-            addresses.insert(place, "b".to_owned());
-            let (transport, time) = (Arc::clone(&two) as _, Arc::clone(&clock) as _);
-            let masters =
-                RemoteMaster::new(addresses, transport, time, Arc::new(OsRandom), PeerCredential::anonymous(), None);
-            let elected = async {
-                while new.asked.load(Ordering::Relaxed) < 2 && place < ELECTION_ASKED_MAX {
-                    tokio::task::yield_now().await;
-                }
-                new.leads.store(true, Ordering::Relaxed);
-            };
-            let call = MasterCall { actor: None, request: MasterRequest::Membership { revision: 0 } };
-            tokio::join!(masters.call(&Caller::Anonymous, call), elected).0.unwrap();
-            assert_eq!(two.tried_a.load(Ordering::Relaxed), connections);
+    async fn during_an_election_few_masters_of_many_are_asked() {
+        let new = candidate(false, "0");
+        let (masters, two) = many(100, &candidate(false, "0"), 2, &new);
+        // It has failed a call before.
+        masters.avoid("b");
+        let elected = async {
+            while new.asked.load(Ordering::Relaxed) < 2 {
+                tokio::task::yield_now().await;
+            }
+            new.leads.store(true, Ordering::Relaxed);
+        };
+        tokio::join!(any_call(&masters), elected).0.unwrap();
+        assert_eq!(two.tried_a.load(Ordering::Relaxed), ASKED_MAX as u64 - 1);
+    }
+
+    #[tokio::test]
+    async fn a_leader_that_none_of_the_first_masters_names_is_found() {
+        let last = ASKED_MAX + SAMPLED - 1;
+        any_call(&many(last, &candidate(false, "0"), last, &candidate(true, "b")).0).await.unwrap();
+    }
+
+    /// Masters by their places in a list.
+    struct Numbered(Vec<StoppableServer>);
+
+    #[async_trait]
+    impl Transport for Numbered {
+        async fn connect(&self, address: &str) -> Result<BoxedIo, CallError> {
+            self.0[address.parse::<usize>().unwrap()].connect(address).await
         }
+
+        async fn http(&self, _: &str, _: http::Request<Bytes>) -> Result<http::Response<BodyStream>, CallError> {
+            unreachable!("these tests send frames only")
+        }
+    }
+
+    #[tokio::test]
+    async fn a_standby_names_a_follower_and_that_a_leader_whose_address_was_not_known() {
+        let all = [candidate(false, "1"), candidate(false, "2"), candidate(true, "2")];
+        let transport = Arc::new(Numbered(all.map(|it| StoppableServer::new(it)).into()));
+        let (known, clock) = (vec!["0".to_owned(), "1".to_owned()], Arc::new(QuickClock::default()));
+        let masters = RemoteMaster::new(known, transport, clock, Arc::new(OsRandom), PeerCredential::anonymous(), None);
+        assert_eq!(masters.answering(), None);
+        any_call(&masters).await.unwrap();
+        assert_eq!(masters.answering().as_deref(), Some("2"));
+    }
+
+    #[tokio::test]
+    async fn without_a_majority_many_calls_ask_little_and_keep_few_connections() {
+        let all = candidate(false, "0");
+        let (masters, _) = many(1000, &all, 0, &all);
+        for answer in futures::future::join_all((0..10).map(|_| any_call(&masters))).await {
+            assert!(matches!(&answer, Err(MasterError::Unavailable(reason)) if reason.len() < 500), "{answer:?}");
+        }
+        assert!(all.asked.load(Ordering::Relaxed) < 1000, "{:?}", all.asked);
+        assert_eq!(masters.state.lock().unwrap().clients.len(), ASKED_MAX);
+    }
+
+    #[tokio::test]
+    async fn a_call_ends_in_time_however_many_masters_hang_and_the_next_asks_others() {
+        let (masters, two) = many(100, &candidate(false, "0"), 15, &candidate(true, "b"));
+        two.a.stop();
+        assert!(matches!(any_call(&masters).await, Err(MasterError::Unavailable(_))));
+        assert!(masters.clock.wall_ms() <= SEARCH_MS + MASTER_CONNECT_MS);
+        any_call(&masters).await.unwrap();
     }
 
     #[test]
@@ -634,8 +775,10 @@ mod tests {
             let credential = PeerCredential { identity, secret: Secret::new([2; 32]) };
             let (addresses, clock) = (addresses.map(str::to_owned).to_vec(), Arc::new(QuickClock::default()));
             let masters = RemoteMaster::new(addresses, Arc::new(Rotated), clock, Arc::new(OsRandom), credential, None);
-            let call = MasterCall { actor: None, request: MasterRequest::Membership { revision: 0 } };
-            masters.call(&Caller::Anonymous, call).await.unwrap_err()
+            masters.prefer("a");
+            let error = any_call(&masters).await.unwrap_err();
+            assert_eq!(masters.answering(), None, "nobody is sent to a master that refuses");
+            error
         };
         let (node, key) = (Caller::Node(NodeId(1)), Caller::Key("k".to_owned()));
         assert!(matches!(ask(node.clone(), ["a", "down-1", "down-2"]).await, MasterError::Unavailable(_)));

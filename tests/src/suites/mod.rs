@@ -29,6 +29,7 @@ pub mod resize;
 pub mod room;
 pub mod rot;
 pub mod stale_client;
+pub mod standbys;
 pub mod thin_disk;
 pub mod upgrade;
 

@@ -1,0 +1,23 @@
+//! Clusters in which most masters are on standby.
+
+use super::{block_on, eventually};
+use crate::cluster::{Cluster, Plan, Shape};
+use anyhow::{Result, ensure};
+use std::time::Duration;
+
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// A node that was removed while it was down does not wait for the masters at its next start, but ends and says why.
+pub fn removed_among_standbys() -> Result<()> {
+    block_on(async {
+        let cluster = Cluster::start(Plan::new(Shape::Split { masters: 10, chunkservers: 1, gateways: 0 }))?;
+        let name = "master-10";
+        cluster.kill(name, "KILL")?;
+        let remove = async || Ok(cluster.cli(&["admin", "node", "rm", name, "--force"])?.status.success());
+        ensure!(eventually(PATIENCE, remove).await?, "{name} cannot be removed");
+        ensure!(!cluster.comes_up_within(name, PATIENCE.as_secs() as u32)?, "a removed node serves");
+        let log = std::fs::read_to_string(cluster.folder().join(name).join("log"))?;
+        ensure!(log.contains("shows whether it was removed"), "{log}");
+        cluster.wipe()
+    })
+}
