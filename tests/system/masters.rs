@@ -184,3 +184,8 @@ fn an_address_that_resets_or_answers_502_does_not_keep_a_client_from_the_next() 
 fn a_removed_node_learns_so_although_most_masters_are_standbys() {
     standbys::removed_among_standbys().unwrap();
 }
+
+#[test]
+fn a_standby_keeps_few_connections_and_no_copy_of_it_starts() {
+    duplicate_master::two_processes_as_one_standby().unwrap();
+}

@@ -49,6 +49,11 @@ impl PeerConnections {
         Some(link)
     }
 
+    /// Closes the connections to all but these masters, as soon as nothing uses them.
+    pub(crate) fn keep_links(&self, nodes: &[NodeId]) {
+        self.links.lock().unwrap_or_else(PoisonError::into_inner).retain(|node, _| nodes.contains(node));
+    }
+
     /// Asks another master; `None`: no readable answer came within a second.
     pub(crate) async fn ask(&self, node: NodeId, request: &PeerRequest) -> Option<PeerReply> {
         let link = self.link(node)?;

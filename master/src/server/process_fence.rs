@@ -4,7 +4,8 @@
 //! forgets what it acknowledged. So each process draws a random number, its run, which all its messages carry, and every member
 //! accepts one run of another: the one that it heard last, until that has been unresponsive for [`ALIVE`]. Followers do not
 //! talk to each other, so a running process contacts all voters, several times in that time. One without a state knows no voters, and
-//! contacts the masters that it joined: on standby only the oldest that answer, or every node's idle work would grow with the cluster.
+//! contacts the masters that it joined. On standby it has no vote to lose, and they may be a thousand: it does so less often, and once its node has
+//! started, only the oldest that answer. It stops a copy itself, when that asks at its address.
 //!
 //! Before a process takes part it asks all other voters whether they accept another one, which changes nothing: one that does
 //! not start must not have taken the place of one that runs. Only when none does, it asks them, the lowest first, to accept it;
@@ -41,6 +42,8 @@ const TRIES: u32 = 8;
 const PAUSE: Duration = Duration::from_millis(200);
 /// Consecutive refused checks after which the process exits.
 const REFUSALS: u32 = 10;
+/// Pause between two checks of a standby.
+const STANDBY_PAUSE: Duration = Duration::from_secs(3);
 /// Masters whose answers are enough for a standby.
 const STANDBY_WITNESSES: usize = 3;
 
@@ -142,7 +145,9 @@ impl ProcessFence {
 
 /// Before this member takes part. `voters`: those of the others that answer, the lowest first.
 pub(crate) async fn check(peers: &PeerConnections, voters: impl Iterator<Item = NodeId>) -> Result<(), StartError> {
-    let witnesses: Vec<_> = voters.filter_map(|node| peers.link(node)).chain(peers.link_to_own_address()).collect();
+    // A process at the known address comes first: no voter must take this one in place of it.
+    let witnesses: Vec<_> =
+        peers.link_to_own_address().into_iter().chain(voters.filter_map(|node| peers.link(node))).collect();
     let mut left = TRIES;
     while let Some(witness) = refused_at_start(peers, &witnesses).await {
         left -= 1;
@@ -215,18 +220,26 @@ impl MasterServer {
 
 /// Shows the others periodically that this process runs, until the master stops; ends it if they accept another one.
 pub(crate) async fn run(server: Weak<MasterServer>) {
-    let (mut refusals, mut enough) = (0, usize::MAX);
+    let (mut refusals, mut enough, mut rests_until) = (0, usize::MAX, Duration::ZERO);
     while let Some(server) = periodic::next_tick(&server, PAUSE).await {
-        let peers = server.peers();
+        let (peers, now) = (server.peers(), server.clock.monotonic());
         let ConfState { voters, voters_outgoing, learners, .. } = server.group_members().conf;
-        let others = peers.witnesses(&voters);
-        // Whichever master leads must hear of a node that it is bringing in, or that sends no heartbeats yet.
-        let is_standby =
-            voters.is_empty() && server.status().leader.is_none() && server.has_started.load(Ordering::Relaxed);
+        let is_standby = voters.is_empty() && server.status().leader.is_none();
+        // One that has moved is not found by a copy of it, so the witnesses must know that it runs.
+        let old_address = peers.link_to_own_address();
+        if is_standby && old_address.is_none() && now < rests_until {
+            continue;
+        }
+        rests_until = now + STANDBY_PAUSE;
+        let mut others = peers.witnesses(&voters);
         server.runs.forget_progress(&[voters, voters_outgoing, learners].concat());
-        let others =
-            others.into_iter().filter_map(|node| server.link(node)).take(if is_standby { enough } else { usize::MAX });
-        let witnesses: Vec<_> = others.chain(peers.link_to_own_address()).collect();
+        // Whichever master leads must hear of a node that it is bringing in, or that sends no heartbeats yet.
+        if is_standby && server.has_started.load(Ordering::Relaxed) {
+            others.truncate(enough);
+            peers.keep_links(&others);
+        }
+        let others = others.into_iter().filter_map(|node| server.link(node));
+        let witnesses: Vec<_> = others.chain(old_address).collect();
         let request = PeerRequest::ClaimNode(peers.run, server.sign());
         let answers = ask_all(peers, &witnesses, &request, PAUSE).await;
         enough = enough_for_standby(&answers);

@@ -58,6 +58,29 @@ pub fn two_processes_as_one_master(seed: u64) -> Result<u64> {
     })
 }
 
+/// A copy of a standby's folder does not start beside it, and the standby keeps no connections to those that it has asked at its start.
+pub fn two_processes_as_one_standby() -> Result<()> {
+    block_on(async {
+        let cluster = Cluster::start(Plan::new(Shape::Split { masters: 22, chunkservers: 1, gateways: 0 }))?;
+        let name = "master-22";
+        cluster.kill(name, "TERM")?;
+        let second = MasterCopy::copy(&cluster, name, "second")?;
+        cluster.start_process(name)?;
+        let mut second = second.start(&cluster)?;
+        ensure!(eventually(PATIENCE, async || second.has_ended()).await?, "a copy runs beside its standby");
+        ensure!(second.says_why()?, "the copy does not say why it ends");
+        let pid = cluster.processes()?.into_iter().find(|process| process.name == name).and_then(|it| it.pid);
+        let pid = pid.context("a standby ends because a copy of it was started")?;
+        ensure!(eventually(4 * PATIENCE, async || Ok(sockets(pid)? < 21)).await?, "it has {} sockets", sockets(pid)?);
+        cluster.wipe()
+    })
+}
+
+fn sockets(pid: u32) -> Result<usize> {
+    let open = std::fs::read_dir(format!("/proc/{pid}/fd"))?.filter_map(|entry| entry.ok()?.path().read_link().ok());
+    Ok(open.filter(|target| target.to_string_lossy().starts_with("socket:")).count())
+}
+
 fn runs(cluster: &Cluster, name: &str) -> Result<bool> {
     Ok(cluster.processes()?.iter().any(|process| process.name == name && process.pid.is_some()))
 }
