@@ -378,6 +378,8 @@ pub const REPORTED_CHECKS_MAX: usize = 4;
 pub const INVENTORY_PAGE_MAX: usize = 1000;
 /// Slots that a chunkserver compares with the masters at a time.
 pub const COMPARED_SLOTS_MAX: u16 = 64;
+/// The same for one that owns few of them, as in a large cluster. Masters of 0.2.0 refuse that.
+pub const COMPARED_SPARSE_SLOTS_MAX: u16 = 1024;
 /// Chunks in a question which of them nothing refers to, and released ones in its answer.
 pub const UNREFERENCED_MAX: usize = 4096;
 /// Chunks whose placement is asked for at a time.

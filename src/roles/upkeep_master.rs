@@ -65,6 +65,8 @@ impl Master for UpkeepMaster {
         {
             match follower.call(caller, call.clone()).await {
                 Ok(reply) => return Ok(reply),
+                // It runs the release before, and the caller knows another way to ask.
+                Err(error @ MasterError::BadRequest(_)) => return Err(error),
                 Err(_) => self.chosen.lock().await.0 = None,
             }
         }

@@ -3,7 +3,7 @@
 use cairn_common::chunk::ChunkAddress;
 use cairn_common::coding::Coding;
 use cairn_common::ids::{NodeId, Slot};
-use cairn_common::limits::COMPARED_SLOTS_MAX;
+use cairn_common::limits::{COMPARED_SLOTS_MAX, COMPARED_SPARSE_SLOTS_MAX, REPLICAS_MAX};
 use cairn_common::ring::{Ring, SLOTS};
 use cairn_common::stripe::StripeId;
 use cairn_common::wire::chunk::{HeldChunk, SlotDigest};
@@ -17,21 +17,44 @@ pub(super) struct SlotRange {
     pub(super) count: u16,
 }
 
-/// All groups, those with the most endangered slots first: fewest owners that are up, so that the next failure finds as little as
+impl SlotRange {
+    const ALL: SlotRange = SlotRange { first: Slot(0), count: SLOTS as u16 };
+
+    fn slots(self) -> impl Iterator<Item = Slot> {
+        (self.first.0..self.first.0 + self.count).map(Slot)
+    }
+
+    /// The same slots in ranges of at most `count`.
+    pub(super) fn split(self, count: u16) -> impl Iterator<Item = SlotRange> {
+        let end = self.first.0 + self.count;
+        self.slots().step_by(count.into()).map(move |first| SlotRange { first, count: count.min(end - first.0) })
+    }
+}
+
+/// Slots in a group of a node: the fewer it owns, the more, so that the calls of all nodes together do not grow with the cluster at first. The
+/// masters still read about [`COMPARED_SLOTS_MAX`] for each, those in which it is among the first [`REPLICAS_MAX`].
+fn group_length(ring: &Ring, node: NodeId) -> u16 {
+    /// A ring knows so many without a draw.
+    const PLACES: usize = 3;
+    let owned = SlotRange::ALL.slots().filter(|slot| ring.owners(*slot, PLACES).any(|owner| owner == node)).count();
+    // One that has left the ring may hold any share.
+    let sparseness = (SLOTS * PLACES).checked_div(owned * usize::from(REPLICAS_MAX)).unwrap_or(1);
+    (sparseness.max(1) * usize::from(COMPARED_SLOTS_MAX)).min(COMPARED_SPARSE_SLOTS_MAX.into()) as u16
+}
+
+/// All groups of a node, those with its most endangered slots first: fewest owners that are up, so that the next failure finds as little as
 /// possible with one replica.
-pub(super) fn groups(ring: &Ring, copies: u8, down: &[NodeId]) -> Vec<SlotRange> {
-    let owners_up =
-        |slot: u16| ring.owners(Slot(slot), usize::from(copies)).filter(|node| !down.contains(node)).count();
-    let mut groups: Vec<(usize, SlotRange)> = (0..SLOTS as u16)
-        .step_by(usize::from(COMPARED_SLOTS_MAX))
-        .map(|first| {
-            let count = COMPARED_SLOTS_MAX.min(SLOTS as u16 - first);
-            let endangered = if down.is_empty() { None } else { (first..first + count).map(owners_up).min() };
-            (endangered.unwrap_or(0), SlotRange { first: Slot(first), count })
-        })
-        .collect();
-    groups.sort_by_key(|(up, group)| (*up, group.first));
-    groups.into_iter().map(|(_, group)| group).collect()
+pub(super) fn groups(ring: &Ring, node: NodeId, copies: u8, down: &[NodeId]) -> Vec<SlotRange> {
+    let owners = |slot| ring.owners(slot, usize::from(copies));
+    let owners_up = |slot| owners(slot).filter(|owner| !down.contains(owner)).count();
+    let mut groups = Vec::from_iter(SlotRange::ALL.split(group_length(ring, node)));
+    if !down.is_empty() {
+        groups.sort_by_cached_key(|group| {
+            let own = group.slots().filter(|slot| owners(*slot).any(|owner| owner == node));
+            own.map(owners_up).min().unwrap_or(usize::MAX)
+        });
+    }
+    groups
 }
 
 /// One digest over several slots.
@@ -158,16 +181,23 @@ mod tests {
     }
 
     #[test]
+    fn the_larger_the_cluster_the_fewer_calls_a_round_takes() {
+        let calls = |nodes, node| groups(&ring(nodes), NodeId(node), 3, &[]).len();
+        assert_eq!([1, 3, 9, 40, 200].map(|nodes| calls(nodes, 1)), [256, 256, 256, 64, 16]);
+        assert_eq!(calls(3, 4), 256, "it has left the ring");
+    }
+
+    #[test]
     fn groups_cover_every_slot_once_and_the_most_endangered_come_first() {
         let ring = ring(40);
         let down = [NodeId(1), NodeId(2), NodeId(3)];
-        let groups = groups(&ring, 3, &down);
+        let groups = groups(&ring, NodeId(4), 3, &down);
         let mut slots: Vec<u16> = groups.iter().flat_map(|group| group.first.0..group.first.0 + group.count).collect();
         slots.sort_unstable();
         assert_eq!(slots, (0..SLOTS as u16).collect::<Vec<_>>());
         let up = |group: &SlotRange| {
-            let slots = group.first.0..group.first.0 + group.count;
-            slots.map(|slot| ring.owners(Slot(slot), 3).filter(|node| !down.contains(node)).count()).min()
+            let own = group.slots().filter(|slot| ring.owners(*slot, 3).any(|node| node == NodeId(4)));
+            own.map(|slot| ring.owners(slot, 3).filter(|node| !down.contains(node)).count()).min()
         };
         let order: Vec<_> = groups.iter().map(up).collect();
         assert!(order.is_sorted() && order.first() < order.last(), "{order:?}");

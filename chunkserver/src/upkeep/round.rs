@@ -1,6 +1,6 @@
 //! A round: every slot compared with the masters' references, and what differs repaired.
 //!
-//! Most slots are as they should be and cost sixteen bytes in groups of sixty-four. Nothing is remembered between rounds but
+//! Most slots are as they should be and cost sixteen bytes in groups of sixty-four or more. Nothing is remembered between rounds but
 //! hints and the reports to the masters, so a round that is interrupted, by a restart or a change of the ring, starts over.
 
 use super::Context;
@@ -108,7 +108,7 @@ impl Context {
         let doubts = self.progress.doubts();
         let Placement { stamp: began, horizon, .. } = self.peers.placement(Vec::new()).await?;
         let mut round = Round { epoch: ring.epoch(), began, horizon, ..Round::default() };
-        for group in groups(&ring, membership.replicas, &self.view.orders().down) {
+        for group in groups(&ring, self.view.node(), membership.replicas, &self.view.orders().down) {
             self.group(&ring, group, &mut round).await?;
             self.progress.show(round.missing_so_far(), round.foreign);
         }

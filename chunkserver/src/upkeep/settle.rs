@@ -9,9 +9,10 @@ use super::compare::{SlotRange, combined, differing};
 use super::round::RoundError;
 use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::{Epoch, Slot, Stamp};
-use cairn_common::limits::UNREFERENCED_MAX;
+use cairn_common::limits::{COMPARED_SLOTS_MAX, UNREFERENCED_MAX};
 use cairn_common::stripe::StripeId;
 use cairn_common::wire::chunk::{HeldChunk, SlotDigest};
+use cairn_common::wire::master::MasterError;
 use cairn_common::wire::repair::{CompareSlots, GetUnreferenced, SlotsDiff};
 use std::collections::BTreeSet;
 
@@ -44,6 +45,21 @@ fn explain(held: &[SlotDigest], wanted: &[SlotDigest], mut unreferenced: Vec<Hel
 impl Context {
     /// Compares a group at the ring `epoch`. `since`: when the last whole round began.
     pub(super) async fn settle(&self, group: SlotRange, epoch: Epoch, since: Stamp) -> Result<GroupDiff, RoundError> {
+        match self.settle_whole(group, epoch, since).await {
+            // Masters of 0.2.0 compare no more at a time.
+            Err(RoundError::Master(MasterError::BadRequest(_))) if group.count > COMPARED_SLOTS_MAX => {}
+            diff => return diff,
+        }
+        let mut all = GroupDiff::default();
+        for part in group.split(COMPARED_SLOTS_MAX) {
+            let GroupDiff { unexplained, unreferenced } = self.settle_whole(part, epoch, since).await?;
+            all.unexplained.extend(unexplained);
+            all.unreferenced.extend(unreferenced);
+        }
+        Ok(all)
+    }
+
+    async fn settle_whole(&self, group: SlotRange, epoch: Epoch, since: Stamp) -> Result<GroupDiff, RoundError> {
         let mut unsettled = BTreeSet::new();
         let diff = self.compare_group(group, epoch, since, &mut unsettled).await?;
         // A write or a commit between the looks at the two sides hardly comes twice.

@@ -13,7 +13,7 @@ mod tests;
 pub use margin::{FailureDomain, Holder, margin};
 pub use table::{CodeMember, CodeTable};
 
-use crate::ids::{NodeId, Stamp};
+use crate::ids::{NodeId, Slot, Stamp};
 use crate::limits::{FRAGMENT_MIN_BYTES, WINDOW_MAX_MS};
 use crate::membership::Membership;
 use crate::stripe::{Code, CodeError, StripeId};
@@ -175,6 +175,11 @@ impl Coding {
     /// The node that should hold a fragment. `None`: the code has no table, or more fragments than the cluster has disks.
     pub fn owner(&self, stripe: StripeId, number: u8) -> Option<NodeId> {
         self.table(stripe.code())?.owner(stripe.slot(), number)
+    }
+
+    /// Whether a node should hold a fragment of the stripes of a slot, in any code.
+    pub fn owns_any(&self, node: NodeId, slot: Slot) -> bool {
+        self.tables.iter().any(|table| table.code.numbers().any(|number| table.owner(slot, number) == Some(node)))
     }
 
     /// Whether every fragment has the same owner in `other`.

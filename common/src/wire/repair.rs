@@ -18,7 +18,7 @@ pub struct CompareSlots {
     pub epoch: Epoch,
     /// The first slot.
     pub first: Slot,
-    /// How many; at most [`COMPARED_SLOTS_MAX`](crate::limits::COMPARED_SLOTS_MAX).
+    /// How many; at most [`COMPARED_SPARSE_SLOTS_MAX`](crate::limits::COMPARED_SPARSE_SLOTS_MAX).
     pub count: u16,
     /// XOR of the digests of its slots, as [`SlotDigest`] has them.
     pub digest: [u8; 16],
@@ -39,7 +39,7 @@ pub enum SlotsDiff {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct GetUnreferenced {
-    /// At most [`COMPARED_SLOTS_MAX`](crate::limits::COMPARED_SLOTS_MAX).
+    /// At most [`COMPARED_SPARSE_SLOTS_MAX`](crate::limits::COMPARED_SPARSE_SLOTS_MAX).
     pub slots: Vec<Slot>,
     /// What was released in them from this stamp on is wanted.
     pub since: Stamp,

@@ -78,7 +78,7 @@ pub fn compare(
     let mut all = [0; 16];
     for slot in (usize::from(asked.first.0)..end).map(|slot| Slot(slot as u16)) {
         let place = position(ring, slot, node);
-        if place == usize::MAX && members.coding.is_none() {
+        if place == usize::MAX && !members.coding.as_ref().is_some_and(|coding| coding.owns_any(node, slot)) {
             continue;
         }
         let owns = |holding| match holding {

@@ -4,6 +4,7 @@ use super::masters::ring_of;
 use super::world::{World, chunks};
 use crate::testing::chunk;
 use cairn_common::ids::{Epoch, NodeId};
+use cairn_common::limits::{COMPARED_SLOTS_MAX, COMPARED_SPARSE_SLOTS_MAX};
 use cairn_common::wire::repair::{LeaderDirectives, Rebalance};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -147,4 +148,21 @@ async fn comparing_many_chunks_with_few_differences_moves_little() {
     assert_eq!((world.upkeep(2).fetched.chunks, missing.len()), (10, 10));
     println!("{CHUNKS} chunks, 10 differences: {bytes} bytes to and from the masters");
     assert!(bytes < 1 << 20, "{bytes}");
+}
+
+#[tokio::test]
+async fn a_node_of_a_large_cluster_finds_all_that_it_lacks_also_with_masters_of_0_2_0() {
+    for slots_max in [COMPARED_SPARSE_SLOTS_MAX, COMPARED_SLOTS_MAX] {
+        let world = World::new(2, &Vec::from_iter(1..=30)).await;
+        world.masters.slots_max.store(slots_max.into(), Ordering::SeqCst);
+        let (ring, mut owned) = (Arc::clone(&world.state().ring), 0);
+        for chunk in &chunks(200) {
+            world.put(2, chunk, 5).await;
+            world.refer(chunk, 9);
+            owned += u64::from(ring.owners(chunk.address().slot(), 9).any(|owner| owner == NodeId(1)));
+        }
+        world.round(1).await;
+        assert!(owned > 30);
+        assert_eq!((world.upkeep(1).fetched.chunks, world.upkeep(1).complete), (owned, Epoch(1)));
+    }
 }

@@ -25,6 +25,8 @@ pub(super) struct References {
     pub(super) state: Mutex<MastersState>,
     /// Bytes of all questions and answers.
     pub(super) bytes: AtomicUsize,
+    /// Slots that they compare at a time.
+    pub(super) slots_max: AtomicUsize,
     /// Runs before an answer about placement is given.
     pub(super) before_placement: Mutex<Option<Interlude>>,
     /// Runs after the next such answer was found, and before it is heard.
@@ -124,6 +126,10 @@ impl Master for References {
     async fn call(&self, caller: &Caller, call: MasterCall) -> Result<MasterReply, MasterError> {
         let Caller::Node(node) = caller else { return Err(MasterError::Denied) };
         self.bytes.fetch_add(encode(&call).len(), Ordering::SeqCst);
+        let slots_max = self.slots_max.load(Ordering::SeqCst);
+        if matches!(&call.request, MasterRequest::Compare(asked) if usize::from(asked.count) > slots_max) {
+            return Err(MasterError::BadRequest("too many slots".to_owned()));
+        }
         let asks_for_some = matches!(&call.request, MasterRequest::Placement { chunks } if !chunks.is_empty());
         self.delay(asks_for_some).await;
         let before = if asks_for_some { self.before_placement.lock().unwrap().take() } else { None };

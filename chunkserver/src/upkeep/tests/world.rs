@@ -7,6 +7,7 @@ use crate::testing::{NOW_MS, TestClock, TestMaster, TestNode, chunk, cluster_key
 use crate::upkeep::{Context, Peers, UpkeepProgress, UpkeepSettings};
 use cairn_common::chunk::VerifiedChunk;
 use cairn_common::ids::{Generation, NodeId, Stamp};
+use cairn_common::limits::COMPARED_SPARSE_SLOTS_MAX;
 use cairn_common::ring::Ring;
 use cairn_common::seam::PoolMode;
 use cairn_common::wire::master::Master;
@@ -45,6 +46,7 @@ impl World {
         let masters = Arc::new(References {
             state,
             bytes: AtomicUsize::new(0),
+            slots_max: AtomicUsize::new(COMPARED_SPARSE_SLOTS_MAX.into()),
             before_placement: Mutex::default(),
             after_placement: Mutex::default(),
             delay: AtomicUsize::new(0),

@@ -6,7 +6,7 @@ use crate::server::MasterServer;
 use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::{NodeId, Slot};
 use cairn_common::limits::{
-    COMPARED_SLOTS_MAX, INVENTORY_PAGE_MAX, PLACEMENT_MAX, READ_TOKEN_TTL_MS, UNREFERENCED_MAX,
+    COMPARED_SPARSE_SLOTS_MAX, INVENTORY_PAGE_MAX, PLACEMENT_MAX, READ_TOKEN_TTL_MS, UNREFERENCED_MAX,
 };
 use cairn_common::wire::Extensible;
 use cairn_common::wire::master::{Caller, MasterError, MasterReply};
@@ -16,8 +16,8 @@ use cairn_common::wire::unattested::GetUnattested;
 impl MasterServer {
     pub(super) async fn compare(&self, request: &Request<'_>, asked: CompareSlots) -> Result<MasterReply, MasterError> {
         let node = node_of(request)?;
-        if asked.count > COMPARED_SLOTS_MAX {
-            return Err(MasterError::BadRequest(format!("at most {COMPARED_SLOTS_MAX} slots at a time")));
+        if asked.count > COMPARED_SPARSE_SLOTS_MAX {
+            return Err(MasterError::BadRequest(format!("at most {COMPARED_SPARSE_SLOTS_MAX} slots at a time")));
         }
         let members = self.members()?;
         // No snapshot: each slot is compared separately, and the store knows the current sums.
@@ -26,8 +26,8 @@ impl MasterServer {
     }
 
     pub(super) async fn unreferenced(&self, asked: GetUnreferenced) -> Result<MasterReply, MasterError> {
-        if asked.slots.len() > COMPARED_SLOTS_MAX.into() || asked.chunks.len() > UNREFERENCED_MAX {
-            let reason = format!("at most {COMPARED_SLOTS_MAX} slots and {UNREFERENCED_MAX} chunks at a time");
+        if asked.slots.len() > COMPARED_SPARSE_SLOTS_MAX.into() || asked.chunks.len() > UNREFERENCED_MAX {
+            let reason = format!("at most {COMPARED_SPARSE_SLOTS_MAX} slots and {UNREFERENCED_MAX} chunks at a time");
             return Err(MasterError::BadRequest(reason));
         }
         let chunks = self.read_on(&self.upkeep, move |view| query::unreferenced(view, &asked)).await?;
