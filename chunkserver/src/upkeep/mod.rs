@@ -164,7 +164,9 @@ impl Context {
     async fn rounds(&self) {
         let (mut pace, mut next_levelling) = (Pace::default(), Duration::ZERO);
         loop {
-            let (compared, pause, parts) = match self.round().await {
+            let round = self.round().await;
+            let is_done = round.as_ref().is_ok_and(|round| !round.left_something() && !round.found_lost());
+            let (compared, pause, parts) = match round {
                 Ok(round) => {
                     if self.store.set_may_have_duplicates(false) && !matches!(self.leave_one_of_each().await, Ok(true))
                     {
@@ -199,19 +201,19 @@ impl Context {
             let compared = compared.min(REST_MAX / IDLE_PARTS);
             self.clock.sleep(compared).await;
             let rest_max = if self.is_short_of_room() { REST_WHEN_FULL_MAX } else { REST_MAX };
-            self.rest(pause.max((compared * parts).min(rest_max))).await;
+            self.rest(pause.max((compared * parts).min(rest_max)), !is_done).await;
         }
     }
 
     /// Waits for so long, or until the cluster has changed. Draining disks do not wait: what still had to stay on them at the last
     /// pass may move soon after, and an operator is waiting to pull the disk.
-    async fn rest(&self, time: Duration) {
+    async fn rest(&self, time: Duration, needs_others: bool) {
         let end = self.clock.monotonic() + time;
         loop {
             let left = end.saturating_sub(self.clock.monotonic());
             tokio::select! {
                 biased;
-                () = self.view.changed() => return,
+                () = self.view.changed(needs_others) => return,
                 () = self.clock.sleep(left.min(DRAIN_PAUSE)) => {}
             }
             if left <= DRAIN_PAUSE {

@@ -5,7 +5,7 @@
 
 use cairn_common::coding::Coding;
 use cairn_common::ids::{Epoch, NodeId, Slot};
-use cairn_common::limits::REPLICAS_MAX;
+use cairn_common::limits::{LIKELY_NODES_MAX, REPLICAS_MAX};
 use cairn_common::membership::Membership;
 use cairn_common::ring::{Ring, RingError};
 use cairn_common::stripe::StripeId;
@@ -19,6 +19,8 @@ pub(crate) struct ClusterView {
     node: NodeId,
     known: Mutex<ViewState>,
     changed: Notify,
+    /// Another node of a large cluster has started, fallen silent or come back, and this one owns what it did.
+    others_changed: Notify,
 }
 
 #[derive(Debug, Default)]
@@ -33,7 +35,7 @@ struct ViewState {
 impl ClusterView {
     /// A view of nothing yet, of `node`.
     pub(crate) fn new(node: NodeId) -> ClusterView {
-        ClusterView { node, known: Mutex::default(), changed: Notify::new() }
+        ClusterView { node, known: Mutex::default(), changed: Notify::new(), others_changed: Notify::new() }
     }
 
     /// The newest ring's number; zero before anything is known.
@@ -77,9 +79,18 @@ impl ClusterView {
         };
         let mut known = self.known();
         if known.membership.as_ref().is_none_or(|known| known.revision < membership.revision) {
+            let is_as_before = |before: &Arc<Membership>| {
+                (before.generation, before.epoch(), before.replicas, before.nodes.get(&self.node))
+                    == (
+                        membership.generation,
+                        membership.epoch(),
+                        membership.replicas,
+                        membership.nodes.get(&self.node),
+                    )
+            };
+            let is_of_others = known.membership.as_ref().is_some_and(is_as_before) && known.coding == coding;
             (known.membership, known.ring, known.coding) = (Some(Arc::new(membership)), ring, coding);
-            drop(known);
-            self.changed.notify_one();
+            self.announce(&known, is_of_others);
         }
         Ok(())
     }
@@ -87,15 +98,26 @@ impl ClusterView {
     pub(crate) fn set_orders(&self, orders: LeaderDirectives) {
         let mut known = self.known();
         if known.orders != orders {
+            known.orders.down.clone_from(&orders.down);
+            let is_of_others = known.orders == orders;
             known.orders = orders;
-            drop(known);
-            self.changed.notify_one();
+            self.announce(&known, is_of_others);
         }
     }
 
-    /// Waits for news that upkeep should look at. Cancel-safe.
-    pub(crate) async fn changed(&self) {
-        self.changed.notified().await;
+    /// In a small cluster all nodes share most slots, and any news is worth a round. In a large one some node is always starting.
+    fn announce(&self, known: &ViewState, is_of_others: bool) {
+        let is_large = known.ring.as_ref().is_some_and(|ring| ring.spec().members.len() > LIKELY_NODES_MAX);
+        if is_of_others && is_large { self.others_changed.notify_one() } else { self.changed.notify_one() }
+    }
+
+    /// Waits for news that upkeep should look at. `needs_others`: it has work left that depends on other nodes. Cancel-safe.
+    pub(crate) async fn changed(&self, needs_others: bool) {
+        tokio::select! {
+            biased;
+            () = self.changed.notified() => {}
+            () = self.others_changed.notified(), if needs_others => {}
+        }
     }
 
     /// Wakes the task that waits for news.

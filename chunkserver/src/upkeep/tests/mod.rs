@@ -9,6 +9,7 @@ mod scrubbing;
 mod settling;
 mod shedding;
 mod simulation;
+mod waking;
 mod world;
 
 use cairn_common::seam::must_fail_without;
