@@ -43,10 +43,15 @@ impl Context {
         if chunk.address.is_fragment() {
             return self.restore_fragment(chunk, nodes).await;
         }
-        let mut lost = true;
+        let (mut lost, mut is_paid) = (true, false);
         for (node, token) in nodes {
-            self.fetching.spend(u64::from(chunk.length)).await;
-            match self.fetch_from(chunk, node, token).await {
+            if !is_paid {
+                self.fetching.spend(u64::from(chunk.length)).await;
+            }
+            let fetched = self.fetch_from(chunk, node, token).await;
+            // No bytes came, and a search may ask a thousand nodes.
+            is_paid = matches!(fetched, Err(ChunkError::Absent | ChunkError::Unavailable(_)));
+            match fetched {
                 Ok(verified) => return self.store(verified).await,
                 Err(ChunkError::Absent | ChunkError::Damaged) => {}
                 Err(error) => {

@@ -166,3 +166,16 @@ async fn a_node_of_a_large_cluster_finds_all_that_it_lacks_also_with_masters_of_
         assert_eq!((world.upkeep(1).fetched.chunks, world.upkeep(1).complete), (owned, Epoch(1)));
     }
 }
+
+#[tokio::test]
+async fn nodes_that_lack_a_chunk_or_are_down_spend_nothing_of_the_rate() {
+    let (world, chunk) = (World::new(4, &[1]).await, chunk(1, 1_000));
+    world.put(4, &chunk, 5).await;
+    world.refer(&chunk, 1);
+    world.near.0.lock().unwrap().remove(&NodeId(3));
+    let rebalance = Rebalance { paused: false, bytes_per_second: 1_000 };
+    world.context(NodeId(1)).view.set_orders(LeaderDirectives { rebalance, ..LeaderDirectives::default() });
+    // The nodes' clock stands still, so whatever is spent after the first chunk waits for ever.
+    tokio::time::timeout(Duration::from_secs(60), world.round(1)).await.unwrap();
+    assert!(world.has(1, &chunk).await);
+}
