@@ -7,6 +7,7 @@
 
 mod confirmed;
 mod decide;
+mod down;
 mod misplaced;
 mod room;
 
@@ -36,6 +37,7 @@ pub(crate) struct ChunkserverMonitor {
     limits: SilenceLimits,
     room: RoomPolicy,
     state: Mutex<MonitorState>,
+    down: Mutex<down::DownNodes>,
 }
 
 #[derive(Debug, Default)]
@@ -51,7 +53,12 @@ impl ChunkserverMonitor {
     /// A node that is unresponsive for `dead_after` leaves the ring.
     pub(crate) fn new(dead_after: Duration, room: RoomPolicy) -> ChunkserverMonitor {
         let down_after = Duration::from_millis(DOWN_AFTER_MS).min(dead_after);
-        ChunkserverMonitor { limits: SilenceLimits { down_after, dead_after }, room, state: Mutex::default() }
+        ChunkserverMonitor {
+            limits: SilenceLimits { down_after, dead_after },
+            room,
+            state: Mutex::default(),
+            down: Mutex::default(),
+        }
     }
 
     /// Alarms for operators, one line each.
@@ -273,13 +280,12 @@ impl MasterServer {
         let now = self.clock.monotonic();
         let since = self.leading_since(now);
         let heartbeats = self.heartbeats.lock().unwrap_or_else(PoisonError::into_inner);
-        let silent = |node: &NodeId| {
-            let heard = heartbeats.get(node).map_or(since, |(when, _)| (*when).max(since));
-            now.saturating_sub(heard) >= self.watch.limits.down_after
-        };
+        let deadline =
+            |node| heartbeats.get(&node).map_or(since, |(when, _)| (*when).max(since)) + self.watch.limits.down_after;
         let chunkservers = members.membership.nodes.values().filter(|node| decide::may_hold_chunks(node));
+        let mut down = self.watch.down.lock().unwrap_or_else(PoisonError::into_inner);
         Ok(LeaderDirectives {
-            down: chunkservers.map(|node| node.id).filter(silent).collect(),
+            down: down.at(now, members.membership.revision, chunkservers.map(|node| node.id), deadline),
             collect_paused: collection.paused,
             collect_approved: collection.approved,
             rebalance: self.read(query::rebalance)?,
