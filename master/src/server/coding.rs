@@ -21,6 +21,8 @@ use std::time::Duration;
 const FREE_PERCENT_MIN: u64 = 7;
 /// Pause between two searches through all slots, in which gateways finish what they were given.
 const SEARCH_PAUSE: Duration = Duration::from_secs(3);
+/// Pause of a search that cannot go on. To find that out takes a look at every disk, and every gateway asks.
+const BLOCKED_PAUSE: Duration = Duration::from_millis(500);
 
 /// The search for chunks to convert.
 #[derive(Debug, Default)]
@@ -135,6 +137,7 @@ impl MasterServer {
         else {
             return Ok((Vec::new(), false));
         };
+        search.resumes = self.clock.monotonic() + BLOCKED_PAUSE;
         if self.conversion_obstacle(&members, &coding)?.is_some() {
             return Ok((Vec::new(), false));
         }

@@ -13,6 +13,8 @@ use cairn_common::stripe::Code;
 use cairn_common::wire::master::{Heartbeat, VolumeReport};
 pub(crate) use room::DiskRoom;
 pub(super) use room::DrainSpace;
+use room::Takers;
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -118,16 +120,18 @@ fn dead(membership: &Membership, facts: &ClusterFacts<'_>, limits: SilenceLimits
         && membership.nodes.values().any(|node| {
             node.state == NodeState::Draining && facts.silence(node.id) >= limits.down_after && node.roles.chunkserver
         });
+    // Once for all: a zone of hundreds may be gone.
+    let members = LazyCell::new(|| CodeMember::all(membership));
+    let takers = LazyCell::new(|| Takers::of(membership, facts, limits, None));
     for node in gone {
         let obstacle = if others < usize::from(membership.replicas) {
             Some(format!("{} replicas are required and only {others} nodes are up", membership.replicas))
-        } else if let Some(code) =
-            facts.widest_code.filter(|code| disks_without(membership, node) < code.width().into())
+        } else if let Some(code) = facts.widest_code.filter(|code| disks_without(&members, node) < code.width().into())
         {
             Some(format!("stripes of {code} need {} disks, which the others do not have", code.width()))
         } else if others * 3 < live.len() * 2 {
             Some(format!("only {others} of {} nodes are up", live.len()))
-        } else if !DrainSpace::without(membership, facts, limits, node).is_enough() {
+        } else if !takers.space_for(facts, node).is_enough() {
             Some("the other nodes lack the free space for what it held".to_owned())
         } else if moving || decision.drain.is_some() {
             Some("another node's chunks are being re-replicated first".to_owned())
@@ -153,8 +157,8 @@ fn dead(membership: &Membership, facts: &ClusterFacts<'_>, limits: SilenceLimits
     }
 }
 
-fn disks_without(membership: &Membership, node: &Node) -> usize {
-    CodeMember::all(membership).iter().filter(|other| other.node != node.id).map(|other| usize::from(other.disks)).sum()
+fn disks_without(members: &[CodeMember], node: &Node) -> usize {
+    members.iter().filter(|other| other.node != node.id).map(|other| usize::from(other.disks)).sum()
 }
 
 /// Draining disks that are empty, as reported by a node that knows they are draining.

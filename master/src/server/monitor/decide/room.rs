@@ -64,21 +64,44 @@ impl DrainSpace {
         limits: SilenceLimits,
         node: &Node,
     ) -> DrainSpace {
-        let is_up = |id: NodeId| facts.silence(id) < limits.down_after;
-        let others = membership.nodes.values().filter(|other| in_ring(other) && other.id != node.id && is_up(other.id));
-        let (mut used, mut free, mut weight) = (0, 0, 0);
-        for other in others {
-            let space = facts.space(other.id).unwrap_or_default();
-            (used, free, weight) = (used + space.0, free + space.1, weight + u64::from(other.weight));
-        }
-        // A node that has not reported to this leader is assumed to hold its share by weight.
-        let share = || u128::from(used) * u128::from(node.weight) / u128::from(weight.max(1));
-        let held = facts.space(node.id).map_or_else(|| u64::try_from(share()).unwrap_or(u64::MAX), |(used, _)| used);
-        DrainSpace { held, free }
+        Takers::of(membership, facts, limits, Some(node.id)).space_for(facts, node)
     }
 
     /// Whether it is enough.
     pub(in crate::server::monitor) fn is_enough(self) -> bool {
         self.held <= self.free
+    }
+}
+
+/// The nodes of the ring that are up, together: their bytes, and their weight.
+pub(super) struct Takers {
+    used: u64,
+    free: u64,
+    weight: u64,
+}
+
+impl Takers {
+    /// All but the one that is `leaving`.
+    pub(super) fn of(
+        membership: &Membership,
+        facts: &ClusterFacts<'_>,
+        limits: SilenceLimits,
+        leaving: Option<NodeId>,
+    ) -> Takers {
+        let takes = |id: NodeId| Some(id) != leaving && facts.silence(id) < limits.down_after;
+        let (mut used, mut free, mut weight) = (0, 0, 0);
+        for other in membership.nodes.values().filter(|other| in_ring(other) && takes(other.id)) {
+            let space = facts.space(other.id).unwrap_or_default();
+            (used, free, weight) = (used + space.0, free + space.1, weight + u64::from(other.weight));
+        }
+        Takers { used, free, weight }
+    }
+
+    /// For the chunks of a node that is none of them.
+    pub(super) fn space_for(&self, facts: &ClusterFacts<'_>, node: &Node) -> DrainSpace {
+        // A node that has not reported to this leader is assumed to hold its share by weight.
+        let share = || u128::from(self.used) * u128::from(node.weight) / u128::from(self.weight.max(1));
+        let held = facts.space(node.id).map_or_else(|| u64::try_from(share()).unwrap_or(u64::MAX), |(used, _)| used);
+        DrainSpace { held, free: self.free }
     }
 }
