@@ -15,7 +15,7 @@ use cairn_common::net::RemoteMaster;
 use cairn_common::net::handshake::{PeerCredential, key_secret};
 use cairn_common::seam::Clock;
 use cairn_common::telemetry::Exposition;
-use cairn_common::wire::master::{Call as _, Caller, MasterError, call};
+use cairn_common::wire::master::{Actor, Call as _, CallContext, Caller, Master as _, MasterCall, MasterError, call};
 use cairn_gateway::{MetricsRefusal, MetricsSource, access_and_secret};
 use http::{HeaderMap, StatusCode, header};
 use std::collections::BTreeMap;
@@ -66,6 +66,8 @@ pub(super) struct NodeMetrics {
 struct KeptAnswer {
     at: Duration,
     cluster: Arc<str>,
+    /// Whether only the key was checked.
+    checks_only: bool,
 }
 
 impl NodeMetrics {
@@ -92,16 +94,23 @@ impl NodeMetrics {
         self.good.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The metrics of the cluster, for a key that may see them; `None`: it could before, and no master says more now.
-    async fn of_cluster(&self, access: String, secret: &str) -> Result<Option<Arc<str>>, MetricsRefusal> {
+    /// The metrics of the cluster, for a key that may see them; `None`: it could before, and no master says more now. `checks_only`: only the
+    /// key is to be checked. They grow with the nodes, and every node is scraped.
+    async fn of_cluster(
+        &self,
+        access: String,
+        secret: &str,
+        checks_only: bool,
+    ) -> Result<Option<Arc<str>>, MetricsRefusal> {
         let hash = *blake3::hash(format!("{access}:{secret}").as_bytes()).as_bytes();
         let kept = self.good().get(&hash).cloned();
         if let Some(kept) = &kept
             && self.clock.monotonic().saturating_sub(kept.at) < KEPT
+            && (checks_only || !kept.checks_only)
         {
             return Ok(Some(Arc::clone(&kept.cluster)));
         }
-        match self.ask(access, secret).await {
+        match self.ask(access, secret, checks_only).await {
             Ok(cluster) => {
                 let (at, mut good) = (self.clock.monotonic(), self.good());
                 if good.len() >= KEYS_MAX
@@ -110,7 +119,7 @@ impl NodeMetrics {
                 {
                     good.remove(&oldest);
                 }
-                good.insert(hash, KeptAnswer { at, cluster: Arc::clone(&cluster) });
+                good.insert(hash, KeptAnswer { at, cluster: Arc::clone(&cluster), checks_only });
                 Ok(Some(cluster))
             }
             Err(error) if error.kind().is_retryable() && kept.is_some() => Ok(None),
@@ -122,12 +131,15 @@ impl NodeMetrics {
         }
     }
 
-    async fn ask(&self, access: String, secret: &str) -> Result<Arc<str>, MasterError> {
+    async fn ask(&self, access: String, secret: &str, checks_only: bool) -> Result<Arc<str>, MasterError> {
         let masters = self.masters.get().ok_or(MasterError::Unknown)?;
         let credential = PeerCredential { identity: Caller::Key(access), secret: key_secret(secret) };
         let masters = masters.asked_by(credential, self.own.clone());
+        let mut context = CallContext::default();
+        context.options.empty_metrics = checks_only;
+        let question = MasterCall { actor: Some(Actor::Context(context)), request: call::Metrics.into() };
         let asked = async {
-            match call::Metrics.send(&masters, &Caller::Anonymous).await {
+            match masters.call(&Caller::Anonymous, question).await.and_then(call::Metrics::reply) {
                 Ok(text) => Ok(text.into()),
                 // The leader runs the previous release, which has no cluster metrics. A key that may list the masters may see this
                 // process's metrics.
@@ -167,7 +179,7 @@ impl MetricsSource for NodeMetrics {
         scope: Option<&str>,
     ) -> Result<String, MetricsRefusal> {
         let (access, secret) = credential.ok_or(NO_KEY)?;
-        let cluster = self.of_cluster(access, &secret).await?;
+        let cluster = self.of_cluster(access, &secret, scope == Some("process")).await?;
         match scope {
             None => Ok(self.of_process(cluster.is_some()) + cluster.as_deref().unwrap_or_default()),
             Some("process") => Ok(self.of_process(cluster.is_some())),

@@ -16,8 +16,8 @@ use cairn_common::seam::{Clock as _, SystemClock};
 use cairn_common::version::VersionSelector;
 use cairn_common::wire::command::{Command, CommandOutput};
 use cairn_common::wire::master::{
-    Actor, Call as _, CallContext, CallOptions, Caller, GetRange, Heartbeat, Master as _, MasterCall, MasterReply,
-    MasterRequest, VolumeReport, call, newer_membership,
+    Actor, Call as _, CallContext, CallOptions, Caller, GetRange, Heartbeat, Master as _, MasterCall, MasterError,
+    MasterReply, MasterRequest, VolumeReport, call, newer_membership,
 };
 use cairn_common::wire::{Extensible, encode};
 use cairn_master::MasterServer;
@@ -178,6 +178,12 @@ async fn measure(server: &MasterServer, nodes: &mut [Imitation], chunk: ChunkAdd
         println!("  a chunk to repair, {which} nodes: {:.1} µs, {} bytes", us / 16.0, encode(&reply).len() / 16);
     }
     println!("  the whole membership: {} bytes", encode(&whole).len());
+
+    let mut context = CallContext::default();
+    context.options.empty_metrics = true;
+    let check = MasterCall { actor: Some(Actor::Context(context)), request: MasterRequest::Metrics };
+    assert_eq!(server.call(&admin(), check.clone()).await, Ok(MasterReply::Metrics(String::new())));
+    assert_eq!(server.call(&Caller::Anonymous, check).await, Err(MasterError::Denied));
 }
 
 #[tokio::test(flavor = "multi_thread")]

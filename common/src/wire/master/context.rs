@@ -85,6 +85,9 @@ pub struct CallOptions {
     /// A listing of current files comes with their user metadata of these names, in [`ReplyNotes::metadata`](super::ReplyNotes::metadata).
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub listed_metadata: Vec<String>,
+    /// Metrics are answered with an empty text: the caller only wants to know whether it may read them.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub empty_metrics: bool,
 }
 
 impl CallContext {

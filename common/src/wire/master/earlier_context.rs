@@ -52,6 +52,7 @@ impl CallContext {
             likely_nodes: _,
             membership_changes: _,
             listed_metadata: _,
+            empty_metrics: _,
         } = self.options;
         let context = |served: &ServedRequest| {
             let mut context = served.context.clone();

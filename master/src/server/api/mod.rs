@@ -356,6 +356,7 @@ impl MasterServer {
             MasterRequest::RetireClusterKey { now } => self.retire_cluster_key(request, now).await,
             MasterRequest::NodeKeys { next } => self.keys_of_node(request, next).await,
             MasterRequest::Masters => self.masters(),
+            MasterRequest::Metrics if request.call.options.empty_metrics => Ok(MasterReply::Metrics(String::new())),
             MasterRequest::Metrics => self.metrics().await,
             MasterRequest::TransferLeader { to } => self.hand_over(request, to),
             MasterRequest::Unattested(asked) => self.unattested_chunks(request, asked.0).await,
