@@ -113,7 +113,7 @@ impl<'a> StripeWrite<'a> {
     fn may_code(self) -> bool {
         let Attempt { inner, tokens, window, address, .. } = self.attempt;
         address.domain != pieces::domain()
-            && ((window.is_some() && inner.is_node()) || tokens.values().any(|token| token.allows_dedup))
+            && ((window.is_some() && inner.is_node()) || tokens.values().next().is_some_and(|token| token.allows_dedup))
     }
 
     /// Compresses a chunk and chooses its code, with memory for all that is made of it.
