@@ -21,7 +21,7 @@ use std::time::Duration;
 
 /// How long a start waits until the masters' group has the members that it should have.
 const SETTLE_PATIENCE: Duration = Duration::from_secs(30);
-/// Pause between two looks at it.
+/// Pause between two looks at it, or a sixteenth of the wait so far: each answer names all masters, and all may be starting.
 const SETTLE_PAUSE: Duration = Duration::from_millis(50);
 /// Threads that read from disks.
 const DISK_READERS: usize = 16;
@@ -104,8 +104,9 @@ async fn send_heartbeats(shared: &Shared, node: NodeId, boot: Option<BootCount>,
 /// Waits until the group has the members that it should have and this one has caught up: from then on the loss of one of three stops
 /// nothing. `false`: it has not come to that in time, for instance because others are down.
 async fn wait_for_group(shared: &Shared, own: &MasterServer, node: NodeId, master: &dyn Master) -> bool {
-    let until = shared.clock.monotonic() + SETTLE_PATIENCE;
-    while shared.clock.monotonic() < until {
+    let begun = shared.clock.monotonic();
+    let waited = || shared.clock.monotonic() - begun;
+    while waited() < SETTLE_PATIENCE {
         let group = call::Masters.send(master, &Caller::Node(node)).await;
         let is_listed = |group: &MastersStatus| group.members.iter().any(|member| member.node == node);
         if matches!(group, Err(MasterError::Denied)) || group.as_ref().is_ok_and(|group| !is_listed(group)) {
@@ -120,7 +121,7 @@ async fn wait_for_group(shared: &Shared, own: &MasterServer, node: NodeId, maste
                 return true;
             }
         }
-        shared.clock.sleep(SETTLE_PAUSE).await;
+        shared.clock.sleep(SETTLE_PAUSE.max(waited() / 16)).await;
     }
     false
 }
