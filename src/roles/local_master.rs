@@ -5,7 +5,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use cairn_common::auth::Secret;
 use cairn_common::ids::{ClusterId, Generation, NodeId};
-use cairn_common::net::handshake::{SecretLookup, Verifier, key_secret};
+use cairn_common::net::handshake::{SecretLookup, Verifier, VerifierUnavailable, key_secret};
 use cairn_common::net::{FrameHandler, Peer, RemoteMaster};
 use cairn_common::wire::encode;
 use cairn_common::wire::frame::Service;
@@ -20,8 +20,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 pub(super) struct LocalMaster {
     own: Arc<MasterServer>,
     others: Arc<RemoteMaster>,
-    /// The revision of the membership from which `others` last got their addresses here.
-    told: Mutex<Option<u64>>,
+    /// The revision of the membership from which `others` last got their addresses here, and whether that was current.
+    told: Mutex<(Option<u64>, bool)>,
 }
 
 impl LocalMaster {
@@ -30,22 +30,24 @@ impl LocalMaster {
     }
 
     /// Calls the other masters as currently known: when this process started, its log may not have been applied far enough to
-    /// name them. The state of a node outside the group grows stale, and names no new masters.
+    /// name them. The state of a node outside the group grows stale: it only adds addresses, among them those of its successors.
     async fn forward(&self, caller: &Caller, call: MasterCall) -> Result<MasterReply, MasterError> {
-        if self.own.can_answer() || self.others.nearest().is_none() {
-            self.tell_addresses();
+        self.tell_addresses();
+        let answer = self.others.call(caller, call).await;
+        if answer.is_ok() {
+            self.own.note_others_serve();
         }
-        self.others.call(caller, call).await
+        answer
     }
 
     /// Once for each membership: there may be a thousand.
     fn tell_addresses(&self) {
         let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
-        let revision = self.own.membership_revision();
-        if std::mem::replace(&mut *told, revision) != revision {
-            let known = self.own.other_masters();
-            if !known.is_empty() {
-                self.others.set_addresses(&known);
+        let (revision, is_current) = (self.own.membership_revision(), self.own.can_answer());
+        if std::mem::replace(&mut *told, (revision, is_current)) != (revision, is_current) {
+            match self.own.other_masters() {
+                known if is_current && !known.is_empty() => self.others.set_addresses(&known),
+                known => self.others.add_addresses(known),
             }
         }
     }
@@ -70,7 +72,7 @@ impl Master for LocalMaster {
     }
 }
 
-/// The master of this process for remote callers. On standby it has no state: it names a master that has one, and looks up access
+/// The master of this process for remote callers. On standby, or left out of the group, it has no current state: it names a master that has one, and looks up access
 /// keys there, so that clients may be given the address of any node.
 pub(super) struct LocalMasterFrames {
     frames: MasterFrames,
@@ -88,7 +90,7 @@ impl LocalMasterFrames {
 #[async_trait]
 impl FrameHandler for LocalMasterFrames {
     async fn request(&self, caller: &Caller, peer: Option<Peer>, service: Service, body: Bytes) -> Option<Bytes> {
-        if service == Service::Master && self.own.is_waiting() {
+        if service == Service::Master && (self.own.is_waiting() || self.own.is_left_out()) {
             let elsewhere: Result<MasterReply, _> = Err(MasterError::NotLeader { leader: self.others.answering() });
             return Some(encode(&elsewhere).into());
         }
@@ -103,16 +105,19 @@ impl FrameHandler for LocalMasterFrames {
 #[async_trait]
 impl Verifier for LocalMasterFrames {
     async fn secret_of(&self, identity: &Caller) -> SecretLookup {
-        let known = self.own.secret_of(identity).await;
-        let Caller::Key(access) = identity else { return known };
-        if known.is_ok() || !self.own.is_waiting() {
-            return known;
+        let Caller::Key(access) = identity else { return self.own.secret_of(identity).await };
+        // It would wait for a leader that never comes.
+        if !self.own.is_left_out() {
+            let known = self.own.secret_of(identity).await;
+            if known.is_ok() || !self.own.is_waiting() {
+                return known;
+            }
         }
         let request = call::Credential { access: access.clone() };
         match request.send(self.others.as_ref(), &Caller::Node(self.node)).await {
             Ok(found) => Ok(found.map(|found| key_secret(&found.secret))),
             // No master answers.
-            Err(_) => known,
+            Err(_) => Err(VerifierUnavailable),
         }
     }
 

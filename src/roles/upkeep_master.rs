@@ -60,7 +60,7 @@ impl Master for UpkeepMaster {
             MasterRequest::Compare(_) | MasterRequest::References { .. } | MasterRequest::Unreferenced(_)
         );
         if is_comparison
-            && self.own.as_ref().is_none_or(|own| own.is_waiting())
+            && self.own.as_ref().is_none_or(|own| own.is_waiting() || own.is_left_out())
             && let Some(follower) = self.follower().await
         {
             match follower.call(caller, call.clone()).await {

@@ -189,3 +189,8 @@ fn a_removed_node_learns_so_although_most_masters_are_standbys() {
 fn a_standby_keeps_few_connections_and_no_copy_of_it_starts() {
     duplicate_master::two_processes_as_one_standby().unwrap();
 }
+
+#[test]
+fn all_nodes_come_back_from_a_crash_after_the_votes_have_moved_to_the_youngest() {
+    standbys::all_crash_after_the_votes_have_moved().unwrap();
+}

@@ -115,9 +115,11 @@ impl RemoteMaster {
         state.earlier.retain(|address, _| wanted.contains(address));
     }
 
-    /// Address of the master that answered last, or of any if none did yet.
-    pub fn nearest(&self) -> Option<String> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner).order.first().cloned()
+    /// Adds addresses that may be out of date, to be asked last.
+    pub fn add_addresses(&self, addresses: Vec<String>) {
+        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = BTreeSet::from_iter(state.order.iter().cloned());
+        Arc::make_mut(&mut state.order).extend(addresses.into_iter().filter(|address| known.insert(address.clone())));
     }
 
     /// Address of the master that answered last, unless it has failed or refused a call since: one that others can be sent to.
@@ -627,6 +629,8 @@ mod tests {
         assert_eq!(asked(), "cbd");
         masters.suspect("b");
         assert_eq!(asked(), "cd");
+        masters.add_addresses(list("ece"));
+        assert_eq!(asked(), "cde");
         masters.set_addresses(&list("b"));
         assert_eq!(asked(), "b");
     }

@@ -3,15 +3,29 @@
 
 use super::MasterServer;
 use cairn_common::ids::NodeId;
+use std::sync::PoisonError;
 use std::time::Duration;
 
 /// A master without a sign of life for this long is unresponsive; that is unknown until this one has run for longer.
 const SILENCE: Duration = Duration::from_secs(3);
 
 impl MasterServer {
+    /// Another master has just answered a call of this process, and so has a majority.
+    pub fn note_others_serve(&self) {
+        if !self.can_answer() {
+            *self.left_out_until.lock().unwrap_or_else(PoisonError::into_inner) = self.clock.monotonic() + SILENCE;
+        }
+    }
+
+    /// Whether the others serve without this master. A voter that was removed may never learn so, or forget it in a crash.
+    pub fn is_left_out(&self) -> bool {
+        !self.can_answer()
+            && self.clock.monotonic() < *self.left_out_until.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Which masters answer, how many are needed, and what to do; `None`: enough answer, or this one does not know.
     pub fn missing_majority(&self) -> Option<String> {
-        if self.can_answer() || self.own_release().up_ms < 2 * SILENCE.as_millis() as u64 {
+        if self.can_answer() || self.is_left_out() || self.own_release().up_ms < 2 * SILENCE.as_millis() as u64 {
             return None;
         }
         let mut voters = self.group_members().conf.voters;

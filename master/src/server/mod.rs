@@ -171,6 +171,8 @@ pub struct MasterServer {
     runs: ProcessFence,
     /// See [`MasterServer::note_started`].
     has_started: AtomicBool,
+    /// Until when the others count as serving without this master, on the monotonic clock.
+    left_out_until: Mutex<Duration>,
     pub(crate) disk: Arc<ReservedDisk>,
     /// The alarm that this master's state differs from another's.
     divergence: ArcSwapOption<String>,
@@ -293,6 +295,7 @@ impl MasterServer {
             seen,
             runs: ProcessFence::default(),
             has_started: AtomicBool::new(false),
+            left_out_until: Mutex::default(),
             disk,
             divergence: ArcSwapOption::empty(),
             backups: ArcSwapOption::empty(),
@@ -448,9 +451,9 @@ impl MasterServer {
         others.map(|node| node.address.clone()).collect()
     }
 
-    /// Gives a standby master the cluster's current keys. Members know them from their state.
+    /// Gives a master that is on standby or left out the cluster's current keys. Members know them from their state.
     pub fn learn_cluster_keys(&self, present: Secret, next: Option<Secret>) {
-        if self.is_waiting() {
+        if self.is_waiting() || self.is_left_out() {
             self.keyring.learn(present, next);
         }
     }

@@ -21,3 +21,24 @@ pub fn removed_among_standbys() -> Result<()> {
         cluster.wipe()
     })
 }
+
+/// The youngest nodes get all votes, and then all nodes crash. The others know only older ones from their joining, some of which take themselves
+/// for voters again.
+pub fn all_crash_after_the_votes_have_moved() -> Result<()> {
+    block_on(async {
+        let mut cluster = Cluster::start(Plan::new(Shape::Nodes(10)))?;
+        let removals = (1..=6).rev().map(|node| ("remove", node));
+        for (verb, node) in removals.chain((1..=6).map(|node| ("add", node))) {
+            cluster.cli_json(&["admin", "master", verb, &format!("node-{node}")])?;
+        }
+        for name in cluster.plan().names() {
+            cluster.kill(&name, "KILL")?;
+        }
+        cluster.up()?;
+        for master in cluster.processes()? {
+            let list = async || Ok(cluster.cli(&["--masters", &master.addresses["node"], "ls"])?.status.success());
+            ensure!(eventually(PATIENCE, list).await?, "{} sends no client to the leader", master.name);
+        }
+        cluster.wipe()
+    })
+}
