@@ -384,7 +384,7 @@ async fn until_the_end(shared: &Shared, chunkserver: Option<&Chunkserver>) -> bo
         biased;
         () = shared.shutdown.begun() => false,
         () = fenced => {
-            tracing::error!("another process runs as this node; this one ends");
+            tracing::error!("the masters were restored, or another process runs as this node; this one ends");
             ready::stopping(Duration::ZERO);
             shared.health.stop(Duration::ZERO).await;
             shared.shutdown.begin();

@@ -184,7 +184,7 @@ impl Heartbeats {
             }
             Ok(_) => false,
             Err(MasterError::Refused(Refusal::StaleBoot { .. })) => {
-                tracing::error!(node = %self.node, boot = %self.boot, "another process runs as this node; this one must end");
+                tracing::error!(node = %self.node, boot = %self.boot, "the masters were restored, or another process runs as this node; this one must end");
                 true
             }
             Err(error) if matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::Unknown) => {
