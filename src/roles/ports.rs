@@ -13,6 +13,8 @@ use cairn_common::ids::{ClusterId, Generation};
 use cairn_common::listen::{CertificateSlot, ListenOptions, Listener};
 use cairn_common::net::handshake::{SecretLookup, Verifier, VerifierUnavailable};
 use cairn_common::net::{FrameHandler, Peer};
+use cairn_common::wire::chunk::{ChunkError, ChunkReply};
+use cairn_common::wire::encode;
 use cairn_common::wire::frame::Service;
 use cairn_common::wire::master::Caller;
 use std::sync::{Arc, OnceLock, PoisonError, RwLock};
@@ -138,7 +140,14 @@ impl FrameHandler for NodePort {
         }
         let is_search = service == Service::Chunk && BackupFrames::takes(caller, &body);
         let role = if is_search { self.backups() } else { self.role(service) };
-        role?.handler.request(caller, peer, service, body).await
+        if let Some(role) = role
+            && let Some(answer) = role.handler.request(caller, peer, service, body).await
+        {
+            return Some(answer);
+        }
+        // Without an answer the caller would wait for its whole time limit.
+        let reason = "this node has no chunkserver, or that has not started yet".to_owned();
+        (service == Service::Chunk).then(|| encode(&Err::<ChunkReply, _>(ChunkError::Unavailable(reason))).into())
     }
 
     async fn message(&self, caller: &Caller, service: Service, body: Bytes) -> Option<()> {
@@ -187,6 +196,15 @@ impl Verifier for NodePort {
 mod tests {
     use super::*;
     use cairn_common::ids::NodeId;
+    use cairn_common::wire::chunk::ChunkRequest;
+    use cairn_common::wire::decode;
+
+    #[tokio::test]
+    async fn a_request_for_a_chunkserver_that_has_not_started_is_answered() {
+        let (port, request) = (NodePort::new(ClusterId([1; 16]), Generation(1)), encode(&ChunkRequest::Whoami));
+        let answer = port.request(&Caller::Anonymous, None, Service::Chunk, request.into()).await.unwrap();
+        assert!(matches!(decode::<Result<ChunkReply, _>>(&answer), Ok(Err(ChunkError::Unavailable(_)))));
+    }
 
     #[tokio::test]
     async fn a_port_without_a_master_refuses_no_node_and_no_key() {

@@ -50,8 +50,8 @@ impl Peer {
 /// Answers requests that came in frames.
 #[async_trait]
 pub trait FrameHandler: Send + Sync + 'static {
-    /// The answer to a request of `caller`, whose connection comes from `peer`. `None` ends the connection: the request was none of this
-    /// service's.
+    /// The answer to a request of `caller`, whose connection comes from `peer`. `None`: the request was none of this service's, and
+    /// gets no answer. Its caller waits for its whole time limit.
     async fn request(&self, caller: &Caller, peer: Option<Peer>, service: Service, body: Bytes) -> Option<Bytes>;
 
     /// Takes a message that wants no answer. `None` ends the connection.
