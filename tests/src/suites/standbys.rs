@@ -17,7 +17,7 @@ pub fn removed_among_standbys() -> Result<()> {
         ensure!(eventually(PATIENCE, remove).await?, "{name} cannot be removed");
         ensure!(!cluster.comes_up_within(name, PATIENCE.as_secs() as u32)?, "a removed node serves");
         let log = std::fs::read_to_string(cluster.folder().join(name).join("log"))?;
-        ensure!(log.contains("shows whether it was removed"), "{log}");
+        ensure!(log.contains("do not admit this node"), "{log}");
         cluster.wipe()
     })
 }

@@ -163,9 +163,11 @@ impl RemoteMaster {
 
     /// How long a call keeps trying.
     fn search(&self) -> Duration {
-        let state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_first = self.fails_early && !state.clients.values().any(|client| client.was_reached());
-        Duration::from_millis(if is_first { FIRST_SEARCH_MS } else { SEARCH_MS })
+        Duration::from_millis(if self.fails_early && !self.has_reached_any() { FIRST_SEARCH_MS } else { SEARCH_MS })
+    }
+
+    fn has_reached_any(&self) -> bool {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner).clients.values().any(|client| client.was_reached())
     }
 
     /// How many masters must refuse the caller for that to be the cluster's answer. A master checks access keys and tokens after a read
@@ -248,7 +250,7 @@ impl RemoteMaster {
             }
             let mut hint = None;
             let answer = self.ask(&at, call, body.clone(), (connect_limit, patience)).await;
-            if matches!(answer, Err(_) | Ok(Err(MasterError::Unknown))) {
+            if matches!(answer, Err(_) | Ok(Err(MasterError::Unknown | MasterError::NotLeader { .. }))) {
                 self.note_failure(&at);
             }
             let miss = match answer {
@@ -293,7 +295,8 @@ impl RemoteMaster {
             if let Some(answer) = self.try_master(address, call, connect_limit, &mut round).await {
                 return Ok(answer);
             }
-            if round.is_over(self.is_late(begun)) {
+            // Of the addresses that a user gives, one that can be reached is enough, wherever it stands.
+            if round.is_over(self.is_late(begun) && self.has_reached_any()) {
                 break;
             }
         }

@@ -127,13 +127,14 @@ async fn a_leader_that_none_of_the_first_masters_names_is_found() {
     any_call(&many(last, &candidate(false, "0"), last, &candidate(true, "b")).0).await.unwrap();
 }
 
-/// Masters by their places in a list.
+/// Masters by their places in a list. Packets to other addresses are dropped.
 struct Numbered(Vec<StoppableServer>);
 
 #[async_trait]
 impl Transport for Numbered {
     async fn connect(&self, address: &str) -> Result<BoxedIo, CallError> {
-        self.0[address.parse::<usize>().unwrap()].connect(address).await
+        let Some(server) = self.0.get(address.parse::<usize>().unwrap()) else { return std::future::pending().await };
+        server.connect(address).await
     }
 
     async fn http(&self, _: &str, _: http::Request<Bytes>) -> Result<http::Response<BodyStream>, CallError> {
@@ -150,6 +151,14 @@ async fn a_standby_names_a_follower_and_that_a_leader_whose_address_was_not_know
     assert_eq!(masters.answering(), None);
     any_call(&masters).await.unwrap();
     assert_eq!(masters.answering().as_deref(), Some("2"));
+}
+
+#[tokio::test]
+async fn one_master_that_can_be_reached_is_enough_after_any_number_of_others() {
+    let transport = Arc::new(Numbered(vec![StoppableServer::new(candidate(true, "0"))]));
+    let (given, clock) = ((0..20).rev().map(|at| at.to_string()).collect(), Arc::new(QuickClock::default()));
+    let masters = RemoteMaster::new(given, transport, clock, Arc::new(OsRandom), PeerCredential::anonymous(), None);
+    any_call(&masters.with_quick_first_failure()).await.unwrap();
 }
 
 #[tokio::test]
