@@ -260,9 +260,17 @@ impl Cluster {
         self.run("kill", &[name.to_owned(), signal.to_owned()]).map(drop)
     }
 
-    /// Kills these processes in the same instant, as far as one machine can. One that has ended by itself is as dead.
+    /// Kills these processes in the same instant, as far as one machine can, and returns when they are gone. One that has ended by itself is as dead.
     pub fn kill_all(&self, processes: &[Process]) -> Result<()> {
-        signal(processes, rustix::process::Signal::KILL)
+        signal(processes, rustix::process::Signal::KILL)?;
+        let is_dying = |now: &Process| now.pid.is_some() && processes.iter().any(|killed| killed.pid == now.pid);
+        for _ in 0..3_000 {
+            if !self.processes()?.iter().any(is_dying) {
+                return Ok(());
+            }
+            std::thread::sleep(Duration::from_millis(20));
+        }
+        bail!("a process that was killed runs on")
     }
 
     /// Stops processes in the middle of what they do, and returns when none of their threads can run another instruction of its

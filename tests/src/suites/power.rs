@@ -14,7 +14,6 @@ use crate::workload::{Load, LoadOptions, check_everything, check_keys};
 use anyhow::{Context as _, Result, ensure};
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
 /// Size of each disk image; sparse.
 const DISK_BYTES: u64 = 8 << 30;
@@ -60,7 +59,7 @@ pub fn some_nodes(bug: Option<&'static str>, seed: u64, rounds: u64) -> Result<C
             wait(&mut dice, 0, 800).await;
             let names = victims.names(leader_first(&cluster)?);
             votes.remember(&cluster)?;
-            cut(&cluster, &oracle, &mut disks, &names).await.with_context(named)?;
+            cut(&cluster, &oracle, &mut disks, &names).with_context(named)?;
             load.abort().await?;
             for disk in disks.iter_mut().filter(|disk| disk.is_of(&folder, &names)) {
                 disk.mount()?;
@@ -100,7 +99,7 @@ impl Victims {
 }
 
 /// Cuts the power of these nodes, and takes their file systems off.
-async fn cut(cluster: &Cluster, oracle: &Oracle, disks: &mut [LoopDisk], names: &[String]) -> Result<()> {
+fn cut(cluster: &Cluster, oracle: &Oracle, disks: &mut [LoopDisk], names: &[String]) -> Result<()> {
     let all = cluster.processes()?;
     let victims: Vec<_> = all.into_iter().filter(|process| names.contains(&process.name)).collect();
     let is_of = |disk: &LoopDisk| disk.is_of(cluster.folder(), names);
@@ -110,11 +109,6 @@ async fn cut(cluster: &Cluster, oracle: &Oracle, disks: &mut [LoopDisk], names: 
     cluster.freeze_all(&victims)?;
     disks.iter().filter(|disk| is_of(disk)).try_for_each(LoopDisk::cut_power)?;
     cluster.kill_all(&victims)?;
-    let gone = async || {
-        let left = cluster.processes()?;
-        Ok(left.iter().all(|process| process.pid.is_none() || !names.contains(&process.name)))
-    };
-    ensure!(eventually(Duration::from_secs(10), gone).await?, "a killed process is still there");
     oracle.power(true);
     // The data folders hold the mount points of the disks.
     disks.iter_mut().rev().filter(|disk| is_of(disk)).try_for_each(LoopDisk::unmount)
