@@ -122,6 +122,11 @@ impl RemoteMaster {
         Arc::make_mut(&mut state.order).extend(addresses.into_iter().filter(|address| known.insert(address.clone())));
     }
 
+    /// Address of the master that answered last, or of any if none did yet.
+    pub fn nearest(&self) -> Option<String> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner).order.first().cloned()
+    }
+
     /// Address of the master that answered last, unless it has failed or refused a call since: one that others can be sent to.
     pub fn answering(&self) -> Option<String> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner).answering.clone()
