@@ -21,7 +21,7 @@ use cairn_common::net::handshake::{PeerCredential, key_secret};
 use cairn_common::seam::{Clock, HttpTransport, OsRandom, Pool, Random, SystemClock, Transport};
 use cairn_common::system_attributes::SystemAttributes;
 use cairn_common::version::VersionSelector;
-use cairn_common::wire::chunk::ChunkService;
+use cairn_common::wire::chunk::{ChunkError, ChunkService};
 use cairn_common::wire::command::{Command, CommandOutput, Origin, Refusal};
 use cairn_common::wire::feature_level;
 use cairn_common::wire::master::{
@@ -530,12 +530,25 @@ impl ClientInner {
         match ClusterView::new(newer, Some(&before)) {
             Ok(view) => {
                 tracing::debug!(epoch = %view.epoch(), revision = view.membership().revision, "the membership has changed");
-                self.view.store(Arc::new(view));
+                // The answers of concurrent calls come in any order.
+                let (revision, view) = (view.membership().revision, Arc::new(view));
+                self.view.rcu(|now| Arc::clone(if now.membership().revision < revision { &view } else { now }));
                 self.tell_masters();
                 Ok(())
             }
             Err(error) => Err(MasterError::Bug(error.to_string())),
         }
+    }
+
+    /// A connection to a chunkserver that the masters have named, and that may be newer than the view. Cancel-safe.
+    pub(crate) async fn chunkserver(&self, node: NodeId) -> Result<Arc<dyn ChunkService>, ChunkError> {
+        if let Some(known) = self.directory.chunkserver(&self.view(), node) {
+            return Ok(known);
+        }
+        // Without masters it stays unknown. Boxed, or every read would carry its size.
+        let _ = Box::pin(self.refresh()).await;
+        let found = self.directory.chunkserver(&self.view(), node);
+        found.ok_or_else(|| ChunkError::Unavailable("the node is not known".to_owned()))
     }
 
     fn tell_masters(&self) {

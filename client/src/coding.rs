@@ -2,6 +2,7 @@
 
 use crate::client::Client;
 use crate::error::Error;
+use crate::stripes::token_for;
 use cairn_common::ids::NodeId;
 use cairn_common::name::FilePath;
 use cairn_common::version::VersionSelector;
@@ -43,17 +44,11 @@ impl Client {
     /// What the owners of a stripe's fragments, and then their earlier owners, report about them: the number, the node, and its answer. A node
     /// that does not answer is an error of kind `Unavailable` or `Unknown`. Then follow other nodes with a token that hold a fragment which those lack.
     pub async fn fragments(&self, stripe: &PlacedStripe) -> Vec<(u8, NodeId, Result<ChunkStat, ChunkError>)> {
-        let view = self.view();
-        let ask = |&(number, node): &(u8, NodeId)| {
-            let (address, service) = (stripe.id.fragment(number), self.inner.directory.chunkserver(&view, node));
-            let call = service.zip(stripe.token(node).cloned());
-            async move {
-                match call {
-                    Some((service, token)) => (number, node, service.stat(StatChunk { address, token }).await),
-                    None => (number, node, Err(ChunkError::Unavailable("the node is not known".to_owned()))),
-                }
-            }
+        let stat = |number, node| async move {
+            let request = StatChunk { address: stripe.id.fragment(number), token: token_for(stripe, node)? };
+            self.inner.chunkserver(node).await?.stat(request).await
         };
+        let ask = |&(number, node): &(u8, NodeId)| async move { (number, node, stat(number, node).await) };
         let mut said = join_all(stripe.owners.iter().chain(&stripe.earlier).map(ask)).await;
         let mut others = stripe.candidates().split_off(said.len());
         others.retain(|(number, _)| !said.iter().any(|(known, _, answer)| known == number && answer.is_ok()));

@@ -165,6 +165,11 @@ async fn reach_quorum(
         let window = inner.sessions.window(inner).await?;
         let view = inner.view();
         let Some(ring) = view.ring() else {
+            // The first one may have come since the view was taken.
+            inner.refresh().await?;
+            if inner.view().ring().is_some() {
+                continue;
+            }
             return Err(MasterError::Unavailable("no chunkserver serves yet".to_owned()).into());
         };
         let tokens = window.tokens(inner, &target.asker, &target.scope, Some(ring)).await?;

@@ -221,8 +221,9 @@ async fn ask_all(
 }
 
 async fn ask_one(inner: &Arc<ClientInner>, wanted: ChunkRange, node: NodeId, token: ReadToken) -> NodeAttempt {
-    let Some(service) = inner.directory.chunkserver(&inner.view(), node) else {
-        return (node, Err(ChunkError::Unavailable("the node is not known".to_owned())));
+    let service = match inner.chunkserver(node).await {
+        Ok(service) => service,
+        Err(error) => return (node, Err(error)),
     };
     let (address, start, end) = (wanted.address, wanted.start, wanted.end);
     let begun = inner.clock.monotonic();

@@ -198,16 +198,10 @@ impl Client {
     /// A node that does not answer is an error of kind `Unavailable` or `Unknown`: it says nothing about the replica.
     pub async fn copies(&self, entry: &ChunkLocation) -> Vec<(NodeId, Result<ChunkStat, ChunkError>)> {
         let Extent::Chunk { address, .. } = entry.entry.extent else { return Vec::new() };
-        let view = self.view();
         let ask = |(node, token): &(NodeId, ReadToken)| {
             let (node, request) = (*node, StatChunk { address, token: token.clone() });
-            let service = self.inner.directory.chunkserver(&view, node);
-            async move {
-                match service {
-                    Some(service) => (node, service.stat(request).await),
-                    None => (node, Err(ChunkError::Unavailable("the node is not known".to_owned()))),
-                }
-            }
+            let stat = async move { self.inner.chunkserver(node).await?.stat(request).await };
+            async move { (node, stat.await) }
         };
         futures::future::join_all(entry.tokens.iter().map(ask)).await
     }

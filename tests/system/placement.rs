@@ -24,6 +24,11 @@ fn a_client_that_slept_through_a_hundred_rings_reads_and_writes() {
 }
 
 #[test]
+fn the_first_chunkserver_is_used_as_soon_as_it_is_ready() {
+    stale_client::clients_older_than_the_first_chunkserver().unwrap();
+}
+
+#[test]
 fn fewer_chunkservers_than_the_quorum_refuse_writes_and_serve_reads() {
     quorum::one_of_three_left(None).unwrap();
 }

@@ -40,16 +40,11 @@ impl Client {
     /// For gateways: sends the call of a client to a chunkserver of this cluster. Cancel-safe.
     pub async fn relay_to_node(&self, call: NodeCall) -> Result<NodeReply, ChunkError> {
         let (NodeCall::Get(node, _) | NodeCall::Stat(node, _) | NodeCall::ReportBad(node, _)) = &call;
-        if !self.view().membership().nodes.contains_key(node) {
-            // It may just have joined; otherwise it stays unknown.
-            let _ = self.inner.refresh().await;
-        }
-        let unknown = || ChunkError::Unavailable("the node is not known".to_owned());
-        let service = |node| self.inner.directory.chunkserver(&self.view(), node).ok_or_else(unknown);
+        let service = self.inner.chunkserver(*node).await?;
         match call {
-            NodeCall::Get(node, get) => service(node)?.get(get).await.map(NodeReply::Slice),
-            NodeCall::Stat(node, stat) => service(node)?.stat(stat).await.map(NodeReply::Stat),
-            NodeCall::ReportBad(node, stat) => service(node)?.report_bad(stat).await.map(|()| NodeReply::Noted),
+            NodeCall::Get(_, get) => service.get(get).await.map(NodeReply::Slice),
+            NodeCall::Stat(_, stat) => service.stat(stat).await.map(NodeReply::Stat),
+            NodeCall::ReportBad(_, stat) => service.report_bad(stat).await.map(|()| NodeReply::Noted),
         }
     }
 

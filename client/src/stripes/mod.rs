@@ -4,5 +4,5 @@ mod hand_off;
 mod read;
 mod write;
 
-pub(crate) use read::read;
+pub(crate) use read::{read, token_for};
 pub(crate) use write::StripeWrite;

@@ -7,6 +7,7 @@ use crate::client::ClientInner;
 use crate::fetch::{ChunkRange, note_read};
 use crate::health::HEDGE_MAX;
 use bytes::Bytes;
+use cairn_common::auth::ReadToken;
 use cairn_common::chunk::GroupRange;
 use cairn_common::ids::NodeId;
 use cairn_common::stripe::{Code, Columns, Failures, StripeHead, StripeMismatch, gather};
@@ -32,6 +33,11 @@ pub(crate) async fn read(
         tracing::warn!(chunk = %wanted.address, stripe = %stripe.id.address(), "the fragments of a stripe are intact, and are not its chunk");
         stripe.owners.iter().take(1).map(|(_, node)| (*node, ChunkError::Damaged)).collect()
     })
+}
+
+/// What lets `node` be asked for the fragments of a stripe.
+pub(crate) fn token_for(stripe: &PlacedStripe, node: NodeId) -> Result<ReadToken, ChunkError> {
+    stripe.token(node).cloned().ok_or_else(|| ChunkError::Unavailable("the node is not known".to_owned()))
 }
 
 struct StripeRead<'a> {
@@ -122,8 +128,7 @@ impl StripeRead<'_> {
         is_checked: bool,
     ) -> Result<Bytes, ChunkError> {
         let (inner, address) = (self.inner, self.stripe.id.fragment(number));
-        let service = inner.directory.chunkserver(&inner.view(), node).zip(self.stripe.token(node).cloned());
-        let (service, token) = service.ok_or_else(|| ChunkError::Unavailable("the node is not known".to_owned()))?;
+        let (service, token) = (inner.chunkserver(node).await?, token_for(self.stripe, node)?);
         let begun = inner.clock.monotonic();
         let answer = service.get(GetChunk { address, token: token.clone(), start: range.start, end: range.end }).await;
         let took = inner.clock.monotonic().saturating_sub(begun);

@@ -1,4 +1,4 @@
-//! A client that slept through many changes of the ring.
+//! Clients that slept through changes of the ring.
 
 use super::{block_on, client_with_bucket};
 use crate::cluster::{Cluster, Plan, Shape};
@@ -48,5 +48,25 @@ pub fn a_client_that_slept(changes: u32) -> Result<()> {
         Ok(())
     })?;
     block_on(super::healing::audited(&cluster))?;
+    cluster.wipe()
+}
+
+/// Two clients connect before the cluster has a chunkserver, as a gateway may. As soon as one is ready, the first writes to it, and the second finds
+/// the replica there.
+pub fn clients_older_than_the_first_chunkserver() -> Result<()> {
+    let shape = Shape::Split { masters: 1, chunkservers: 0, gateways: 0 };
+    let cluster = Cluster::start(Plan { replicas: Some(1), ..Plan::new(shape) })?;
+    block_on(async {
+        let (writer, reader) = (client_with_bucket(&cluster).await?, cluster.client().await?);
+        let (file, body) = (path("first")?, TestBody { seed: 1, length: 100_000 });
+        let refusal = writer.put(&file, body.source(), PutOptions::default()).await.err().context("a refusal")?;
+        ensure!(refusal.to_string().contains("no chunkserver serves yet"), "{refusal}");
+        cluster.add("chunkserver", &[])?;
+        writer.put(&file, body.source(), PutOptions::default()).await?;
+        let copies = reader.copies(&reader.locate(&file, 0).await?.entries[0]).await;
+        ensure!(matches!(copies[..], [(_, Ok(_))]), "{copies:?}");
+        writer.close().await;
+        Ok(())
+    })?;
     cluster.wipe()
 }
