@@ -5,7 +5,7 @@ use crate::reachability;
 use crate::relay::{Relay, RelayedChunkserver};
 use cairn_common::coding::Coding;
 use cairn_common::ids::{Epoch, NodeId};
-use cairn_common::membership::{Membership, Node, NodeState};
+use cairn_common::membership::{Membership, Node};
 use cairn_common::net::handshake::PeerCredential;
 use cairn_common::net::{FrameClient, RemoteChunkserver};
 use cairn_common::ring::{Ring, RingError};
@@ -56,7 +56,7 @@ impl ClusterView {
     /// Base URLs of the masters.
     pub(crate) fn masters(&self) -> Vec<String> {
         let nodes = self.membership.nodes.values();
-        let masters = nodes.filter(|node| node.roles.master && node.state != NodeState::Removed);
+        let masters = nodes.filter(|node| node.is_master());
         masters.map(|node| node.address.clone()).collect()
     }
 

@@ -112,6 +112,11 @@ pub struct Node {
 }
 
 impl Node {
+    /// Whether it has the master role and was not removed: it is in the Raft group, or on standby.
+    pub fn is_master(&self) -> bool {
+        self.roles.master && self.state != NodeState::Removed
+    }
+
     /// Whether it is no machine, but what a restore has added: see [`Membership::is_restored_since`].
     pub fn is_restore_marker(&self) -> bool {
         self.state == NodeState::Removed && self.address.is_empty() && !self.roles.chunkserver && !self.roles.gateway

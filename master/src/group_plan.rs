@@ -8,7 +8,7 @@
 
 use crate::raft::GroupMembers;
 use cairn_common::ids::NodeId;
-use cairn_common::membership::{Membership, NodeState};
+use cairn_common::membership::Membership;
 use raft::eraftpb::{ConfChangeSingle, ConfChangeTransition, ConfChangeType, ConfChangeV2, ConfState};
 use std::collections::BTreeSet;
 
@@ -87,7 +87,7 @@ fn ids(ids: &[u64]) -> BTreeSet<NodeId> {
 
 /// The nodes that should be in the group.
 fn masters(membership: &Membership) -> BTreeSet<NodeId> {
-    let masters = membership.nodes.values().filter(|node| node.roles.master && node.state != NodeState::Removed);
+    let masters = membership.nodes.values().filter(|node| node.is_master());
     masters.map(|node| node.id).collect()
 }
 
@@ -171,7 +171,7 @@ pub(crate) fn is_settled(membership: &Membership, conf: &ConfState) -> bool {
 mod tests {
     use super::*;
     use cairn_common::ids::{BootCount, ClusterId, Generation};
-    use cairn_common::membership::{Node, Roles};
+    use cairn_common::membership::{Node, NodeState, Roles};
     use std::collections::BTreeMap;
 
     fn membership(voters: u8, masters: &[(u32, NodeState)]) -> Membership {

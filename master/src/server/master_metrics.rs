@@ -1,7 +1,6 @@
 //! This master's own metrics.
 
 use crate::server::MasterServer;
-use cairn_common::membership::NodeState;
 
 /// Records the member's status, for Prometheus, which scrapes at any time.
 pub(crate) fn note(server: &MasterServer) {
@@ -17,7 +16,7 @@ pub(crate) fn note(server: &MasterServer) {
     metrics::counter!("cairn_master_log_syncs_total").absolute(status.syncs);
     metrics::counter!("cairn_master_elections_won_total").absolute(status.elections);
     let (Ok(members), group) = (server.members(), server.group_members()) else { return };
-    for node in members.membership.nodes.values().filter(|node| node.roles.master && node.state != NodeState::Removed) {
+    for node in members.membership.nodes.values().filter(|node| node.is_master()) {
         let progress = group.progress.iter().find(|member| member.node == node.id);
         // Only the leader knows the others' progress. Its values must not remain after it steps down.
         let lag = progress.map_or(f64::NAN, |member| group.last.saturating_sub(member.matched) as f64);

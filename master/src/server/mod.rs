@@ -58,7 +58,6 @@ use cairn_common::coding::CodeSetting;
 use cairn_common::ids::{ClusterId, Generation, NodeId, SessionId, Stamp, TenantId};
 use cairn_common::lifecycle::DayLength;
 use cairn_common::limits::BARRIER_TIMEOUT_MS;
-use cairn_common::membership::NodeState;
 use cairn_common::net::handshake::PeerCredential;
 use cairn_common::seam::{Clock, Pool, Random, Transport};
 use cairn_common::wire::Extensible;
@@ -443,11 +442,7 @@ impl MasterServer {
     /// Where the other masters are, as far as the state knows.
     pub fn other_masters(&self) -> Vec<String> {
         let Some(members) = self.members.load_full() else { return Vec::new() };
-        let others = members
-            .membership
-            .nodes
-            .values()
-            .filter(|node| node.id != self.node && node.roles.master && node.state != NodeState::Removed);
+        let others = members.membership.nodes.values().filter(|node| node.id != self.node && node.is_master());
         others.map(|node| node.address.clone()).collect()
     }
 

@@ -1,7 +1,7 @@
 //! What the nodes last reported about themselves. Only the leader hears them, and only in memory.
 
 use cairn_common::ids::{BootCount, NodeId};
-use cairn_common::membership::{Membership, Node, NodeState};
+use cairn_common::membership::{Membership, Node};
 use cairn_common::wire::master::{MasterDisk, NodeReport};
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -63,7 +63,7 @@ impl NodeReports {
 
     /// The disks of the masters as they last reported them, however long ago: one that is down will need its space again.
     pub(crate) fn master_disks(&self, membership: &Membership) -> Vec<MasterDisk> {
-        let masters = membership.nodes.values().filter(|node| node.roles.master && node.state != NodeState::Removed);
+        let masters = membership.nodes.values().filter(|node| node.is_master());
         let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         masters.filter_map(|node| all.get(&node.id)?.report.master_disk).collect()
     }

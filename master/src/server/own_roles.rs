@@ -8,7 +8,7 @@
 use super::{MasterServer, periodic};
 use crate::server::peers::{PeerReply, PeerRequest};
 use cairn_common::ids::NodeId;
-use cairn_common::membership::{NodeState, Roles};
+use cairn_common::membership::Roles;
 use cairn_common::wire::command::{Command, SecretChange};
 use cairn_common::wire::frame::Service;
 use cairn_common::wire::master::MasterError;
@@ -65,8 +65,7 @@ impl MasterServer {
             return self.note_roles(self.node, roles).await;
         }
         let Ok(members) = self.members() else { return false };
-        let masters =
-            members.membership.nodes.values().filter(|node| node.roles.master && node.state != NodeState::Removed);
+        let masters = members.membership.nodes.values().filter(|node| node.is_master());
         for link in masters.filter_map(|node| self.link(node.id)) {
             let answer = tokio::select! {
                 biased;

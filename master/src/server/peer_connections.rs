@@ -5,7 +5,7 @@ use crate::server::peers::{PeerReply, PeerRequest};
 use crate::state::MembershipIndex;
 use arc_swap::ArcSwapOption;
 use cairn_common::ids::{ClusterId, NodeId};
-use cairn_common::membership::{Membership, Node, NodeState};
+use cairn_common::membership::{Membership, Node};
 use cairn_common::net::FrameClient;
 use cairn_common::net::handshake::{PeerCredential, SecretSlot};
 use cairn_common::wire::frame::Service;
@@ -69,7 +69,7 @@ impl PeerConnections {
     /// names any.
     pub(crate) fn witnesses(&self, voters: &[u64]) -> Vec<NodeId> {
         let joined = self.joined.iter().filter(|_| voters.is_empty()).flat_map(|joined| joined.nodes.values());
-        let joined = joined.filter(|node| node.roles.master && node.state != NodeState::Removed).map(|node| node.id);
+        let joined = joined.filter(|node| node.is_master()).map(|node| node.id);
         let voters = voters.iter().filter_map(|id| u32::try_from(*id).ok()).map(NodeId);
         voters.chain(joined).filter(|node| *node != self.node).collect()
     }

@@ -8,7 +8,6 @@ use crate::server::disk_reserve::SpaceLevel;
 use crate::server::peers::{LogProgress, MemberReport, PeerReply, SnapshotTag};
 use crate::server::state_digests::StateDigest;
 use cairn_common::ids::NodeId;
-use cairn_common::membership::NodeState;
 use cairn_common::net::FrameClient;
 use cairn_common::wire;
 use cairn_common::wire::master::MasterError;
@@ -30,7 +29,7 @@ impl MasterServer {
         let members = self.members.load();
         let Some(members) = members.as_ref() else { return true };
         let known = members.membership.nodes.get(&node);
-        known.is_some_and(|node| node.roles.master && node.state != NodeState::Removed)
+        known.is_some_and(|node| node.is_master())
     }
 
     /// A node as operators see it: `name (id)`.

@@ -58,7 +58,7 @@ impl MembershipIndex {
             });
         }
         let nodes = membership.nodes.values();
-        let masters = nodes.filter(|node| node.roles.master && node.state != NodeState::Removed).count();
+        let masters = nodes.filter(|node| node.is_master()).count();
         Ok(MembershipIndex { membership, coding: None, stamp, rings, masters })
     }
 

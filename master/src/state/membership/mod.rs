@@ -234,7 +234,7 @@ pub(super) fn set_master(tx: &mut Tx<'_>, node: NodeId, master: bool) -> ApplyRe
         return Err(Refusal::Invalid(format!("node {name} has no address under which masters could reach it")).into());
     }
     found.roles.master = master;
-    let masters = membership.nodes.values().filter(|node| node.roles.master && node.state != NodeState::Removed);
+    let masters = membership.nodes.values().filter(|node| node.is_master());
     if masters.count() == 0 {
         return Err(Refusal::Invalid(format!("node {name} is the last master")).into());
     }
