@@ -20,6 +20,7 @@ mod first;
 mod hanging_disks;
 mod identity;
 mod join;
+mod known_masters;
 mod late_routes;
 mod local_master;
 mod logging;

@@ -14,6 +14,7 @@ use super::cluster;
 use super::hanging_disks;
 use super::identity::{DataFolder, Identity};
 use super::join;
+use super::known_masters::{self, MastersFollower};
 use super::late_routes::LateRoutes;
 use super::local_master::{LocalMaster, LocalMasterFrames};
 use super::lost_state;
@@ -118,7 +119,8 @@ pub(super) async fn serve(mut settings: RoleSettings, shutdown: Shutdown, health
     };
     let identity = cluster::identity(&shared, &data).await?;
     shared.next_secret.set(identity.next_key.as_ref().map(NodeKey::handshake));
-    let own = own_certificates(&shared, &data, &identity, &slots)?;
+    let remote = remote_masters(&shared, &data, &identity)?;
+    let own = own_certificates(&shared, &identity, &slots, Arc::clone(&remote));
     if let Some(own) = &own {
         own.begin(&data, &shutdown).await?;
         // Now it is known whom the cluster trusts.
@@ -129,7 +131,7 @@ pub(super) async fn serve(mut settings: RoleSettings, shutdown: Shutdown, health
     let files = shared.settings.tls.as_ref().zip(slots.public.as_ref());
     let stopping = tokio::select! {
         biased;
-        stopping = run(&shared, &data, &identity, ports, (metrics, slots.clone())) => stopping,
+        stopping = run(&shared, &data, &identity, remote, ports, (metrics, slots.clone())) => stopping,
         failed = tls::keep_fresh(own.as_ref(), files, &data, &shared) => {
             failed
         }
@@ -143,15 +145,14 @@ pub(super) async fn serve(mut settings: RoleSettings, shutdown: Shutdown, health
 /// The certificates of a process that gets them from the cluster.
 fn own_certificates(
     shared: &Shared,
-    data: &DataFolder,
     identity: &Identity,
     slots: &Slots,
-) -> anyhow::Result<Option<OwnCertificates>> {
-    let Some(slot) = slots.node.clone().filter(|_| shared.settings.tls_self_signed) else { return Ok(None) };
-    let masters = remote_masters(shared, data, identity, None)?;
+    masters: Arc<RemoteMaster>,
+) -> Option<OwnCertificates> {
+    let slot = slots.node.clone().filter(|_| shared.settings.tls_self_signed)?;
     let seams = (Arc::clone(&shared.clock), Arc::clone(&shared.random));
     let settings = (&shared.settings, shared.node_url.as_deref());
-    Ok(Some(OwnCertificates::new(settings, identity, slot, masters, seams)))
+    Some(OwnCertificates::new(settings, identity, slot, masters, seams))
 }
 
 /// A directory that cannot be created is a failed disk; the chunkserver reports it, and continues with the others.
@@ -165,6 +166,7 @@ async fn run(
     shared: &Shared,
     data: &DataFolder,
     identity: &Identity,
+    remote: Arc<RemoteMaster>,
     ports: Ports,
     metrics: (ProcessMetrics, Slots),
 ) -> anyhow::Result<()> {
@@ -188,7 +190,7 @@ async fn run(
     }
     let is_lost = lost_state::is_lost(&shared.settings, data, identity)?;
     let mut own = if is_lost { None } else { start_master(shared, data, identity).await? };
-    let remote = remote_masters(shared, data, identity, own.as_deref())?;
+    own.iter().for_each(|own| remote.add_addresses(own.other_masters()));
     let serving_master = Arc::new(OnceLock::new());
     let audit_log = AuditLog::new(shared, data, identity);
     let serve_master = |own: &Arc<MasterServer>| {
@@ -261,7 +263,6 @@ async fn run(
         let keeper = BackupTask {
             own: Arc::clone(own),
             master: Arc::clone(&master),
-            remote: Arc::clone(&remote),
             node: identity.node,
             transport: Arc::clone(&shared.transport),
             clock: Arc::clone(&shared.clock),
@@ -278,7 +279,7 @@ async fn run(
     let mut gateway = None;
     if shared.settings.roles.gateway && !shared.shutdown.has_begun() {
         vault::start(shared, shared.shutdown.clone(), &mut serving).await?;
-        let client = embedded_client(shared, identity, Arc::clone(&master), remote, chunkserver.as_ref()).await?;
+        let client = embedded_client(shared, identity, Arc::clone(&master), chunkserver.as_ref()).await?;
         let options = GatewayOptions {
             region: shared.settings.s3_region.clone(),
             signature_version_2: shared.settings.signature_version_2,
@@ -342,10 +343,13 @@ async fn run(
         None => unfit.clone(),
     };
     let keys = NodeKeysFollower { shared, data, identity, master: &*master, own: own_master, chunkserver: chunks };
+    let client = gateway.as_ref().map(|(_, client)| client);
+    let masters = MastersFollower { clock, data, node, remote: &remote, master: &*master, client, chunkserver: chunks };
     let is_replaced = tokio::select! {
         biased;
         is_replaced = until_the_end(shared, chunkserver.as_ref()) => is_replaced,
         never = keys.run() => match never {},
+        never = masters.run() => match never {},
         never = readiness.run() => match never {},
         never = report::run(shared, &*master, node, own_master, chunks, gateway.as_ref().map(|(gateway, _)| gateway), unreported) => match never {},
     };
@@ -441,24 +445,23 @@ async fn start_master(
     Ok(Some(own))
 }
 
-/// The other masters: those that this one's state knows, those that were given, and those that were there when this node joined. More are learnt.
-fn remote_masters(
-    shared: &Shared,
-    data: &DataFolder,
-    identity: &Identity,
-    own: Option<&MasterServer>,
-) -> anyhow::Result<Arc<RemoteMaster>> {
-    let mut addresses = own.map(MasterServer::other_masters).unwrap_or_default();
-    addresses.extend(cluster::other_masters(&shared.settings, data, identity)?);
+/// The other masters: those that were given, those that this node last knew, and those that were there when it joined. More are learnt.
+fn remote_masters(shared: &Shared, data: &DataFolder, identity: &Identity) -> anyhow::Result<Arc<RemoteMaster>> {
     let credential = PeerCredential { identity: Caller::Node(identity.node), secret: identity.key.handshake() };
     let masters = RemoteMaster::new(
-        addresses,
+        shared.settings.join.clone().unwrap_or_default(),
         Arc::clone(&shared.transport),
         Arc::clone(&shared.clock),
         Arc::clone(&shared.random),
         credential,
         Some(identity.cluster),
-    );
+    )
+    .keeping_addresses();
+    let remembered = known_masters::remembered(data);
+    if !remembered.is_empty() {
+        masters.set_addresses(&remembered);
+    }
+    masters.add_addresses(cluster::other_masters(&shared.settings, data, identity)?);
     Ok(Arc::new(masters.with_next_secret(shared.next_secret.clone())))
 }
 
@@ -467,7 +470,6 @@ async fn embedded_client(
     shared: &Shared,
     identity: &Identity,
     master: Arc<dyn Master>,
-    remote: Arc<RemoteMaster>,
     chunkserver: Option<&Chunkserver>,
 ) -> anyhow::Result<Client> {
     let local = chunkserver.map(|chunkserver| LocalNode {
@@ -476,7 +478,7 @@ async fn embedded_client(
     });
     let config = ClientConfig { parallel: UPLOAD_CHUNKS, ..ClientConfig::new(Vec::<String>::new()) };
     let (caller, transport) = (Caller::Node(identity.node), Arc::clone(&shared.transport));
-    Ok(Client::embedded(master, Some(remote), caller, local, transport, &config).await?)
+    Ok(Client::embedded(master, None, caller, local, transport, &config).await?)
 }
 
 /// Frames, health, and chunk bodies once the chunkserver has started: until then clients ask other nodes immediately.

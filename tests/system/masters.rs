@@ -2,7 +2,7 @@
 
 use cairn_tests::settings::{Effort, by_effort, effort, last_release_program, seed};
 use cairn_tests::suites::masters::{self, Failovers, Loss};
-use cairn_tests::suites::{backup, clocks, duplicate_master, full_master, lost_answers, standbys, upgrade};
+use cairn_tests::suites::{backup, clocks, duplicate_master, full_master, lost_answers, standbys, succession, upgrade};
 
 /// Writes go on within this time, whatever was lost, on a busy machine with two cores that runs everything.
 const PATIENCE_MS: u64 = 3_500;
@@ -193,4 +193,9 @@ fn a_standby_keeps_few_connections_and_no_copy_of_it_starts() {
 #[test]
 fn all_nodes_come_back_from_a_crash_after_the_votes_have_moved_to_the_youngest() {
     standbys::all_crash_after_the_votes_have_moved().unwrap();
+}
+
+#[test]
+fn nodes_outlive_the_master_that_they_joined() {
+    succession::nodes_outlive_the_master_that_they_joined().unwrap();
 }

@@ -22,6 +22,7 @@ use crate::tasks::{Heartbeats, Signals, probe};
 use crate::upkeep::{ChunkserverConnector, Context, Peers, RemoteChunkservers, UpkeepProgress};
 use cairn_common::auth::{NodeKey, TokenKeys};
 use cairn_common::ids::{BootCount, ClusterId, Generation, NodeId, VolumeId};
+use cairn_common::membership::Membership;
 use cairn_common::net::FrameHandler;
 use cairn_common::net::handshake::Verifier;
 use cairn_common::remedy::NodeRemedy;
@@ -185,6 +186,11 @@ impl Chunkserver {
         tasks.spawn(upkeep.run(signals.clone()));
         let verifier = NodeVerifier::new(identity.cluster, identity.generation, &identity.key);
         Ok(Chunkserver { identity, boot, service, verifier, clock, computing, adder, signals, tasks })
+    }
+
+    /// The membership as of its last heartbeat; `None`: none was answered yet.
+    pub fn membership(&self) -> Option<Arc<Membership>> {
+        self.service.view().membership()
     }
 
     /// The calls to this chunkserver, for clients in the same process.

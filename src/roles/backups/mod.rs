@@ -19,7 +19,6 @@ use self::catalog::{Catalog, KeptBackup};
 use cairn_client::{Client, ClientConfig};
 use cairn_common::ids::NodeId;
 use cairn_common::listen::Shutdown;
-use cairn_common::net::RemoteMaster;
 use cairn_common::seam::{Clock, Random, Transport};
 use cairn_common::wire::master::{Caller, Master};
 use cairn_master::{BackupStatus, BackupWork, LogPosition, MasterServer};
@@ -42,7 +41,6 @@ pub(super) struct BackupTask {
     pub(super) own: Arc<MasterServer>,
     /// The masters, called on behalf of this node, which is one.
     pub(super) master: Arc<dyn Master>,
-    pub(super) remote: Arc<RemoteMaster>,
     pub(super) node: NodeId,
     pub(super) transport: Arc<dyn Transport>,
     pub(super) clock: Arc<dyn Clock>,
@@ -145,9 +143,8 @@ impl BackupTask {
     /// Runs `work` with a client that lives just as long: most of the time there is nothing to do.
     async fn with_client(&self, work: impl AsyncFnOnce(&Client) -> anyhow::Result<()>) -> anyhow::Result<()> {
         let config = ClientConfig::new(Vec::<String>::new());
-        let (master, remote) = (Arc::clone(&self.master), Some(Arc::clone(&self.remote)));
         let (caller, transport) = (Caller::Node(self.node), Arc::clone(&self.transport));
-        let client = Client::embedded(master, remote, caller, None, transport, &config).await?;
+        let client = Client::embedded(Arc::clone(&self.master), None, caller, None, transport, &config).await?;
         let done = work(&client).await;
         client.close().await;
         done

@@ -30,6 +30,7 @@ pub mod room;
 pub mod rot;
 pub mod stale_client;
 pub mod standbys;
+pub mod succession;
 pub mod thin_disk;
 pub mod upgrade;
 

@@ -38,6 +38,8 @@ pub struct RemoteMaster {
     cluster: Option<ClusterId>,
     /// Whether a call fails early as long as no connection has ever succeeded.
     fails_early: bool,
+    /// Addresses that stay, whatever the membership says.
+    kept: Vec<String>,
     state: Mutex<RemoteMasterState>,
 }
 
@@ -45,6 +47,8 @@ struct RemoteMasterState {
     clients: BTreeMap<String, Arc<FrameClient>>,
     /// Addresses in the order in which to ask them; the first one answered last time. Calls share them: every node may be a master.
     order: Arc<Vec<String>>,
+    /// How many of them a membership has named; `None`: none was seen yet.
+    named: Option<usize>,
     /// Addresses that were unresponsive, and when on the clock.
     silent: BTreeMap<String, Duration>,
     /// Addresses of masters of 0.2.0, each with the first words of the connection on which that was found.
@@ -68,19 +72,35 @@ impl RemoteMaster {
         let state = Mutex::new(RemoteMasterState {
             clients: BTreeMap::new(),
             order: Arc::new(addresses),
+            named: None,
             silent: BTreeMap::new(),
             earlier: BTreeMap::new(),
             answering: None,
             outage: None,
         });
         let (next_secret, fails_early) = (SecretSlot::default(), false);
-        RemoteMaster { transport, clock, random, credential, next_secret, cluster, fails_early, state }
+        RemoteMaster {
+            transport,
+            clock,
+            random,
+            credential,
+            next_secret,
+            cluster,
+            fails_early,
+            kept: Vec::new(),
+            state,
+        }
     }
 
     /// The same for a program that may have been given a wrong address: as long as nothing could ever be connected to, calls fail within about a
     /// second. Masters that were there once are waited for as ever.
     pub fn with_quick_first_failure(self) -> RemoteMaster {
         RemoteMaster { fails_early: true, ..self }
+    }
+
+    /// The same, which never forgets the addresses that it has now: a name that an operator gave may lead to masters that have moved.
+    pub fn keeping_addresses(self) -> RemoteMaster {
+        RemoteMaster { kept: self.order().to_vec(), ..self }
     }
 
     /// The same for a caller whose key may be rotated: if its secret is refused, the next ones are tried.
@@ -105,8 +125,10 @@ impl RemoteMaster {
 
     /// Replaces the addresses, when the membership has changed.
     pub fn set_addresses(&self, addresses: &[String]) {
-        let wanted = BTreeSet::from_iter(addresses);
+        let mut wanted = BTreeSet::from_iter(addresses);
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        state.named = Some(wanted.len());
+        wanted.extend(&self.kept);
         let mut unplaced = wanted.clone();
         let order = state.order.iter().chain(addresses).filter(|address| unplaced.remove(*address));
         state.order = Arc::new(order.cloned().collect());
@@ -178,8 +200,9 @@ impl RemoteMaster {
     /// How many masters must refuse the caller for that to be the cluster's answer. A master checks access keys and tokens after a read
     /// barrier, but nodes by what it alone knows: it may have missed a change of the cluster key.
     fn refusals_needed(&self) -> usize {
+        let named = self.state.lock().unwrap_or_else(PoisonError::into_inner).named;
         match self.credential.identity {
-            Caller::Node(_) => BTreeSet::from_iter(self.order().iter()).len() / 2 + 1,
+            Caller::Node(_) => named.unwrap_or_else(|| BTreeSet::from_iter(self.order().iter()).len()) / 2 + 1,
             _ => 1,
         }
     }

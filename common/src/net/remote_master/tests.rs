@@ -350,3 +350,15 @@ async fn a_node_is_refused_only_by_a_majority_of_the_masters() {
     assert_eq!(ask(node, ["a", "down-1", "b"]).await, MasterError::Denied);
     assert_eq!(ask(key, ["a", "down-1", "down-2"]).await, MasterError::Denied);
 }
+
+#[tokio::test]
+async fn an_address_that_was_given_stays_and_does_not_count_as_a_master() {
+    let credential = PeerCredential { identity: Caller::Node(NodeId(1)), secret: Secret::new([2; 32]) };
+    let (given, clock) = (vec!["down-1".to_owned()], Arc::new(QuickClock::default()));
+    let masters =
+        RemoteMaster::new(given, Arc::new(Rotated), clock, Arc::new(OsRandom), credential, None).keeping_addresses();
+    masters.add_addresses(vec!["down-2".to_owned()]);
+    masters.set_addresses(&["a".to_owned()]);
+    assert_eq!(*masters.order(), ["down-1", "a"]);
+    assert_eq!(any_call(&masters).await.unwrap_err(), MasterError::Denied);
+}
