@@ -199,3 +199,13 @@ fn all_nodes_come_back_from_a_crash_after_the_votes_have_moved_to_the_youngest()
 fn nodes_outlive_the_master_that_they_joined() {
     succession::nodes_outlive_the_master_that_they_joined().unwrap();
 }
+
+#[test]
+fn a_voter_returns_to_masters_that_it_never_knew() {
+    succession::a_voter_returns_to_masters_that_it_never_knew().unwrap();
+}
+
+#[test]
+fn a_standby_follows_a_younger_leader() {
+    succession::a_standby_follows_a_younger_leader().unwrap();
+}

@@ -13,6 +13,7 @@ mod fetches;
 mod figures;
 mod group_alarms;
 mod inline_budget;
+mod introductions;
 mod journal;
 mod levels;
 mod lifecycle;
@@ -237,6 +238,7 @@ impl MasterServer {
             seams: seams.clone(),
             members: Arc::clone(&members),
             joined,
+            introductions: Mutex::default(),
             links: Mutex::default(),
         });
         let snapshots = Arc::new(SnapshotServer::new(Arc::clone(&stores), Arc::clone(&seams.clock)));
@@ -308,6 +310,7 @@ impl MasterServer {
         server.background.spawn(webhooks::run(Arc::downgrade(&server)));
         server.background.spawn(state_digests::run(Arc::downgrade(&server)));
         server.background.spawn(process_fence::run(Arc::downgrade(&server)));
+        server.background.spawn(introductions::run(Arc::downgrade(&server)));
         server.background.spawn(disk_reserve::run(Arc::downgrade(&server)));
         server.background.spawn(disk_reserve::probe(Arc::downgrade(&server)));
         server.background.spawn(log_retention::run(Arc::downgrade(&server), first_entry));

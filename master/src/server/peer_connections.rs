@@ -1,6 +1,7 @@
-//! Connections to the other masters, by their addresses in the state.
+//! Connections to the other masters, by their addresses in the state, or by newer ones that they have sent.
 
 use super::MasterSeams;
+use super::introductions::Introduction;
 use crate::server::peers::{PeerReply, PeerRequest};
 use crate::state::MembershipIndex;
 use arc_swap::ArcSwapOption;
@@ -30,6 +31,8 @@ pub(crate) struct PeerConnections {
     pub(crate) seams: MasterSeams,
     pub(super) members: Arc<ArcSwapOption<MembershipIndex>>,
     pub(super) joined: Option<Membership>,
+    /// The last one of each master that has sent any.
+    pub(super) introductions: Mutex<BTreeMap<NodeId, Arc<Introduction>>>,
     pub(super) links: Mutex<BTreeMap<NodeId, Arc<FrameClient>>>,
 }
 
@@ -56,7 +59,15 @@ impl PeerConnections {
 
     /// Asks another master; `None`: no readable answer came within a second.
     pub(crate) async fn ask(&self, node: NodeId, request: &PeerRequest) -> Option<PeerReply> {
-        let link = self.link(node)?;
+        self.ask_on(&*self.link(node)?, request).await
+    }
+
+    /// The same on a connection of its own: a master ends one that brings Raft's messages from a node that it does not know.
+    pub(super) async fn ask_apart(&self, node: NodeId, request: &PeerRequest) -> Option<PeerReply> {
+        self.ask_on(&self.connect(self.address_of(node)?), request).await
+    }
+
+    async fn ask_on(&self, link: &FrameClient, request: &PeerRequest) -> Option<PeerReply> {
         let answer = tokio::select! {
             biased;
             answer = link.call(Service::Raft, encode(request).into()) => answer.ok()?,
@@ -95,7 +106,21 @@ impl PeerConnections {
         self.look_up(node, |known| known.address.clone())
     }
 
+    pub(super) fn note_introduction(&self, from: NodeId, introduction: Introduction) {
+        self.introductions.lock().unwrap_or_else(PoisonError::into_inner).insert(from, Arc::new(introduction));
+    }
+
+    /// What a member has said of itself, while that is newer than what is known here.
+    pub(super) fn introduction(&self, node: NodeId) -> Option<Arc<Introduction>> {
+        let sent = Arc::clone(self.introductions.lock().unwrap_or_else(PoisonError::into_inner).get(&node)?);
+        let members = self.members.load();
+        sent.is_news(members.as_ref().map(|members| &members.membership), self.joined.as_ref()).then_some(sent)
+    }
+
     fn look_up<T>(&self, node: NodeId, what: impl FnOnce(&Node) -> T) -> Option<T> {
+        if let Some(introduction) = self.introduction(node) {
+            return Some(what(&introduction.node));
+        }
         let members = self.members.load();
         let known = members.as_ref().and_then(|members| members.membership.nodes.get(&node));
         let joined = self.joined.as_ref().and_then(|joined| joined.nodes.get(&node));

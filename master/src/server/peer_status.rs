@@ -17,11 +17,13 @@ use std::time::Duration;
 
 impl MasterServer {
     /// Whether a node may speak in the group: it should be in it, or still is. One that is leaving hands over first, and must
-    /// be heard until it is out.
+    /// be heard until it is out. One that came while this master was away introduces itself.
     pub(crate) fn may_speak(&self, node: NodeId) -> bool {
         let ConfState { voters, voters_outgoing, learners, .. } = self.group.members().conf;
         let id = u64::from(node.0);
-        self.is_master(node) || [voters, voters_outgoing, learners].iter().any(|members| members.contains(&id))
+        self.is_master(node)
+            || [voters, voters_outgoing, learners].iter().any(|members| members.contains(&id))
+            || self.peers.introduction(node).is_some()
     }
 
     /// Whether a node should be in the group. A master without a state trusts any holder of a node's key.

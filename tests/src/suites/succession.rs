@@ -42,3 +42,39 @@ pub fn nodes_outlive_the_master_that_they_joined() -> Result<()> {
         cluster.wipe()
     })
 }
+
+/// Two masters get a vote while a voter is down. Then all that it knows die, and it returns: the two need it for a majority.
+pub fn a_voter_returns_to_masters_that_it_never_knew() -> Result<()> {
+    block_on(async {
+        let cluster = Cluster::start(Plan::new(Shape::Split { masters: 3, chunkservers: 0, gateways: 0 }))?;
+        cluster.kill("master-3", "KILL")?;
+        let new = [cluster.add("master", &[])?, cluster.add("master", &[])?];
+        cluster.cli_json(&["admin", "master", "voters", "5"])?;
+        cluster.cli_json(&["mb", "kept"])?;
+        for name in &new {
+            wait_for(&cluster, "master", name, |master| master["lag"] == 0).await?;
+        }
+        cluster.kill("master-1", "KILL")?;
+        cluster.kill("master-2", "KILL")?;
+        cluster.start_process("master-3")?;
+        wait_for(&cluster, "master", "master-3", |master| master["lag"] == 0).await?;
+        cluster.cli_json(&["rb", "kept"])?;
+        cluster.wipe()
+    })
+}
+
+/// A standby, which has no state, is brought into the group by a leader that joined after it.
+pub fn a_standby_follows_a_younger_leader() -> Result<()> {
+    block_on(async {
+        let cluster = Cluster::start(Plan::new(Shape::Split { masters: 2, chunkservers: 0, gateways: 0 }))?;
+        cluster.cli_json(&["admin", "master", "voters", "1"])?;
+        let standby = cluster.add("master", &[])?;
+        cluster.add("master", &[])?;
+        for name in [&standby, "master-2", "master-1"] {
+            cluster.cli_json(&["admin", "master", "remove", name])?;
+        }
+        cluster.cli_json(&["admin", "master", "add", &standby])?;
+        wait_for(&cluster, "master", &standby, |master| master["lag"] == 0).await?;
+        cluster.wipe()
+    })
+}

@@ -30,8 +30,10 @@ impl FrameHandler for MasterFrames {
                 Some(answer(&result))
             }
             Service::Raft => {
-                let from = self.master(caller)?;
+                let Caller::Node(from) = *caller else { return None };
                 let reply = match decode(&body).ok()? {
+                    PeerRequest::Introduce(sealed) => PeerReply::Heard(self.0.note_introduction(from, &sealed)),
+                    _ if self.master(caller).is_none() => return None,
                     PeerRequest::SnapshotPage { id, page } => self.0.snapshot_page(id, page).await,
                     PeerRequest::SnapshotAsFiles(id) => PeerReply::Heard(self.0.snapshot_as_files(id).await),
                     PeerRequest::Reached => PeerReply::Reached(self.0.reached_by(from)),

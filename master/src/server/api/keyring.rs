@@ -60,6 +60,10 @@ impl KeySet {
         Arc::new(KeySet { cluster_key, masters, at_rest, nodes: RwLock::default(), authority_pem: OnceLock::new() })
     }
 
+    fn introductions(&self) -> Secret {
+        self.masters.derive("cairn 2026 introductions", &[])
+    }
+
     fn authority_pem(&self) -> Result<&str, IssueError> {
         if let Some(pem) = self.authority_pem.get() {
             return Ok(pem);
@@ -339,6 +343,16 @@ impl Keyring {
             JoinSecret::Plain(secret) => Some(Secret::new(*secret)),
             JoinSecret::Sealed(sealed) => Some(Secret::new(self.open(&of_join_token(id), sealed)?.try_into().ok()?)),
         }
+    }
+
+    /// Seals what this master says of itself to another. Under the present key: the other may have missed the next.
+    pub(crate) fn seal_introduction(&self, random: &dyn Random, plain: &[u8]) -> Vec<u8> {
+        self.keys.load().present.introductions().seal(random, &self.node.0.to_be_bytes(), plain)
+    }
+
+    /// Reverse of [`Keyring::seal_introduction`] on the master `from`.
+    pub(crate) fn open_introduction(&self, from: NodeId, sealed: &[u8]) -> Option<Vec<u8>> {
+        self.keys.load().all().find_map(|keys| keys.introductions().open(&from.0.to_be_bytes(), sealed).ok())
     }
 
     /// The keys of a node for new tokens: the newest that it knows.

@@ -96,6 +96,8 @@ pub(crate) enum PeerRequest {
     /// Before the first page of this snapshot: give the files of the database in place of its rows, if that can be done. They may be of a later
     /// position. From feature level 4 on.
     SnapshotAsFiles(u64),
+    /// The sender is a member, and where: see `introductions`. Sealed. From feature level 4 on.
+    Introduce(Vec<u8>),
 }
 
 /// The answer.

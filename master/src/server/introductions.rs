@@ -1,0 +1,130 @@
+//! Makes a member known to masters whose state is older than its joining, or than its address.
+//!
+//! Such a master would not hear it, or could not answer, and would learn better only from the log that this member has for it. So a member
+//! introduces itself to those that it does not hear. That needs no leader: the vote of the other may be what is missing.
+//!
+//! An introduction repeats what the sender's state says, and counts while that of the receiver is older. It is sealed under the masters' key, so no
+//! chunkserver or gateway can pass for a master.
+
+use super::peers::PeerRequest;
+use super::{MasterServer, periodic};
+use crate::raft::ConfState;
+use cairn_common::ids::{Generation, NodeId};
+use cairn_common::membership::{Membership, Node};
+use cairn_common::wire::{decode, encode};
+use futures::future::join_all;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::sync::Weak;
+use std::time::Duration;
+
+/// Pause between two rounds, and how long a member may be silent without being called.
+const PAUSE: Duration = Duration::from_secs(1);
+/// Masters of lower feature levels cannot read an introduction.
+const LEVEL: u16 = 4;
+
+/// A member of the group, as one revision of the membership has it.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Introduction {
+    generation: Generation,
+    revision: u64,
+    pub(super) node: Node,
+}
+
+impl Introduction {
+    /// Whether it counts for a master with this `state`, or which has none and has `joined` this. A state from before or after a restore is of
+    /// another group.
+    pub(super) fn is_news(&self, state: Option<&Membership>, joined: Option<&Membership>) -> bool {
+        state.is_none_or(|state| state.generation == self.generation)
+            && state.or(joined).is_none_or(|known| known.revision < self.revision)
+    }
+}
+
+impl MasterServer {
+    /// Keeps the introduction that `from` has sent. `false`: it is none of that node by a master.
+    pub(crate) fn note_introduction(&self, from: NodeId, sealed: &[u8]) -> bool {
+        let opened = self.keyring.open_introduction(from, sealed).and_then(|bytes| decode(&bytes).ok());
+        opened.map(|introduction| self.peers.note_introduction(from, introduction)).is_some()
+    }
+
+    /// The members that should be heard here, and are not. A learner needs only the leader.
+    fn unheard_members(&self) -> BTreeSet<NodeId> {
+        let ConfState { mut voters, voters_outgoing, learners, .. } = self.group_members().conf;
+        voters.extend(voters_outgoing);
+        if !voters.contains(&u64::from(self.node.0)) {
+            return BTreeSet::new();
+        }
+        let members = voters.into_iter().chain(learners.into_iter().filter(|_| self.status().leading));
+        let others = members.filter_map(|id| u32::try_from(id).ok()).map(NodeId).filter(|node| *node != self.node);
+        others.filter(|node| self.silence_of_master(*node).is_none_or(|silence| silence >= PAUSE)).collect()
+    }
+
+    fn own_introduction(&self) -> Option<PeerRequest> {
+        let members = self.members().ok().filter(|_| self.level().is_ok_and(|level| level >= LEVEL))?;
+        let Membership { generation, revision, ref nodes, .. } = members.membership;
+        let introduction = encode(&Introduction { generation, revision, node: nodes.get(&self.node)?.clone() });
+        Some(PeerRequest::Introduce(self.keyring.seal_introduction(self.random.as_ref(), &introduction)))
+    }
+}
+
+/// Runs until the master stops.
+pub(super) async fn run(server: Weak<MasterServer>) {
+    while let Some(server) = periodic::next_tick(&server, PAUSE).await {
+        let unheard = server.unheard_members();
+        if !unheard.is_empty()
+            && let Some(request) = server.own_introduction()
+        {
+            join_all(unheard.into_iter().map(|node| server.peers.ask_apart(node, &request))).await;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::server::api::Keyring;
+    use cairn_common::auth::{ClusterKey, Secret};
+    use cairn_common::ids::{BootCount, ClusterId};
+    use cairn_common::membership::{NodeState, Roles};
+    use cairn_common::seam::OsRandom;
+
+    #[test]
+    fn an_introduction_counts_only_for_an_older_state_of_the_same_group() {
+        let known = |generation, revision| Membership {
+            cluster: ClusterId([0; 16]),
+            generation: Generation(generation),
+            revision,
+            nodes: Default::default(),
+            rings: Vec::new(),
+            replicas: 1,
+            replicas_rise: false,
+            voters: 3,
+        };
+        let node = Node {
+            id: NodeId(4),
+            name: "new".to_owned(),
+            zone: "z".to_owned(),
+            weight: 0,
+            address: "http://new:7070".to_owned(),
+            roles: Roles { master: true, chunkserver: false, gateway: false },
+            state: NodeState::Live,
+            boot: BootCount(1),
+            volumes: Default::default(),
+        };
+        let introduction = Introduction { generation: Generation(2), revision: 10, node };
+        assert!(introduction.is_news(Some(&known(2, 9)), Some(&known(2, 10))), "it still reads the log");
+        assert!(!introduction.is_news(Some(&known(2, 10)), None));
+        assert!(!introduction.is_news(Some(&known(1, 9)), None), "the cluster was restored without it");
+        assert!(introduction.is_news(None, Some(&known(1, 9))), "a standby outlives a restore");
+        assert!(!introduction.is_news(None, Some(&known(3, 11))));
+    }
+
+    #[test]
+    fn an_introduction_opens_only_for_its_sender_and_under_the_key_of_the_cluster() {
+        let keyring = |key, node| Keyring::new(ClusterKey::new(Secret::new([key; 32])), Generation(1), NodeId(node));
+        let sealed = keyring(1, 4).seal_introduction(&OsRandom, b"text");
+        assert_eq!(keyring(1, 2).open_introduction(NodeId(4), &sealed).unwrap(), b"text");
+        assert_eq!(keyring(1, 2).open_introduction(NodeId(5), &sealed), None);
+        assert_eq!(keyring(2, 2).open_introduction(NodeId(4), &sealed), None);
+    }
+}
