@@ -103,7 +103,9 @@ pub(crate) fn next_step(membership: &Membership, group: &GroupView<'_>) -> Optio
     // All in one change, but the leader last.
     let others: Vec<NodeId> = gone.iter().filter(|node| group.leader != Some(**node)).copied().collect();
     if !others.is_empty() {
-        return Some(GroupStep::Change(GroupChange::Remove(others)));
+        let left: BTreeSet<NodeId> = voters.iter().filter(|node| !others.contains(node)).copied().collect();
+        let is_safe = left == voters || keeps_majority(&left, group.active);
+        return is_safe.then_some(GroupStep::Change(GroupChange::Remove(others)));
     }
     let votes = usize::from(membership.voters);
     let new = wanted.iter().find(|node| !voters.contains(node) && !learners.contains(node));
@@ -129,6 +131,25 @@ pub(crate) fn next_step(membership: &Membership, group: &GroupView<'_>) -> Optio
         return None;
     }
     Some(GroupStep::Change(GroupChange::Promote(group.caught_up[..step].to_vec())))
+}
+
+/// Whether the voters that are `left` by a removal can go on. A group without a majority cannot even undo it. If none is left, a learner gets
+/// the vote first.
+fn keeps_majority(left: &BTreeSet<NodeId>, active: &BTreeSet<NodeId>) -> bool {
+    left.is_empty() || left.intersection(active).count() > left.len() / 2
+}
+
+/// A silent voter for lack of which the removal of `node` would leave no majority; `None`: it is safe.
+pub(crate) fn missed_without(
+    membership: &Membership,
+    conf: &ConfState,
+    active: &BTreeSet<NodeId>,
+    node: NodeId,
+) -> Option<NodeId> {
+    let mut voters = ids(&conf.voters);
+    let votes = voters.remove(&node);
+    let left = &voters & &masters(membership);
+    left.difference(active).next().copied().filter(|_| votes && !keeps_majority(&left, active))
 }
 
 /// The leader must leave: another voter takes over.
@@ -291,6 +312,17 @@ mod tests {
         assert_eq!(next(&two, &conf(&[1, 2], &[]), &[]), change(GroupChange::Remove, &[2]));
         let joint = ConfState { voters_outgoing: vec![1], ..conf(&[1, 2, 3], &[]) };
         assert_eq!(next(&two, &joint, &[]), None);
+    }
+
+    #[test]
+    fn no_voter_is_removed_while_the_majority_depends_on_it() {
+        let (group, active) = (conf(&[1, 2, 3], &[4]), ids(&[1, 2, 4]));
+        let third_is_down = GroupView { conf: &group, caught_up: &[], active: &active, leader: Some(NodeId(1)) };
+        let step = |masters: &[u32]| next_step(&live(3, masters), &third_is_down);
+        assert_eq!(step(&[1, 3, 4]), None);
+        assert_eq!(step(&[1, 2, 4]), change(GroupChange::Remove, &[3]));
+        assert_eq!(step(&[1, 4]), change(GroupChange::Remove, &[2, 3]));
+        assert_eq!(step(&[1, 2, 3]), change(GroupChange::Remove, &[4]));
     }
 
     #[test]

@@ -209,3 +209,8 @@ fn a_voter_returns_to_masters_that_it_never_knew() {
 fn a_standby_follows_a_younger_leader() {
     succession::a_standby_follows_a_younger_leader().unwrap();
 }
+
+#[test]
+fn no_removal_takes_the_majority() {
+    succession::no_removal_takes_the_majority().unwrap();
+}

@@ -78,3 +78,24 @@ pub fn a_standby_follows_a_younger_leader() -> Result<()> {
         cluster.wipe()
     })
 }
+
+/// With one of three voters dead, no other is taken out, by either command. The refusal names the step that helps.
+pub fn no_removal_takes_the_majority() -> Result<()> {
+    block_on(async {
+        let cluster = Cluster::start(Plan::new(Shape::Split { masters: 3, chunkservers: 0, gateways: 0 }))?;
+        cluster.kill("master-3", "KILL")?;
+        for name in ["master-1", "master-2"] {
+            for command in [&["admin", "master", "remove", name][..], &["admin", "node", "rm", "--force", name]] {
+                let refused = cluster.cli(command)?;
+                let told = String::from_utf8_lossy(&refused.stderr);
+                let is_explained = told.contains("admin master remove master-3") || told.contains("this node leads");
+                ensure!(refused.status.code() == Some(2) && is_explained, "{command:?}: {told}");
+            }
+        }
+        for name in ["master-3", "master-2"] {
+            cluster.cli_json(&["admin", "master", "remove", name])?;
+        }
+        cluster.cli_json(&["mb", "served"])?;
+        cluster.wipe()
+    })
+}

@@ -5,12 +5,17 @@ use crate::group_plan;
 use crate::query;
 use crate::server::MasterServer;
 use cairn_common::ids::NodeId;
-use cairn_common::wire::command::Refusal;
+use cairn_common::text::shell_word;
+use cairn_common::wire::command::{Command, Refusal};
 use cairn_common::wire::master::{MasterError, MasterMember, MasterReply, MasterRole, MastersStatus};
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 /// Websites that an alarm names at a time.
 const HIDDEN_WEBSITES_MAX: usize = 10;
+/// How long a removal waits for the voters to answer, and the pause between its looks.
+const REMOVAL_PATIENCE: Duration = Duration::from_secs(2);
+const REMOVAL_PAUSE: Duration = Duration::from_millis(100);
 
 impl MasterServer {
     /// The group as this master sees it, which must lead.
@@ -97,6 +102,42 @@ impl MasterServer {
             self.transfer_leader(to)?;
         }
         Ok(before)
+    }
+
+    /// Refuses a command that takes a voter out while the majority depends on it.
+    pub(super) async fn check_majority_after(&self, command: &Command) -> Result<(), MasterError> {
+        let node = match *command {
+            // Not if it is repeated after a lost answer.
+            Command::SetMaster { node, master: false } if self.is_master(node) => node,
+            Command::RemoveNode { node } | Command::ForgetNode { node } => node,
+            _ => return Ok(()),
+        };
+        let begun = self.clock.monotonic();
+        loop {
+            self.must_lead()?;
+            let members = self.members()?;
+            // Only answers since the command came: a voter may have died a moment before.
+            let waited = self.clock.monotonic().saturating_sub(begun);
+            let has_answered = |voter: &NodeId| self.unanswered_by(*voter).is_some_and(|silence| silence < waited);
+            let active = self.other_voters().into_iter().filter(has_answered).chain([self.node]).collect();
+            let missed = group_plan::missed_without(&members.membership, &self.group_members().conf, &active, node);
+            let Some(silent) = missed.and_then(|silent| members.membership.nodes.get(&silent)) else { return Ok(()) };
+            if waited >= REMOVAL_PATIENCE {
+                // Of two silent ones, each would wait for the removal of the other.
+                if !active.contains(&node) {
+                    return Ok(());
+                }
+                let reason = format!(
+                    "without {} the masters would have no majority, because {} does not answer. Start that one first; if it is lost, take it \
+                     out first: `cairn admin master remove {}`",
+                    self.called(node),
+                    silent.name,
+                    shell_word(&silent.name)
+                );
+                return Err(Refusal::Invalid(reason).into());
+            }
+            self.clock.sleep(REMOVAL_PAUSE).await;
+        }
     }
 
     pub(crate) fn must_lead(&self) -> Result<(), MasterError> {

@@ -50,6 +50,7 @@ impl MasterServer {
         session: Option<SessionSequence>,
         command: Command,
     ) -> Result<CommandOutput, MasterError> {
+        self.check_majority_after(&command).await?;
         let judged = Some(self.audited(request, &command)?);
         let envelope = Envelope { session, command, judged };
         // Boxed, or its size would be that of the future of every request.
