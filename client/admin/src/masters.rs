@@ -7,7 +7,7 @@ use crate::{AdminError, Operation, backed_up};
 use cairn_client::Client;
 use cairn_common::ids::NodeId;
 use cairn_common::membership::NodeState;
-use cairn_common::wire::master::{MasterMember, MasterRole, MastersStatus};
+use cairn_common::wire::master::{MasterError, MasterMember, MasterRole, MastersStatus};
 use http::StatusCode;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -142,10 +142,14 @@ pub enum GroupChange {
 }
 
 impl GroupChange {
-    /// Waits until the change is complete, and returns the group then. `None`: it is not after about `patience`.
+    /// Waits until the change is complete, and returns the group then. `None`: it is not after about `patience`, or the masters no longer answer.
     pub async fn wait(self, client: &Client, patience: Duration) -> Result<Option<Masters>, AdminError> {
         for _ in 0..patience.as_millis() / POLL_PAUSE.as_millis() {
-            let group = client.masters().await?;
+            let group = match client.masters().await {
+                // Such an error would be taken to mean that nothing was changed.
+                Err(cairn_client::Error::Master(error)) if error.kind().is_retryable() => break,
+                group => group?,
+            };
             if self.is_complete(&group) {
                 return Ok(Some(Masters::from(&group)));
             }
@@ -176,7 +180,10 @@ impl Answer for GroupChange {
     async fn respond(self, client: &Client) -> Result<Response, AdminError> {
         Ok(match self.wait(client, RESPONSE_PATIENCE).await? {
             Some(group) => json_response(StatusCode::OK, &group),
-            None => json_response(StatusCode::ACCEPTED, &ListMasters.run(client).await?),
+            // Without masters, nobody knows whether the change comes about.
+            None => {
+                json_response(StatusCode::ACCEPTED, &ListMasters.run(client).await.map_err(|_| MasterError::Unknown)?)
+            }
         })
     }
 }
