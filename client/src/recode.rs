@@ -48,8 +48,6 @@ impl Client {
 
     /// Returns the pause before the next ones.
     async fn convert_some(&self) -> Result<Duration, PutError> {
-        // Until this gateway knows of a new code, all that it stores has to be converted too. Without masters, others say why.
-        let _ = self.inner.refresh().await;
         if self.view().coding().is_none() {
             return Ok(PAUSE);
         }
