@@ -14,12 +14,13 @@ use cairn_common::seam::HttpTransport;
 use cairn_common::wire::master::MasterError;
 use cairn_common::wire::relay::KeyCall;
 use futures::StreamExt as _;
-use futures::stream::FuturesUnordered;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 /// How long the masters' processes may take to say where their gateways are.
 const DISCOVERY_PATIENCE: Duration = Duration::from_secs(5);
+/// How many of them are asked at a time. Every node may be a master.
+const ASKED_AT_ONCE: usize = 16;
 /// How often a file is opened that is replaced before its key has come.
 const OPENINGS_MAX: usize = 8;
 
@@ -64,7 +65,8 @@ impl KeyGateway {
     async fn discover(&self, masters: Vec<String>) -> Option<String> {
         let transport = &HttpTransport::new(&self.config.tls).ok()?;
         let ask = |url: String| async move { addresses_of(transport, &url).await?.api(&url) };
-        let answers: FuturesUnordered<_> = masters.into_iter().map(ask).collect();
+        let answers =
+            futures::stream::iter(Vec::from_iter(masters.into_iter().map(ask))).buffer_unordered(ASKED_AT_ONCE);
         answers.filter_map(std::future::ready).next().await
     }
 
