@@ -441,7 +441,9 @@ async fn start_master(
         outside: tls::outside(&shared.transport),
     };
     let own = MasterServer::start(config, seams).await?;
-    own.end_when_superseded(shared.settings.join.clone().unwrap_or_default());
+    let given = shared.settings.join.clone().unwrap_or_default();
+    own.introduce_itself(given.clone());
+    own.end_when_superseded(given);
     Ok(Some(own))
 }
 

@@ -302,11 +302,25 @@ impl Cluster {
 
     /// Gives a process that is down so many disks for its next start.
     pub fn set_disks(&self, name: &str, disks: u32) -> Result<()> {
-        let file = self.folder.join("nodes").join(format!("{name}.env"));
-        let saved = std::fs::read_to_string(&file)?;
-        let line =
-            |line: &str| if line.starts_with("DISKS=") { format!("DISKS={disks}\n") } else { format!("{line}\n") };
-        Ok(std::fs::write(&file, saved.lines().map(line).collect::<String>())?)
+        self.change_saved(&format!("nodes/{name}.env"), "DISKS", |_| disks.to_string())
+    }
+
+    /// Gives all processes of the plan, which are down, another address of the loopback network; also in `--join`.
+    pub fn move_to(&self, address: &str) -> Result<()> {
+        for name in self.plan.names() {
+            self.change_saved(&format!("nodes/{name}.env"), "ADDRESS", |_| address.to_owned())?;
+        }
+        self.change_saved("cluster.env", "MASTER", |before| before.replace("127.0.0.1", address))
+    }
+
+    /// Changes a variable in a file of `scripts/cluster`.
+    fn change_saved(&self, file: &str, variable: &str, change: impl Fn(&str) -> String) -> Result<()> {
+        let file = self.folder.join(file);
+        let line = |line: &str| match line.split_once('=') {
+            Some((name, value)) if name == variable => format!("{name}={}\n", change(value)),
+            _ => format!("{line}\n"),
+        };
+        Ok(std::fs::write(&file, std::fs::read_to_string(&file)?.lines().map(line).collect::<String>())?)
     }
 
     /// Starts a process that is expected not to come up; whether it did within some seconds.

@@ -214,3 +214,8 @@ fn a_standby_follows_a_younger_leader() {
 fn no_removal_takes_the_majority() {
     succession::no_removal_takes_the_majority().unwrap();
 }
+
+#[test]
+fn all_masters_move_at_once() {
+    succession::all_masters_move_at_once().unwrap();
+}

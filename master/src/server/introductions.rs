@@ -3,8 +3,9 @@
 //! Such a master would not hear it, or could not answer, and would learn better only from the log that this member has for it. So a member
 //! introduces itself to those that it does not hear. That needs no leader: the vote of the other may be what is missing.
 //!
-//! An introduction repeats what the sender's state says, and counts while that of the receiver is older. It is sealed under the masters' key, so no
-//! chunkserver or gateway can pass for a master.
+//! That the sender is a member counts while the state of the receiver is older than its own. Its address counts until a later start of it is
+//! recorded, which takes a majority: all masters may have moved at once. It is sealed under the masters' key, so no chunkserver or gateway can pass
+//! for a master.
 
 use super::peers::PeerRequest;
 use super::{MasterServer, periodic};
@@ -15,7 +16,7 @@ use cairn_common::wire::{decode, encode};
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-use std::sync::Weak;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 /// Pause between two rounds, and how long a member may be silent without being called.
@@ -23,11 +24,13 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// Masters of lower feature levels cannot read an introduction.
 const LEVEL: u16 = 4;
 
-/// A member of the group, as one revision of the membership has it.
+/// A member of the group, as one revision of the membership has it, but with the address of its process.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Introduction {
     generation: Generation,
     revision: u64,
+    /// Of the process: see `process_fence`.
+    run: u64,
     pub(super) node: Node,
 }
 
@@ -38,13 +41,32 @@ impl Introduction {
         state.is_none_or(|state| state.generation == self.generation)
             && state.or(joined).is_none_or(|known| known.revision < self.revision)
     }
+
+    /// Whether its address counts for a master with this `state`, although the rest may be no news.
+    pub(super) fn is_of_latest_start(&self, state: &Membership) -> bool {
+        state.generation == self.generation
+            && state.nodes.get(&self.node.id).is_some_and(|known| known.boot <= self.node.boot)
+    }
 }
 
 impl MasterServer {
-    /// Keeps the introduction that `from` has sent. `false`: it is none of that node by a master.
+    /// From now on this master introduces itself to the members that it does not hear. If it has moved, so may they have: it then also tries the
+    /// addresses that are `given`.
+    pub fn introduce_itself(self: &Arc<Self>, given: Vec<String>) {
+        self.background.spawn(run(Arc::downgrade(self), given));
+    }
+
+    /// Keeps the introduction that `from` has sent. `false`: no other master has sealed it, or another process runs as that node.
     pub(crate) fn note_introduction(&self, from: NodeId, sealed: &[u8]) -> bool {
-        let opened = self.keyring.open_introduction(from, sealed).and_then(|bytes| decode(&bytes).ok());
-        opened.map(|introduction| self.peers.note_introduction(from, introduction)).is_some()
+        let opened = self.keyring.open_introduction(from, sealed).and_then(|bytes| decode::<Introduction>(&bytes).ok());
+        let admitted = opened.filter(|introduction| from != self.node && self.would_admit(from, introduction.run));
+        let Some(mut introduction) = admitted else { return false };
+        // Its state may lack its own last start. None that is recorded here is later than a process which speaks now.
+        if let Some(boot) = self.members().ok().and_then(|members| Some(members.membership.nodes.get(&from)?.boot)) {
+            introduction.node.boot = introduction.node.boot.max(boot);
+        }
+        self.peers.note_introduction(from, introduction);
+        true
     }
 
     /// The members that should be heard here, and are not. A learner needs only the leader.
@@ -62,19 +84,25 @@ impl MasterServer {
     fn own_introduction(&self) -> Option<PeerRequest> {
         let members = self.members().ok().filter(|_| self.level().is_ok_and(|level| level >= LEVEL))?;
         let Membership { generation, revision, ref nodes, .. } = members.membership;
-        let introduction = encode(&Introduction { generation, revision, node: nodes.get(&self.node)?.clone() });
+        let node = Node { address: self.peers.address.clone()?, ..nodes.get(&self.node)?.clone() };
+        let introduction = encode(&Introduction { generation, revision, run: self.peers.run, node });
         Some(PeerRequest::Introduce(self.keyring.seal_introduction(self.random.as_ref(), &introduction)))
     }
 }
 
 /// Runs until the master stops.
-pub(super) async fn run(server: Weak<MasterServer>) {
+async fn run(server: Weak<MasterServer>, given: Vec<String>) {
     while let Some(server) = periodic::next_tick(&server, PAUSE).await {
         let unheard = server.unheard_members();
         if !unheard.is_empty()
             && let Some(request) = server.own_introduction()
         {
-            join_all(unheard.into_iter().map(|node| server.peers.ask_apart(node, &request))).await;
+            let peers = &server.peers;
+            let mut addresses = BTreeSet::from_iter(unheard.into_iter().filter_map(|node| peers.address_of(node)));
+            if peers.link_to_own_address().is_some() {
+                addresses.extend(given.iter().cloned());
+            }
+            join_all(addresses.into_iter().map(|address| peers.ask_apart(address, &request))).await;
         }
     }
 }
@@ -111,12 +139,17 @@ mod tests {
             boot: BootCount(1),
             volumes: Default::default(),
         };
-        let introduction = Introduction { generation: Generation(2), revision: 10, node };
+        let introduction = Introduction { generation: Generation(2), revision: 10, run: 1, node };
         assert!(introduction.is_news(Some(&known(2, 9)), Some(&known(2, 10))), "it still reads the log");
         assert!(!introduction.is_news(Some(&known(2, 10)), None));
         assert!(!introduction.is_news(Some(&known(1, 9)), None), "the cluster was restored without it");
         assert!(introduction.is_news(None, Some(&known(1, 9))), "a standby outlives a restore");
         assert!(!introduction.is_news(None, Some(&known(3, 11))));
+        for (generation, boot, counts) in [(2, 1, true), (2, 2, false), (1, 1, false)] {
+            let mut state = known(generation, 12);
+            state.nodes.insert(NodeId(4), Node { boot: BootCount(boot), ..introduction.node.clone() });
+            assert_eq!(introduction.is_of_latest_start(&state), counts);
+        }
     }
 
     #[test]

@@ -310,7 +310,6 @@ impl MasterServer {
         server.background.spawn(webhooks::run(Arc::downgrade(&server)));
         server.background.spawn(state_digests::run(Arc::downgrade(&server)));
         server.background.spawn(process_fence::run(Arc::downgrade(&server)));
-        server.background.spawn(introductions::run(Arc::downgrade(&server)));
         server.background.spawn(disk_reserve::run(Arc::downgrade(&server)));
         server.background.spawn(disk_reserve::probe(Arc::downgrade(&server)));
         server.background.spawn(log_retention::run(Arc::downgrade(&server), first_entry));

@@ -63,8 +63,8 @@ impl PeerConnections {
     }
 
     /// The same on a connection of its own: a master ends one that brings Raft's messages from a node that it does not know.
-    pub(super) async fn ask_apart(&self, node: NodeId, request: &PeerRequest) -> Option<PeerReply> {
-        self.ask_on(&self.connect(self.address_of(node)?), request).await
+    pub(super) async fn ask_apart(&self, address: String, request: &PeerRequest) -> Option<PeerReply> {
+        self.ask_on(&self.connect(address), request).await
     }
 
     async fn ask_on(&self, link: &FrameClient, request: &PeerRequest) -> Option<PeerReply> {
@@ -99,10 +99,17 @@ impl PeerConnections {
 
     /// The same with its address, for the operator.
     pub(crate) fn where_is(&self, node: NodeId) -> String {
-        self.look_up(node, |known| format!("{} ({})", known.name, known.address)).unwrap_or_else(|| node.to_string())
+        let address = self.address.clone().filter(|_| node == self.node).or_else(|| self.address_of(node));
+        let found = address.and_then(|address| self.look_up(node, |known| format!("{} ({address})", known.name)));
+        found.unwrap_or_else(|| node.to_string())
     }
 
-    fn address_of(&self, node: NodeId) -> Option<String> {
+    pub(super) fn address_of(&self, node: NodeId) -> Option<String> {
+        if let Some(sent) = self.last_introduction(node)
+            && self.members.load().as_ref().is_some_and(|members| sent.is_of_latest_start(&members.membership))
+        {
+            return Some(sent.node.address.clone());
+        }
         self.look_up(node, |known| known.address.clone())
     }
 
@@ -112,9 +119,13 @@ impl PeerConnections {
 
     /// What a member has said of itself, while that is newer than what is known here.
     pub(super) fn introduction(&self, node: NodeId) -> Option<Arc<Introduction>> {
-        let sent = Arc::clone(self.introductions.lock().unwrap_or_else(PoisonError::into_inner).get(&node)?);
+        let sent = self.last_introduction(node)?;
         let members = self.members.load();
         sent.is_news(members.as_ref().map(|members| &members.membership), self.joined.as_ref()).then_some(sent)
+    }
+
+    fn last_introduction(&self, node: NodeId) -> Option<Arc<Introduction>> {
+        self.introductions.lock().unwrap_or_else(PoisonError::into_inner).get(&node).cloned()
     }
 
     fn look_up<T>(&self, node: NodeId, what: impl FnOnce(&Node) -> T) -> Option<T> {

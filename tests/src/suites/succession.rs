@@ -99,3 +99,20 @@ pub fn no_removal_takes_the_majority() -> Result<()> {
         cluster.wipe()
     })
 }
+
+/// The network is renumbered while all nodes are down. `--join` names the new address of the first.
+pub fn all_masters_move_at_once() -> Result<()> {
+    block_on(async {
+        let mut cluster = Cluster::start(Plan::new(Shape::Nodes(3)))?;
+        cluster.cli_json(&["mb", "kept"])?;
+        cluster.kill_all(&cluster.processes()?)?;
+        cluster.move_to("127.0.0.2")?;
+        cluster.up()?;
+        for name in cluster.plan().names() {
+            let has_moved = |master: &Value| master["address"].as_str().is_some_and(|url| url.contains("127.0.0.2"));
+            wait_for(&cluster, "master", &name, |master| has_moved(master) && master["lag"] == 0).await?;
+        }
+        cluster.cli_json(&["rb", "kept"])?;
+        cluster.wipe()
+    })
+}
