@@ -314,7 +314,7 @@ impl Cluster {
     }
 
     /// Changes a variable in a file of `scripts/cluster`.
-    fn change_saved(&self, file: &str, variable: &str, change: impl Fn(&str) -> String) -> Result<()> {
+    pub fn change_saved(&self, file: &str, variable: &str, change: impl Fn(&str) -> String) -> Result<()> {
         let file = self.folder.join(file);
         let line = |line: &str| match line.split_once('=') {
             Some((name, value)) if name == variable => format!("{name}={}\n", change(value)),

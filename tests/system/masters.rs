@@ -219,3 +219,8 @@ fn no_removal_takes_the_majority() {
 fn all_masters_move_at_once() {
     succession::all_masters_move_at_once().unwrap();
 }
+
+#[test]
+fn a_stranger_does_not_remove_a_node() {
+    succession::a_stranger_does_not_remove_a_node().unwrap();
+}

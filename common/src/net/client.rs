@@ -259,6 +259,10 @@ impl FrameClient {
     fn handshake_error(&self, error: &HandshakeError) -> CallError {
         match error {
             HandshakeError::Io(_) | HandshakeError::NotNow(_) => self.unreachable(&error.to_string()),
+            // A stranger has taken over the address. A node would take a refusal to mean that it was removed.
+            HandshakeError::OtherCluster { .. } if matches!(self.credential.identity, Caller::Node(_)) => {
+                self.unreachable(&error.to_string())
+            }
             _ => CallError::Refused { address: self.address.clone(), reason: error.to_string() },
         }
     }

@@ -2,7 +2,7 @@
 
 use super::{block_on, eventually};
 use crate::cluster::{Cluster, Plan, Shape};
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 use std::time::Duration;
 
@@ -113,6 +113,29 @@ pub fn all_masters_move_at_once() -> Result<()> {
             wait_for(&cluster, "master", &name, |master| has_moved(master) && master["lag"] == 0).await?;
         }
         cluster.cli_json(&["rb", "kept"])?;
+        cluster.wipe()
+    })
+}
+
+/// Another cluster answers at the address that a gateway was given, while its own master is down. It says so, and waits.
+pub fn a_stranger_does_not_remove_a_node() -> Result<()> {
+    block_on(async {
+        let shape = |gateways| Plan::new(Shape::Split { masters: 1, chunkservers: 0, gateways });
+        let (cluster, stranger) = (Cluster::start(shape(1))?, Cluster::start(shape(0))?);
+        let own = cluster.processes()?;
+        let address = own.iter().find_map(|process| process.addresses.get("node")).context("a master")?;
+        let port = address.rsplit(':').next().context("a port")?;
+        cluster.kill_all(&own)?;
+        stranger.kill("master-1", "TERM")?;
+        stranger.change_saved("nodes/master-1.env", "NODE_PORT", |_| port.to_owned())?;
+        stranger.start_process("master-1")?;
+        ensure!(!cluster.comes_up_within("gateway-1", 1)?, "it serves another cluster");
+        let log = || std::fs::read_to_string(cluster.folder().join("gateway-1/log"));
+        let waits = async || Ok(log()?.contains("waiting for the masters"));
+        ensure!(eventually(PATIENCE, waits).await? && !log()?.contains("do not admit"), "{}", log()?);
+        stranger.wipe()?;
+        cluster.start_process("master-1")?;
+        cluster.start_process("gateway-1")?;
         cluster.wipe()
     })
 }
