@@ -33,7 +33,7 @@ fn current_state(data: &Path) -> PathBuf {
 
 /// Copies the directory of a stopped master; `false`: it has changed meanwhile. Its database is still open, and work that had begun, such as a
 /// compaction or a change of options, replaces files.
-fn copy_at_rest(from: &Path, to: &Path) -> bool {
+pub(super) fn copy_at_rest(from: &Path, to: &Path) -> bool {
     let _may_be_missing = std::fs::remove_dir_all(to);
     let run = |program: &str, flag: &str| {
         std::process::Command::new(program).arg(flag).args([from, to]).status().unwrap().success()

@@ -101,8 +101,7 @@ async fn a_copy_of_a_lone_masters_folder_does_not_start_while_it_runs() {
     let (listener, address) = bind().await;
     start_at(folder.path(), &address).await.stop().await;
     let copy = copies.path().join("copy");
-    let copied = std::process::Command::new("cp").arg("-a").arg(folder.path()).arg(&copy).status().unwrap();
-    assert!(copied.success());
+    until("the copy is of one moment", || super::digests::copy_at_rest(folder.path(), &copy)).await;
     let member = serve(&start_at(folder.path(), &address).await, listener);
     let refused = MasterServer::start(config(&copy, 1, None), seams()).await.err();
     assert!(matches!(refused, Some(StartError::DuplicateProcess { node: NodeId(1), .. })), "{refused:?}");
