@@ -1,7 +1,7 @@
 //! Makes a member known to masters whose state is older than its joining, or than its address.
 //!
 //! Such a master would not hear it, or could not answer, and would learn better only from the log that this member has for it. So a member
-//! introduces itself to those that it does not hear. That needs no leader: the vote of the other may be what is missing.
+//! introduces itself to those that it does not hear, and to all voters while there is no leader: their votes may be what is missing.
 //!
 //! That the sender is a member counts while the state of the receiver is older than its own. Its address counts until a later start of it is
 //! recorded, which takes a majority: all masters may have moved at once. It is sealed under the masters' key, so no chunkserver or gateway can pass
@@ -69,16 +69,20 @@ impl MasterServer {
         true
     }
 
-    /// The members that should be heard here, and are not. A learner needs only the leader.
-    fn unheard_members(&self) -> BTreeSet<NodeId> {
-        let ConfState { mut voters, voters_outgoing, learners, .. } = self.group_members().conf;
+    /// The members that may not know this one. A learner needs only the leader.
+    fn members_out_of_touch(&self) -> BTreeSet<NodeId> {
+        let (group, status) = (self.group_members(), self.status());
+        let ConfState { mut voters, voters_outgoing, learners, .. } = group.conf;
         voters.extend(voters_outgoing);
         if !voters.contains(&u64::from(self.node.0)) {
             return BTreeSet::new();
         }
-        let members = voters.into_iter().chain(learners.into_iter().filter(|_| self.status().leading));
+        let members = voters.into_iter().chain(learners.into_iter().filter(|_| status.leading));
         let others = members.filter_map(|id| u32::try_from(id).ok()).map(NodeId).filter(|node| *node != self.node);
-        others.filter(|node| self.silence_of_master(*node).is_none_or(|silence| silence >= PAUSE)).collect()
+        let is_silent = |node| self.silence_of_master(node).is_none_or(|silence| silence >= PAUSE);
+        // Where addresses were swapped, signs of life arrive although they are meant for another master.
+        let does_not_follow = |node| group.progress.iter().any(|member| member.node == node && !member.active);
+        others.filter(|node| status.leader.is_none() || is_silent(*node) || does_not_follow(*node)).collect()
     }
 
     fn own_introduction(&self) -> Option<PeerRequest> {
@@ -93,12 +97,12 @@ impl MasterServer {
 /// Runs until the master stops.
 async fn run(server: Weak<MasterServer>, given: Vec<String>) {
     while let Some(server) = periodic::next_tick(&server, PAUSE).await {
-        let unheard = server.unheard_members();
-        if !unheard.is_empty()
+        let members = server.members_out_of_touch();
+        if !members.is_empty()
             && let Some(request) = server.own_introduction()
         {
             let peers = &server.peers;
-            let mut addresses = BTreeSet::from_iter(unheard.into_iter().filter_map(|node| peers.address_of(node)));
+            let mut addresses = BTreeSet::from_iter(members.into_iter().filter_map(|node| peers.address_of(node)));
             if peers.link_to_own_address().is_some() {
                 addresses.extend(given.iter().cloned());
             }

@@ -100,7 +100,7 @@ pub fn no_removal_takes_the_majority() -> Result<()> {
     })
 }
 
-/// The network is renumbered while all nodes are down. `--join` names the new address of the first.
+/// The network is renumbered while all nodes are down. Later each gets the address of another. `--join` names that of the first.
 pub fn all_masters_move_at_once() -> Result<()> {
     block_on(async {
         let mut cluster = Cluster::start(Plan::new(Shape::Nodes(3)))?;
@@ -111,6 +111,17 @@ pub fn all_masters_move_at_once() -> Result<()> {
         for name in cluster.plan().names() {
             let has_moved = |master: &Value| master["address"].as_str().is_some_and(|url| url.contains("127.0.0.2"));
             wait_for(&cluster, "master", &name, |master| has_moved(master) && master["lag"] == 0).await?;
+        }
+        let nodes = cluster.processes()?;
+        cluster.kill_all(&nodes)?;
+        for (node, next) in nodes.iter().zip(nodes.iter().cycle().skip(1)) {
+            let port = next.addresses["node"].rsplit(':').next().unwrap_or_default();
+            cluster.change_saved(&format!("nodes/{}.env", node.name), "NODE_PORT", |_| port.to_owned())?;
+        }
+        cluster.change_saved("cluster.env", "MASTER", |_| nodes[1].addresses["node"].replace("http://", ""))?;
+        cluster.up()?;
+        for node in &nodes {
+            wait_for(&cluster, "master", &node.name, |master| master["lag"] == 0).await?;
         }
         cluster.cli_json(&["rb", "kept"])?;
         cluster.wipe()
