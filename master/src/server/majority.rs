@@ -36,7 +36,9 @@ impl MasterServer {
         };
         let (there, silent): (Vec<NodeId>, Vec<NodeId>) = voters.partition(is_there);
         let named = |nodes: Vec<NodeId>| nodes.into_iter().map(|node| self.peers().where_is(node)).collect();
-        there.contains(&self.node).then(|| explain(named(there), named(silent))).flatten()
+        let reason = there.contains(&self.node).then(|| explain(named(there), named(silent)))??;
+        let moved = ". But this master has a new address: if the others have too, restore nothing, and start all with --join and the new URLs";
+        Some(if self.peers().link_to_own_address().is_some() { reason + moved } else { reason })
     }
 }
 
