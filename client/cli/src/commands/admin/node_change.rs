@@ -76,6 +76,7 @@ impl OutputRecord for ReplacementRecord {
             "# If the disks of {node} are good, do not type this: put them into the new machine, and start Cairn there with \
              the same data directory.\n\
              # It is {node} again then. Otherwise, on one new machine:\n\
+             install -m 600 /dev/null join-token\n\
              cat > join-token <<'END'\n{token}{authority}\nEND\n\
              # Add the other settings that {node} had, such as its disks and the addresses of S3 and the HTTP API.\n\
              # Either with the package, as root:\n\
