@@ -14,6 +14,7 @@ mod metrics;
 mod server;
 mod timed_send;
 mod tls;
+mod tls_acceptor;
 
 pub use self::metrics::{ProcessMetrics, install_metrics};
 pub use crate::net::Peer;

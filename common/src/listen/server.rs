@@ -6,6 +6,7 @@ use super::forwarded::{TrustedProxy, client_of, is_trusted, tls_of};
 use super::head_timeout::{TimedHeads, Turn};
 use super::timed_send::{PauseSwitch, ReaderMayPause, TimedSend};
 use super::tls::{CertificateSlot, TlsError, TlsSession};
+use super::tls_acceptor::TlsAcceptor;
 use crate::limits::{HEADER_TIMEOUT_MS, IDLE_TIMEOUT_MS, STALLED_SEND_MS};
 use crate::net::Peer;
 use crate::seam::{BoxedIo, Shortage, share_of_open_files};
@@ -20,7 +21,6 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
-use tokio_rustls::TlsAcceptor;
 use tower::ServiceExt as _;
 
 /// Returns the router for the next request. Must not block.
@@ -136,16 +136,8 @@ pub(super) struct ConnectionPlace {
 #[derive(Debug)]
 pub struct Listener {
     listener: TcpListener,
-    tls: Option<TlsAcceptorDebug>,
+    tls: Option<TlsAcceptor>,
     options: ListenOptions,
-}
-
-struct TlsAcceptorDebug(TlsAcceptor);
-
-impl std::fmt::Debug for TlsAcceptorDebug {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("TlsAcceptor")
-    }
 }
 
 /// A port that cannot be listened on.
@@ -167,8 +159,7 @@ pub enum ListenError {
 impl Listener {
     /// Binds `address` (`HOST:PORT`; port 0: any free one).
     pub async fn bind(address: &str, options: ListenOptions) -> Result<Listener, ListenError> {
-        let tls = options.tls.as_ref().map(CertificateSlot::server_config).transpose()?;
-        let tls = tls.map(|config| TlsAcceptorDebug(TlsAcceptor::from(config)));
+        let tls = options.tls.as_ref().map(TlsAcceptor::new).transpose()?;
         let bound = TcpListener::bind(address).await;
         let listener = bound.map_err(|error| ListenError::Bind { address: address.to_owned(), error })?;
         Ok(Listener { listener, tls, options })
@@ -195,7 +186,6 @@ impl Listener {
         let Listener { listener, tls, options } = self;
         let permits = Arc::new(Semaphore::new(options.connections_max));
         let peers = ConnectionLimiter::new(options.connections_per_peer_max);
-        let tls = tls.map(|tls| tls.0);
         loop {
             let accepted = tokio::select! {
                 biased;
