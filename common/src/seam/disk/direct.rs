@@ -9,7 +9,7 @@ use std::fs::{File, OpenOptions};
 use std::io::{self, IoSlice};
 use std::ops::Range;
 use std::os::fd::AsRawFd as _;
-use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::OpenOptionsExt as _;
 
 /// No block of a disk in use is larger.
 const BLOCK_BYTES: usize = 4096;
@@ -35,11 +35,12 @@ pub(super) fn open_again(file: &File) -> io::Result<File> {
 pub(super) fn read(file: &File, length: usize, offset: u64) -> io::Result<Option<Bytes>> {
     let ahead = (offset % BLOCK_BYTES as u64) as usize;
     let span = (ahead + length).next_multiple_of(BLOCK_BYTES);
-    let mut memory = vec![0; span + BLOCK_BYTES];
+    let mut memory = Vec::<u8>::with_capacity(span + BLOCK_BYTES);
     let at = memory.as_ptr().align_offset(BLOCK_BYTES);
+    memory.resize(at, 0);
     let (first, mut got) = (offset - ahead as u64, 0);
     while got < ahead + length {
-        match file.read_at(&mut memory[at + got..at + span], first + got as u64) {
+        match read_more(file, &mut memory, span - got, first + got as u64) {
             Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
             Err(error) if error.kind() == io::ErrorKind::InvalidInput => return Ok(None),
             Err(error) => return Err(error),
@@ -54,6 +55,15 @@ pub(super) fn read(file: &File, length: usize, offset: u64) -> io::Result<Option
         }
     }
     Ok(Some(Bytes::from(memory).slice(at + ahead..at + ahead + length)))
+}
+
+/// Appends at most `length` bytes from `offset` on to `memory`, which has the capacity, without clearing that first. Returns their number.
+#[allow(unsafe_code)]
+fn read_more(file: &File, memory: &mut Vec<u8>, length: usize, offset: u64) -> io::Result<usize> {
+    let read = rustix::io::pread(file, &mut memory.spare_capacity_mut()[..length], offset)?.0.len();
+    // SAFETY: `pread` has returned the first `read` bytes of the spare capacity as initialised.
+    unsafe { memory.set_len(memory.len() + read) };
+    Ok(read)
 }
 
 /// An empty buffer for `capacity` bytes that will be written `position` bytes after the start of a sector. On most disks
