@@ -10,6 +10,7 @@ use super::inflight::InflightWrites;
 use super::overcommit::OvercommitDetector;
 use super::quarantine::Quarantine;
 use super::read::Locations;
+use super::recent_reads::RecentReads;
 use super::scrub_state::SlotScrubTimes;
 use super::space::{Space, SpaceFacts};
 use super::stall::StallDetector;
@@ -55,6 +56,7 @@ pub(super) struct Shared {
     pub(super) clock: Arc<dyn Clock>,
     failed: Arc<Notify>,
     pub(super) locations: Locations,
+    pub(super) recent_reads: Arc<RecentReads>,
     pub(super) quarantine: Quarantine,
     pub(super) arrivals: InflightWrites,
     pub(super) stalls: StallDetector,
@@ -123,6 +125,7 @@ impl Shared {
             digests: KeptDigests::default(),
             turns: Arc::default(),
             locations: Locations::default(),
+            recent_reads: Arc::default(),
             quarantine,
             arrivals: InflightWrites::default(),
             stalls: StallDetector::default(),
