@@ -104,8 +104,14 @@ pub(crate) fn next_step(membership: &Membership, group: &GroupView<'_>) -> Optio
     let others: Vec<NodeId> = gone.iter().filter(|node| group.leader != Some(**node)).copied().collect();
     if !others.is_empty() {
         let left: BTreeSet<NodeId> = voters.iter().filter(|node| !others.contains(node)).copied().collect();
-        let is_safe = left == voters || keeps_majority(&left, group.active);
-        return is_safe.then_some(GroupStep::Change(GroupChange::Remove(others)));
+        if left == voters || keeps_majority(&left, group.active) {
+            return Some(GroupStep::Change(GroupChange::Remove(others)));
+        }
+        // The majority depends on one that leaves, so a learner gets its vote first.
+        let can_vote = |node: &&NodeId| wanted.contains(node) && group.active.contains(node);
+        if let Some(heir) = group.caught_up.iter().find(can_vote).filter(|_| keeps_majority(&voters, group.active)) {
+            return Some(GroupStep::Change(GroupChange::Promote(vec![*heir])));
+        }
     }
     let votes = usize::from(membership.voters);
     let new = wanted.iter().find(|node| !voters.contains(node) && !learners.contains(node));
@@ -114,6 +120,9 @@ pub(crate) fn next_step(membership: &Membership, group: &GroupView<'_>) -> Optio
     let needs_candidate = group.caught_up.len() < free && answering < free + EXTRA_LEARNERS;
     if let Some(new) = new.filter(|_| needs_candidate || learners.len() < SPARES) {
         return Some(GroupStep::Change(GroupChange::AddLearners(vec![*new])));
+    }
+    if !others.is_empty() {
+        return None;
     }
     if !gone.is_empty() {
         return leave(&gone, &voters, group);
@@ -323,6 +332,19 @@ mod tests {
         assert_eq!(step(&[1, 2, 4]), change(GroupChange::Remove, &[3]));
         assert_eq!(step(&[1, 4]), change(GroupChange::Remove, &[2, 3]));
         assert_eq!(step(&[1, 2, 3]), change(GroupChange::Remove, &[4]));
+    }
+
+    #[test]
+    fn a_leaving_voter_that_the_majority_depends_on_gets_an_heir_first() {
+        let step = |conf: ConfState, caught_up: &[u32], active: &[u64]| {
+            let (caught_up, active) = (&nodes(caught_up), &ids(active));
+            next_step(&live(3, &[1, 2, 4]), &GroupView { conf: &conf, caught_up, active, leader: Some(NodeId(1)) })
+        };
+        assert_eq!(step(conf(&[1, 2, 3], &[]), &[], &[1, 3]), change(GroupChange::AddLearners, &[4]));
+        assert_eq!(step(conf(&[1, 2, 3], &[4]), &[4], &[1, 3, 4]), change(GroupChange::Promote, &[4]));
+        assert_eq!(step(conf(&[1, 2, 3, 4], &[]), &[], &[1, 3, 4]), change(GroupChange::Remove, &[3]));
+        assert_eq!(step(conf(&[1, 2, 3], &[4]), &[4], &[1, 3]), None, "the heir is silent");
+        assert_eq!(step(conf(&[1, 2, 3], &[4]), &[4], &[1, 4]), None, "no other voter has answered yet");
     }
 
     #[test]

@@ -216,6 +216,11 @@ fn no_removal_takes_the_majority() {
 }
 
 #[test]
+fn a_replacement_votes_while_another_voter_is_down() {
+    succession::a_replacement_votes_while_another_voter_is_down().unwrap();
+}
+
+#[test]
 fn all_masters_move_at_once() {
     succession::all_masters_move_at_once().unwrap();
 }

@@ -150,3 +150,30 @@ pub fn a_stranger_does_not_remove_a_node() -> Result<()> {
         cluster.wipe()
     })
 }
+
+/// A master that is to be replaced comes back, and another dies. The replacement gets its vote all the same, and the old one can be unplugged.
+pub fn a_replacement_votes_while_another_voter_is_down() -> Result<()> {
+    block_on(async {
+        let cluster = Cluster::start(Plan::new(Shape::Split { masters: 3, chunkservers: 0, gateways: 0 }))?;
+        cluster.kill("master-3", "KILL")?;
+        let has_token = async || {
+            let Ok(told) = cluster.cli_json(&["admin", "node", "replace", "master-3"]) else { return Ok(false) };
+            let token = told[0]["token"].as_str().context("a replacement has a token")?;
+            std::fs::write(cluster.folder().join("nodes/master-4.token"), token)?;
+            Ok(true)
+        };
+        ensure!(eventually(PATIENCE, has_token).await?, "a dead master cannot be replaced");
+        cluster.start_process("master-3")?;
+        cluster.kill("master-2", "KILL")?;
+        // Until the leader has noticed, it counts on that voter (docs/decisions/0012-masters-group.md).
+        wait_for(&cluster, "master", "master-2", |master| master["active"] == false).await?;
+        cluster.add("master", &[])?;
+        let list = || cluster.cli_json(&["admin", "master", "ls"]);
+        let is_handed_over = |master: &Value| master["name"] != "master-3" && master["role"] != "learner";
+        let has_left = async || Ok(list().is_ok_and(|all| all.iter().all(is_handed_over)));
+        ensure!(eventually(PATIENCE, has_left).await?, "{:?}", list());
+        let _may_have_ended_by_itself = cluster.kill("master-3", "KILL");
+        cluster.cli_json(&["mb", "served"])?;
+        cluster.wipe()
+    })
+}
