@@ -105,7 +105,7 @@ impl MasterServer {
     }
 
     /// Refuses a command that takes a voter out while the majority depends on it.
-    pub(super) async fn check_majority_after(&self, command: &Command) -> Result<(), MasterError> {
+    pub(crate) async fn check_majority_after(&self, command: &Command) -> Result<(), MasterError> {
         let node = match *command {
             // Not if it is repeated after a lost answer.
             Command::SetMaster { node, master: false } if self.is_master(node) => node,

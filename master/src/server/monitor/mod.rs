@@ -158,13 +158,6 @@ async fn look(server: &MasterServer) -> Result<(), MasterError> {
         tracing::warn!(node = server.called(node), "a node is silent for too long and leaves the ring");
         server.execute(Command::DrainNode { node, undo: false }).await?;
     }
-    if let Some(node) = forget {
-        tracing::info!(
-            node = server.called(node),
-            "a node was replaced, and its chunks are re-replicated: it is forgotten"
-        );
-        server.execute(Command::RemoveNode { node }).await?;
-    }
     for (node, volume) in emptied {
         tracing::info!(node = server.called(node), %volume, "a disk is empty and can be taken out");
         server.execute(Command::RetireVolume { node, volume, reason: "it was drained".to_owned() }).await?;
@@ -174,6 +167,16 @@ async fn look(server: &MasterServer) -> Result<(), MasterError> {
     }
     if let Some(chunks) = lost {
         server.execute(Command::SetLost { chunks }).await?;
+    }
+    // Last, since it may be refused for as long as a voter is down.
+    if let Some(node) = forget {
+        let command = Command::RemoveNode { node };
+        server.check_majority_after(&command).await?;
+        tracing::info!(
+            node = server.called(node),
+            "a node was replaced, and its chunks are re-replicated: it is forgotten"
+        );
+        server.execute(command).await?;
     }
     Ok(())
 }
