@@ -18,7 +18,7 @@ use crate::server::peers::{PeerReply, PeerRequest, ReleaseReport};
 use crate::store::key::LevelKey;
 use cairn_common::ids::NodeId;
 use cairn_common::limits::{MASTER_ANSWER_MS, REPORT_MS};
-use cairn_common::membership::{Node, NodeState};
+use cairn_common::membership::{Membership, Node, NodeState};
 use cairn_common::seam::Disk;
 use cairn_common::wire::command::{Command, Refusal};
 use cairn_common::wire::feature_level;
@@ -251,7 +251,9 @@ impl MasterServer {
         let members = self.members()?;
         let wanted = members.membership.nodes.keys().copied().filter(|node| self.is_master(*node));
         let others: BTreeSet<NodeId> = in_group.chain(wanted).filter(|node| *node != self.node).collect();
-        let reports = join_all(others.into_iter().map(|node| async move { (node, self.release_of(node).await) }));
+        let alone = &alone_at_their_address(&members.membership);
+        let ask = |node| async move { (node, if alone.contains(&node) { self.release_of(node).await } else { None }) };
+        let reports = join_all(others.into_iter().map(ask));
         let masters = reports.await.into_iter().chain([(self.node, Some(self.own_release()))]);
         let heard = self.reports.current(&members.membership, self.clock.monotonic());
         let reported = |node: &Node| {
@@ -265,13 +267,6 @@ impl MasterServer {
     }
 
     async fn release_of(&self, node: NodeId) -> Option<ReleaseReport> {
-        // A node at the address of a dead one answers for itself.
-        let members = self.members().ok()?;
-        let address = &members.membership.nodes.get(&node)?.address;
-        let is_there = |other: &&Node| other.state != NodeState::Removed && other.address == *address;
-        if members.membership.nodes.values().filter(is_there).count() > 1 {
-            return None;
-        }
         // One that lacks the level does not know the other question, and would close the connection.
         match self.peers.ask(node, &PeerRequest::Level).await? {
             PeerReply::Level(level) if level >= REPORTING_LEVEL => {}
@@ -283,6 +278,16 @@ impl MasterServer {
             _ => None,
         }
     }
+}
+
+/// The nodes that can be asked about themselves: one at the address of a dead node would answer for both.
+fn alone_at_their_address(membership: &Membership) -> BTreeSet<NodeId> {
+    let mut nodes_at: BTreeMap<&str, usize> = BTreeMap::new();
+    for node in membership.nodes.values().filter(|node| node.state != NodeState::Removed) {
+        *nodes_at.entry(&node.address).or_default() += 1;
+    }
+    let is_alone = |node: &&Node| nodes_at.get(node.address.as_str()).is_none_or(|count| *count == 1);
+    membership.nodes.values().filter(is_alone).map(|node| node.id).collect()
 }
 
 /// Whether a command of level `needed` may be proposed where all masters know `known`.
