@@ -138,7 +138,8 @@ impl Shared {
             scrubbed: Mutex::new(scrubbed),
             health: Mutex::new(VolumeHealth::Serving),
             packs: Mutex::new(Packs { rows, file_bytes, ..Packs::default() }),
-            files: Mutex::new(Lru::new(share_of_open_files(32, PACK_FILES_OPEN_MAX))),
+            // Each may be open a second time, for direct reads.
+            files: Mutex::new(Lru::new(share_of_open_files(64, PACK_FILES_OPEN_MAX))),
         }
     }
 
