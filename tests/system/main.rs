@@ -34,7 +34,6 @@ mod memory;
 mod mounts;
 mod one_machine;
 mod operation;
-mod page_cache;
 mod placement;
 mod power;
 mod releases;

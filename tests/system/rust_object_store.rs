@@ -26,7 +26,7 @@ fn start(tls: bool) -> Cluster {
     cluster
 }
 
-pub(super) fn store(cluster: &Cluster, bucket: &str, set: impl Fn(AmazonS3Builder) -> AmazonS3Builder) -> AmazonS3 {
+fn store(cluster: &Cluster, bucket: &str, set: impl Fn(AmazonS3Builder) -> AmazonS3Builder) -> AmazonS3 {
     // The crate leaves it to programs which cryptography they bring; only the first to say so is heard.
     let _ = rustls::crypto::ring::default_provider().install_default();
     let mut client = ClientOptions::new().with_allow_http(true);

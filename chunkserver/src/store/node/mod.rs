@@ -280,10 +280,6 @@ impl Store {
 
     /// Bytes of a chunk. What the page cache has is copied here and now: that takes less time than asking another thread for it.
     pub(crate) async fn read(&self, reader: &ChunkReader, start: u32, end: u32) -> io::Result<Bytes> {
-        if reader.bypasses_cache(start, end) {
-            let reader = reader.clone();
-            return self.run(move || reader.read_direct(start, end)).await;
-        }
         if end - start <= READ_HERE_BYTES
             && let Some(bytes) = reader.read_cached(start, end)
         {

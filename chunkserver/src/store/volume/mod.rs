@@ -24,7 +24,6 @@ mod overcommit;
 mod pack_rotation;
 mod quarantine;
 mod read;
-mod recent_reads;
 mod recover;
 mod reserve;
 mod scrub_state;

@@ -7,7 +7,6 @@
 use super::super::index::{ChunkRow, IndexError, QuarantineReason, QuarantinedRow};
 use super::super::lru::Lru;
 use super::super::pack::{HEADER_BYTES, PackNumber, RecordError, WholeRecord, read_record};
-use super::recent_reads::RecentReads;
 use super::shared::Shared;
 use super::turns::{ClientTurn, DiskTurns};
 use bytes::Bytes;
@@ -50,17 +49,11 @@ pub(crate) struct ChunkReader {
     location: Arc<Location>,
     file: Arc<dyn DiskFile>,
     turns: Arc<DiskTurns>,
-    recent_reads: Arc<RecentReads>,
     /// If its outboard came from the disk: its bytes follow, and upkeep is not to come between.
     _turn: Option<Arc<ClientTurn>>,
 }
 
 impl ChunkReader {
-    fn new(shared: &Shared, location: Arc<Location>, file: Arc<dyn DiskFile>) -> ChunkReader {
-        let (turns, recent_reads) = (Arc::clone(&shared.turns), Arc::clone(&shared.recent_reads));
-        ChunkReader { location, file, turns, recent_reads, _turn: None }
-    }
-
     /// Length of the chunk, or of a fragment's body, in bytes.
     pub(crate) fn length(&self) -> u32 {
         self.location.body_length
@@ -81,23 +74,6 @@ impl ChunkReader {
     /// The same, if the page cache has all of them.
     pub(crate) fn read_cached(&self, start: u32, end: u32) -> Option<Bytes> {
         self.file.read_cached((end - start) as usize, self.offset(start, end))
-    }
-
-    /// The same past the page cache, where the file system can. Blocks on the disk.
-    pub(crate) fn read_direct(&self, start: u32, end: u32) -> io::Result<Bytes> {
-        let _turn = self.turns.for_client();
-        self.file
-            .read_direct((end - start) as usize, self.offset(start, end))?
-            .map_or_else(|| self.read(start, end), Ok)
-    }
-
-    /// Notes that a range is about to be read, and returns whether to read it past the page cache: it is large, was not read lately, and
-    /// is not in the cache. Never waits for the disk.
-    pub(crate) fn bypasses_cache(&self, start: u32, end: u32) -> bool {
-        let offset = self.offset(start, end);
-        end - start >= DIRECT_MIN_BYTES
-            && self.recent_reads.insert(self.location.row.position.pack, offset)
-            && self.file.is_uncached(offset + PROBED_BYTE)
     }
 
     /// Where in its pack a range of the chunk begins.
@@ -153,11 +129,6 @@ impl Locations {
     }
 }
 
-/// Fewest bytes that are read past the page cache. Shorter reads need the kernel to read ahead.
-const DIRECT_MIN_BYTES: u32 = 512 << 10;
-/// The byte of such a range that stands for all in the cache: beyond the pages that came with the outboard, and no seek away from them.
-const PROBED_BYTE: u64 = 64 << 10;
-
 /// Most bytes of a chunk that are asked for before its outboard is read.
 const PREFETCH_MAX_BYTES: usize = 256 << 10;
 
@@ -168,7 +139,7 @@ const LOOKUPS_MAX: u32 = 3;
 pub(super) fn open_known(shared: &Shared, address: &ChunkAddress) -> Option<ChunkReader> {
     let location = shared.locations.get(address).0?;
     let file = shared.known_file(location.row.position.pack)?;
-    Some(ChunkReader::new(shared, location, file))
+    Some(ChunkReader { location, file, turns: Arc::clone(&shared.turns), _turn: None })
 }
 
 /// Finds a chunk for reading, of which the bytes `first` are read next. Blocks on the disk.
@@ -189,7 +160,7 @@ fn open_once(shared: &Shared, address: &ChunkAddress, first: &Range<u32>) -> Res
     let (known, forgettings) = shared.locations.get(address);
     if let Some(location) = known {
         let file = shared.file(location.row.position.pack)?;
-        return Ok(ChunkReader::new(shared, location, file));
+        return Ok(ChunkReader { location, file, turns: Arc::clone(&shared.turns), _turn: None });
     }
     let row = shared.ask_index(|index| index.get(address))?.ok_or(ReadError::Absent)?;
     let (turn, file) = (shared.turns.for_client(), shared.file(row.position.pack)?);
@@ -202,7 +173,7 @@ fn open_once(shared: &Shared, address: &ChunkAddress, first: &Range<u32>) -> Res
     let body_length = row.length - if address.is_fragment() { outboard.len() as u32 } else { 0 };
     let location = Arc::new(Location { row, outboard, body_length });
     shared.locations.remember(*address, Arc::clone(&location), forgettings);
-    Ok(ChunkReader { _turn: Some(Arc::new(turn)), ..ChunkReader::new(shared, location, file) })
+    Ok(ChunkReader { location, file, turns: Arc::clone(&shared.turns), _turn: Some(Arc::new(turn)) })
 }
 
 /// The outboard or the head of the record at `offset`, not checked. A head that is too damaged to have a length is empty, which readers notice.

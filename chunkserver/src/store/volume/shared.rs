@@ -10,7 +10,6 @@ use super::inflight::InflightWrites;
 use super::overcommit::OvercommitDetector;
 use super::quarantine::Quarantine;
 use super::read::Locations;
-use super::recent_reads::RecentReads;
 use super::scrub_state::SlotScrubTimes;
 use super::space::{Space, SpaceFacts};
 use super::stall::StallDetector;
@@ -56,7 +55,6 @@ pub(super) struct Shared {
     pub(super) clock: Arc<dyn Clock>,
     failed: Arc<Notify>,
     pub(super) locations: Locations,
-    pub(super) recent_reads: Arc<RecentReads>,
     pub(super) quarantine: Quarantine,
     pub(super) arrivals: InflightWrites,
     pub(super) stalls: StallDetector,
@@ -125,7 +123,6 @@ impl Shared {
             digests: KeptDigests::default(),
             turns: Arc::default(),
             locations: Locations::default(),
-            recent_reads: Arc::default(),
             quarantine,
             arrivals: InflightWrites::default(),
             stalls: StallDetector::default(),

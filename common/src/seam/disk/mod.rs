@@ -122,19 +122,11 @@ pub trait DiskFile: Send + Sync {
     fn read_cached(&self, _length: usize, _offset: u64) -> Option<Bytes> {
         None
     }
-    /// Whether the page cache is known to lack the byte at `offset`. Never waits for the disk, but may make the kernel fetch that page.
-    fn is_uncached(&self, _offset: u64) -> bool {
-        false
-    }
-    /// Reads `length` bytes from `offset` on past the page cache; an error if the file ends before. `None`: the file system cannot.
-    fn read_direct(&self, _length: usize, _offset: u64) -> io::Result<Option<Bytes>> {
-        Ok(None)
-    }
     /// Begins to read `bytes` bytes from `offset` on into the page cache, without waiting for them. A hint: it may do nothing.
     fn prefetch(&self, _offset: u64, _bytes: u64) {}
     /// Reads `length` bytes from `offset` on as they are on the disk, whatever its cache says; an error if the file ends before.
     fn read_from_disk(&self, length: usize, offset: u64) -> io::Result<Bytes> {
-        self.read_direct(length, offset)?.map_or_else(|| read_after_dropping(self, length, offset), Ok)
+        read_after_dropping(self, length, offset)
     }
     /// Writes all of `bytes` at `offset`.
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
@@ -367,13 +359,13 @@ impl DiskFile for RealFile {
         }
     }
 
-    fn is_uncached(&self, offset: u64) -> bool {
-        use rustix::io::{Errno, ReadWriteFlags, preadv2};
-        preadv2(&self.file, &mut [io::IoSliceMut::new(&mut [0])], offset, ReadWriteFlags::NOWAIT) == Err(Errno::AGAIN)
-    }
-
-    fn read_direct(&self, length: usize, offset: u64) -> io::Result<Option<Bytes>> {
-        self.direct().map_or(Ok(None), |(file, _)| direct::read(file, length, offset))
+    fn read_from_disk(&self, length: usize, offset: u64) -> io::Result<Bytes> {
+        if let Some((file, _)) = self.direct()
+            && let Some(bytes) = direct::read(file, length, offset)?
+        {
+            return Ok(bytes);
+        }
+        read_after_dropping(self, length, offset)
     }
 
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {

@@ -80,16 +80,6 @@ fn a_cached_read_gives_what_the_cache_has_and_does_not_wait_for_the_rest() {
 }
 
 #[test]
-fn only_a_miss_counts_as_uncached() {
-    assert!(holds_for_a_large_file(|file, _| {
-        file.drop_cache(START, LENGTH).unwrap();
-        file.is_uncached(START) && !file.is_uncached(FAR_AWAY)
-    }));
-    // Its file system does not know reads that must not wait.
-    assert!(!RealDisk.open("/proc/self/status".as_ref(), OpenMode::Read).unwrap().is_uncached(0));
-}
-
-#[test]
 fn a_read_from_the_disk_does_not_go_through_the_cache() {
     assert!(holds_for_a_large_file(|file, plain| {
         file.drop_cache(START, LENGTH).unwrap();
