@@ -3,12 +3,12 @@
 //! Every entry of the log costs every member, so the group does not grow with the cluster: the voters, and one learner that can be
 //! promoted immediately (docs/decisions/0028-a-group-that-stays-small.md). The other nodes with the master role are standby, and
 //! query the group like nodes without it. The number of voters is odd: a group of two would be worse than one, since either's loss
-//! stops it. So two members are promoted or demoted together, by joint consensus (Raft dissertation, 4.3). A leader is never
-//! removed: it transfers leadership first, so that the group does not wait for an election.
+//! stops it. So that number changes by two, through joint consensus (Raft dissertation, 4.3), and a running voter that leaves waits
+//! until its successor votes. A leader is never removed: it transfers leadership first, so that the group does not wait for an election.
 
 use crate::raft::GroupMembers;
 use cairn_common::ids::NodeId;
-use cairn_common::membership::Membership;
+use cairn_common::membership::{Membership, NodeState};
 use raft::eraftpb::{ConfChangeSingle, ConfChangeTransition, ConfChangeType, ConfChangeV2, ConfState};
 use std::collections::BTreeSet;
 
@@ -100,32 +100,39 @@ pub(crate) fn next_step(membership: &Membership, group: &GroupView<'_>) -> Optio
     let (voters, learners) = (ids(&group.conf.voters), ids(&group.conf.learners));
     let wanted = masters(membership);
     let gone: Vec<NodeId> = voters.union(&learners).filter(|node| !wanted.contains(node)).copied().collect();
-    // All in one change, but the leader last.
-    let others: Vec<NodeId> = gone.iter().filter(|node| group.leader != Some(**node)).copied().collect();
-    if !others.is_empty() {
-        let left: BTreeSet<NodeId> = voters.iter().filter(|node| !others.contains(node)).copied().collect();
-        if left == voters || keeps_majority(&left, group.active) {
-            return Some(GroupStep::Change(GroupChange::Remove(others)));
-        }
-        // The majority depends on one that leaves, so a learner gets its vote first.
-        let can_vote = |node: &&NodeId| wanted.contains(node) && group.active.contains(node);
-        if let Some(heir) = group.caught_up.iter().find(can_vote).filter(|_| keeps_majority(&voters, group.active)) {
-            return Some(GroupStep::Change(GroupChange::Promote(vec![*heir])));
-        }
-    }
     let votes = usize::from(membership.voters);
-    let new = wanted.iter().find(|node| !voters.contains(node) && !learners.contains(node));
     let staying = voters.intersection(&wanted).count();
     let (free, answering) = (votes.saturating_sub(staying), learners.intersection(group.active).count());
     let needs_candidate = group.caught_up.len() < free && answering < free + EXTRA_LEARNERS;
+    let new = wanted.iter().find(|node| !voters.contains(node) && !learners.contains(node));
+    let can_vote = |node: &NodeId| wanted.contains(node) && group.active.contains(node);
+    let expects_successor =
+        staying < odd_floor(votes.min(wanted.len())) && (learners.iter().any(can_vote) || new.is_some());
+    let waits = |node: &NodeId| {
+        // A node that is removed from the cluster ends by itself.
+        let runs_on = membership.nodes.get(node).is_some_and(|node| node.state != NodeState::Removed);
+        expects_successor && runs_on && voters.contains(node) && group.active.contains(node)
+    };
+    // All in one change, but the leader last.
+    let due: Vec<NodeId> = gone.iter().filter(|node| group.leader != Some(**node) && !waits(node)).copied().collect();
+    let left: BTreeSet<NodeId> = voters.iter().filter(|node| !due.contains(node)).copied().collect();
+    if !due.is_empty() && (left == voters || keeps_majority(&left, group.active)) {
+        return Some(GroupStep::Change(GroupChange::Remove(due)));
+    }
+    let needs_successor = !due.is_empty() || gone.iter().any(waits);
+    if needs_successor
+        && keeps_majority(&voters, group.active)
+        && let Some(successor) = group.caught_up.iter().copied().find(can_vote)
+    {
+        return Some(GroupStep::Change(GroupChange::Promote(vec![successor])));
+    }
     if let Some(new) = new.filter(|_| needs_candidate || learners.len() < SPARES) {
         return Some(GroupStep::Change(GroupChange::AddLearners(vec![*new])));
     }
-    if !others.is_empty() {
-        return None;
-    }
     if !gone.is_empty() {
-        return leave(&gone, &voters, group);
+        // Also while it waits: without the master role it may not make backups.
+        let is_leader_next = due.is_empty() && group.leader.is_some_and(|leader| gone.contains(&leader));
+        return if is_leader_next { leave(&gone, &voters, group) } else { None };
     }
     // From an odd number to the next: two in one step. From an even one, as a removal may leave it: one.
     let step = if voters.len() % 2 == 1 { 2 } else { 1 };
@@ -140,6 +147,11 @@ pub(crate) fn next_step(membership: &Membership, group: &GroupView<'_>) -> Optio
         return None;
     }
     Some(GroupStep::Change(GroupChange::Promote(group.caught_up[..step].to_vec())))
+}
+
+/// The largest odd number up to `count`; 1 for 0.
+fn odd_floor(count: usize) -> usize {
+    count.saturating_sub(1) | 1
 }
 
 /// Whether the voters that are `left` by a removal can go on. A group without a majority cannot even undo it. If none is left, a learner gets
@@ -193,7 +205,7 @@ pub(crate) fn next_step_of_leader(membership: &Membership, members: &GroupMember
 pub(crate) fn is_settled(membership: &Membership, conf: &ConfState) -> bool {
     let (voters, learners) = (ids(&conf.voters), ids(&conf.learners));
     let caught_up: Vec<NodeId> = learners.iter().copied().collect();
-    let group = GroupView { conf, caught_up: &caught_up, active: &voters, leader: None };
+    let group = GroupView { conf, caught_up: &caught_up, active: &(&voters | &learners), leader: None };
     conf.voters_outgoing.is_empty() && next_step(membership, &group).is_none()
 }
 
@@ -201,7 +213,7 @@ pub(crate) fn is_settled(membership: &Membership, conf: &ConfState) -> bool {
 mod tests {
     use super::*;
     use cairn_common::ids::{BootCount, ClusterId, Generation};
-    use cairn_common::membership::{Node, NodeState, Roles};
+    use cairn_common::membership::{Node, Roles};
     use std::collections::BTreeMap;
 
     fn membership(voters: u8, masters: &[(u32, NodeState)]) -> Membership {
@@ -347,6 +359,71 @@ mod tests {
         assert_eq!(step(conf(&[1, 2, 3], &[4]), &[4], &[1, 4]), None, "no other voter has answered yet");
     }
 
+    /// Of nodes 1 to `count`, those in `leaving` run on without the master role.
+    fn without_role(voters: u8, count: u32, leaving: &[u32]) -> Membership {
+        let mut all = live(voters, &Vec::from_iter(1..=count));
+        all.nodes.values_mut().for_each(|node| node.roles.master = !leaving.contains(&node.id.0));
+        all
+    }
+
+    #[test]
+    fn a_running_voter_leaves_after_its_successor_votes() {
+        let step = |membership: &Membership, conf: ConfState, caught_up: &[u32], active: &[u64]| {
+            let (caught_up, active) = (&nodes(caught_up), &ids(active));
+            next_step(membership, &GroupView { conf: &conf, caught_up, active, leader: Some(NodeId(1)) })
+        };
+        let (mut four, all) = (without_role(3, 4, &[3]), &[1, 2, 3, 4]);
+        assert_eq!(step(&four, conf(&[1, 2, 3], &[]), &[], &[1, 2, 3]), change(GroupChange::AddLearners, &[4]));
+        assert_eq!(step(&four, conf(&[1, 2, 3], &[4]), &[], all), None, "the successor catches up");
+        assert_eq!(step(&four, conf(&[1, 2, 3], &[4]), &[4], all), change(GroupChange::Promote, &[4]));
+        let removal = change(GroupChange::Remove, &[3]);
+        assert_eq!(step(&four, conf(all, &[]), &[], all), removal);
+        assert_eq!(step(&four, conf(&[1, 2, 3], &[4]), &[], &[1, 2, 3]), removal, "the successor is down");
+        assert_eq!(step(&four, conf(&[1, 2, 3], &[4]), &[], &[1, 2, 4]), removal, "the voter is down");
+        assert_eq!(step(&without_role(3, 3, &[3]), conf(&[1, 2, 3], &[]), &[], all), removal, "no successor");
+        four.nodes.get_mut(&NodeId(3)).unwrap().state = NodeState::Removed;
+        assert_eq!(step(&four, conf(&[1, 2, 3], &[4]), &[], all), removal, "it ends by itself");
+        let leader_leaves = without_role(3, 4, &[1]);
+        assert_eq!(step(&leader_leaves, conf(&[1, 2, 3], &[4]), &[4], all), change(GroupChange::Promote, &[4]));
+        for group in [conf(all, &[]), conf(&[1, 2, 3], &[4])] {
+            assert_eq!(step(&leader_leaves, group, &[], all), Some(GroupStep::TransferLeader(NodeId(2))));
+        }
+    }
+
+    #[test]
+    fn a_healthy_group_has_no_fewer_voters_while_any_of_them_are_exchanged() {
+        for votes in [1_u8, 3, 5] {
+            for chosen in 1..1_u32 << votes {
+                let leaving = Vec::from_iter((1..=u32::from(votes)).filter(|node| chosen >> (node - 1) & 1 == 1));
+                let membership = without_role(votes, u32::from(votes) + chosen.count_ones(), &leaving);
+                let (mut group, mut leader) = (conf(&Vec::from_iter(1..=u64::from(votes)), &[]), Some(NodeId(1)));
+                for _ in 0..20 {
+                    let caught_up = &Vec::from_iter(ids(&group.learners));
+                    let active = &(&ids(&group.voters) | &ids(&group.learners));
+                    match next_step(&membership, &GroupView { conf: &group, caught_up, active, leader }) {
+                        None => break,
+                        Some(GroupStep::TransferLeader(to)) => leader = Some(to),
+                        Some(GroupStep::Change(change)) => apply(&change, &mut group),
+                    }
+                    assert!(group.voters.len() >= usize::from(votes), "{leaving:?} of {votes} leave: {group:?}");
+                }
+                assert_eq!(ids(&group.voters), masters(&membership), "{leaving:?} of {votes} leave");
+            }
+        }
+    }
+
+    fn apply(change: &GroupChange, conf: &mut ConfState) {
+        for id in change.parts().1.iter().map(|node| u64::from(node.0)) {
+            conf.voters.retain(|other| *other != id);
+            conf.learners.retain(|other| *other != id);
+            match change {
+                GroupChange::AddLearners(_) | GroupChange::Demote(_) => conf.learners.push(id),
+                GroupChange::Promote(_) => conf.voters.push(id),
+                GroupChange::Remove(_) => {}
+            }
+        }
+    }
+
     #[test]
     fn a_leader_that_is_to_go_goes_last_and_hands_over() {
         let without_one = live(3, &[2, 3]);
@@ -367,6 +444,7 @@ mod tests {
         assert!(!is_settled(&three, &conf(&[1], &[2])), "one is missing");
         assert!(is_settled(&live(3, &[1, 2, 3, 4, 5]), &conf(&[1, 2, 3], &[4])), "who waits is not needed");
         assert!(is_settled(&live(3, &[1, 2]), &conf(&[1], &[2])), "two cannot both vote");
+        assert!(!is_settled(&without_role(3, 5, &[3]), &conf(&[1, 2, 3], &[4])), "one waits for its successor");
         let joint = ConfState { voters_outgoing: vec![1], ..conf(&[1, 2, 3], &[]) };
         assert!(!is_settled(&three, &joint));
     }

@@ -26,7 +26,7 @@ const SESSIONS_AT_ONCE: usize = 1000;
 
 /// Runs until the master stops.
 pub(crate) async fn run(server: Weak<MasterServer>) {
-    let mut looks = 0_u32;
+    let (mut looks, mut led_term) = (0_u32, None);
     while let Some(server) = periodic::next_tick(&server, PAUSE).await {
         master_metrics::note(&server);
         server.staging.discard_before(server.status().applied);
@@ -41,7 +41,11 @@ pub(crate) async fn run(server: Weak<MasterServer>) {
         for member in server.group_members().progress {
             server.snapshots.note_matched(member.node, member.matched);
         }
-        if let Err(error) = adjust_group(&server).await {
+        // Just after an election, members that are up may not have answered yet.
+        let term = server.status().term;
+        if led_term.replace(term) == Some(term)
+            && let Err(error) = adjust_group(&server).await
+        {
             tracing::debug!(%error, "the members of the Raft group are not changed yet");
         }
         looks = looks.wrapping_add(1);

@@ -165,8 +165,6 @@ pub fn a_replacement_votes_while_another_voter_is_down() -> Result<()> {
         ensure!(eventually(PATIENCE, has_token).await?, "a dead master cannot be replaced");
         cluster.start_process("master-3")?;
         cluster.kill("master-2", "KILL")?;
-        // Until the leader has noticed, it counts on that voter (docs/decisions/0012-masters-group.md).
-        wait_for(&cluster, "master", "master-2", |master| master["active"] == false).await?;
         cluster.add("master", &[])?;
         let list = || cluster.cli_json(&["admin", "master", "ls"]);
         let is_handed_over = |master: &Value| master["name"] != "master-3" && master["role"] != "learner";

@@ -168,8 +168,11 @@ async fn look(server: &MasterServer) -> Result<(), MasterError> {
     if let Some(chunks) = lost {
         server.execute(Command::SetLost { chunks }).await?;
     }
+    // A forgotten node ends, so it hands its vote over first.
+    let is_leaving =
+        |node: &NodeId| !server.is_master(*node) && server.group_members().conf.voters.contains(&u64::from(node.0));
     // Last, since it may be refused for as long as a voter is down.
-    if let Some(node) = forget {
+    if let Some(node) = forget.filter(|node| !is_leaving(node)) {
         let command = Command::RemoveNode { node };
         server.check_majority_after(&command).await?;
         tracing::info!(
