@@ -1,8 +1,9 @@
 """Times command lines with a tree of files and with one large file, for scripts/bench.
 
 trees.py time SYSTEM TOOL TREE FILE FOLDER prints a line of JSON for each step. Downloads go into FOLDER, and are compared with their sources.
-    The store is named by ENDPOINT, ACCESS and SECRET, and for the tool `cairn` by CAIRN_BIN and CAIRN_MASTERS. The tool `cp` needs none.
-trees.py table RESULTS prints the medians of such lines, and the ratio of the first tool to the fastest other one that has a store.
+    The store is named by ENDPOINT, ACCESS and SECRET, and for the tool `cairn` by CAIRN_BIN and CAIRN_MASTERS.
+    The tool `local` needs none: it does only the hashing or the writing that a step cannot do without.
+trees.py table RESULTS prints the medians of such lines, and the ratios of the first tool to the fastest other one that has a store, and to `local`.
 """
 
 import json
@@ -14,6 +15,8 @@ import sys
 import time
 from dataclasses import dataclass
 from pathlib import Path
+
+LOCAL = "local"
 
 
 @dataclass(frozen=True)
@@ -95,15 +98,25 @@ class Run:
             got.unlink()
 
 
+def time_local_steps(run: Run, tree: Path, file: Path) -> None:
+    """Hashes the tree on all cores, copies it, and writes the file to the disk past the page cache."""
+    # Several batches for each core, because files differ in size.
+    cores = len(os.sched_getaffinity(0))
+    batch = sum(path.is_file() for path in tree.rglob("*")) // (2 * cores) + 1
+    hashing = f'find "$0" -type f -print0 | xargs -0 -P {cores} -n {batch} b3sum --num-threads 1 --no-mmap > /dev/null'
+    run.step("tree unchanged", ["sh", "-c", hashing, str(tree)])
+    run.download("tree down", ["cp", "--recursive", "--reflink=never", f"{tree}/."], tree)
+    run.download("1 GiB down", ["sh", "-c", 'dd if="$0" of="$1" bs=4M oflag=direct conv=fsync', str(file)], file)
+
+
 def time_steps(run: Run, tree: Path, file: Path) -> None:
     # Every tool finds its sources in the page cache.
     for source in (file, *(path for path in tree.rglob("*") if path.is_file())):
         with source.open("rb") as opened:
             while opened.read(1 << 20):
                 pass
-    if run.tool == "cp":
-        run.download("tree down", ["cp", "--recursive", "--reflink=never", f"{tree}/."], tree)
-        run.download("1 GiB down", ["cp", "--reflink=never", str(file)], file)
+    if run.tool == LOCAL:
+        time_local_steps(run, tree, file)
         return
     tool = tool_named(run.tool)
     stored_tree, stored_file = f"{tool.bucket}/tree/", f"{tool.bucket}/file"
@@ -118,16 +131,18 @@ def time_steps(run: Run, tree: Path, file: Path) -> None:
 def print_table(results: Path) -> None:
     times: dict[str, dict[str, list[float]]] = {}
     columns: dict[str, None] = {}
-    for line in map(json.loads, results.read_text().splitlines()):
-        column = "cp" if line["tool"] == "cp" else f"{line['tool']} on {line['system']}"
+    lines = map(json.loads, results.read_text().splitlines())
+    for line in sorted(lines, key=lambda line: line["tool"] == LOCAL):
+        column = LOCAL if line["tool"] == LOCAL else f"{line['tool']} on {line['system']}"
         columns[column] = None
         times.setdefault(line["step"], {}).setdefault(column, []).append(line["seconds"])
-    print(f"| seconds | {' | '.join(columns)} | first / fastest other |\n{'|---' * (len(columns) + 2)}|")
+    print(f"| seconds | {' | '.join(columns)} | first / fastest other | first / {LOCAL} |\n{'|---' * (len(columns) + 3)}|")
     for step, of_step in times.items():
         medians = {column: statistics.median(seconds) for column, seconds in of_step.items()}
-        first, *others = (seconds for column, seconds in medians.items() if column != "cp")
+        first, *others = (seconds for column, seconds in medians.items() if column != LOCAL)
         cells = " | ".join(f"{medians[column]:.2f}" if column in medians else "" for column in columns)
-        print(f"| {step} | {cells} | {first / min(others):.2f} |")
+        to_local = f"{first / medians[LOCAL]:.2f}" if LOCAL in medians else ""
+        print(f"| {step} | {cells} | {first / min(others):.2f} | {to_local} |")
 
 
 def main() -> None:
