@@ -234,7 +234,7 @@ fn all(criterion: &mut Criterion, name: &str, mut bench: Bench) {
     bench.asks(&mut group, "stat", |view, _, n| {
         query::stat(view, &path("chunks", n), VersionSelector::Current, &none).is_ok()
     });
-    let limits = PageLimits { entries: 100, nodes: 3 };
+    let limits = PageLimits { entries: 100, nodes: 3, places: 3 };
     for kind in ["inline", "chunks"] {
         bench.asks(&mut group, &format!("open, {kind}"), |view, members, n| {
             let path = path(kind, n);

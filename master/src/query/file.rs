@@ -218,7 +218,7 @@ pub fn chunk_locations(
     };
     let row = view.expect_row(&ManifestKey(manifest))?;
     (answer.manifest, answer.replicas) = (Some(manifest), members.replicas(row.replicas));
-    let places = ReplicaLocator::new(view, members)?;
+    let places = ReplicaLocator::new(view, members)?.within(limits.places);
     let mut flat = FlatManifestWalk::at(view, manifest, row, offset)?;
     let mut fragments = 0;
     while let Some((offset, entry)) = flat.next()? {

@@ -19,6 +19,8 @@ pub struct PageLimits {
     pub entries: usize,
     /// Nodes named for each chunk. Without a limit it is a search, and retired forms are named too.
     pub nodes: usize,
+    /// Places of a slot's list from which nodes are named that are not expected to have the chunk.
+    pub places: usize,
 }
 
 /// An extent of a file: bytes of one chunk, or a hole.
@@ -67,7 +69,7 @@ pub(super) fn of_row(
     limits: PageLimits,
 ) -> Result<ExtentPage, StoreError> {
     let replicas = members.replicas(row.replicas);
-    let places = ReplicaLocator::new(view, members)?;
+    let places = ReplicaLocator::new(view, members)?.within(limits.places);
     let mut flat = FlatManifestWalk::at(view, manifest, row, offset)?;
     let mut page = ExtentPage { stretches: Vec::new(), more: false };
     let mut fragments = 0;

@@ -16,12 +16,19 @@ pub(super) struct ReplicaLocator<'a> {
     members: &'a MembershipIndex,
     /// Whether any chunk is recorded as misplaced. Usually none is, and lookups are skipped.
     any_misplaced: bool,
+    /// See [`PageLimits::places`](super::PageLimits::places).
+    places: usize,
 }
 
 impl<'a> ReplicaLocator<'a> {
     pub(super) fn new(view: &'a dyn MetaView, members: &'a MembershipIndex) -> Result<ReplicaLocator<'a>, StoreError> {
         let any_misplaced = view.row(&TotalsKey)?.unwrap_or_default().misplaced > 0;
-        Ok(ReplicaLocator { view, members, any_misplaced })
+        Ok(ReplicaLocator { view, members, any_misplaced, places: usize::MAX })
+    }
+
+    /// The same, naming no node that is beyond these places of a slot's list and not expected to have the chunk.
+    pub(super) fn within(self, places: usize) -> ReplicaLocator<'a> {
+        ReplicaLocator { places, ..self }
     }
 
     /// The owners in the newest ring.
@@ -51,7 +58,7 @@ impl<'a> ReplicaLocator<'a> {
         }
         self.add(&mut nodes, limit, self.misplaced(slot, address)?);
         if let Some(newest) = self.members.ring() {
-            self.add(&mut nodes, limit, newest.places(slot));
+            self.add(&mut nodes, limit, newest.places(slot).take(self.places));
         }
         Ok(nodes)
     }

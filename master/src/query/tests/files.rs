@@ -40,7 +40,7 @@ fn number_of(wanted: ChunkAddress) -> u64 {
 
 /// Offset, chunk, first byte in it, length.
 fn stretches(world: &World, manifest: ManifestId, offset: u64, end: u64, entries: usize) -> (Vec<[u64; 4]>, bool) {
-    let limits = PageLimits { entries, nodes: 1 };
+    let limits = PageLimits { entries, nodes: 1, places: 1 };
     let page = page(world.view(), &members(world), manifest, offset, end, limits).unwrap();
     let number = |entry: &Entry| match entry.extent {
         Extent::Chunk { address, offset, .. } => (number_of(address), offset),
@@ -312,6 +312,10 @@ fn readers_ask_owners_first_then_earlier_owners_then_hints_then_everyone() {
     assert_eq!((&stretch.owners, &stretch.nodes), (&newest, nodes));
     let hinted: Vec<NodeId> = off[1..].iter().map(|server| server.node).collect();
     assert_eq!(stretch.misplaced, hinted);
+
+    let no_guess = PageLimits { places: 0, ..LIMITS };
+    let found = chunk_locations(world.view(), &members, (&path("k"), VersionSelector::Current), 0, no_guess).unwrap();
+    assert!([newest, first_owners, hinted].concat().iter().all(|node| found.stretches[0].nodes.contains(node)));
 }
 
 #[test]

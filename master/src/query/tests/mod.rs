@@ -12,7 +12,7 @@ use crate::state::MembershipIndex;
 use crate::state::tests::World;
 use std::sync::Arc;
 
-const LIMITS: PageLimits = PageLimits { entries: 100, nodes: 100 };
+const LIMITS: PageLimits = PageLimits { entries: 100, nodes: 100, places: 100 };
 
 fn members(world: &World) -> Arc<MembershipIndex> {
     world.members()

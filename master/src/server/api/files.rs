@@ -14,6 +14,7 @@ use cairn_common::limits::{OPEN_TICKET_TTL_MS, PAGE_ENTRIES_MAX, PAGE_NODES_MAX,
 use cairn_common::manifest::Extent;
 use cairn_common::name::{BucketName, FilePath};
 use cairn_common::policy::{Decision, LIST_ALL_BUCKETS, authorize_other};
+use cairn_common::ring::PLACES;
 use cairn_common::version::{VersionId, VersionSelector};
 use cairn_common::wire::command::Refusal;
 use cairn_common::wire::master::{
@@ -23,7 +24,8 @@ use cairn_common::wire::master::{
 
 /// Entries of an answer about where a file is.
 const WHERE_ENTRIES_MAX: usize = 1000;
-const PAGE: PageLimits = PageLimits { entries: PAGE_ENTRIES_MAX, nodes: PAGE_NODES_MAX };
+/// A place beyond the settled ones takes a draw for every node, so it is left to the search.
+const PAGE: PageLimits = PageLimits { entries: PAGE_ENTRIES_MAX, nodes: PAGE_NODES_MAX, places: PLACES };
 
 /// In a larger cluster, `where` asks only the owners of fragments: each node takes a token for each chunk of a page.
 const LOCATED_NODES_MAX: usize = 16;
@@ -119,7 +121,7 @@ impl MasterServer {
     ) -> Result<MasterReply, MasterError> {
         self.check_ticket(ticket)?;
         let members = self.members()?;
-        let every = PageLimits { entries: 1, nodes: usize::MAX };
+        let every = PageLimits { entries: 1, nodes: usize::MAX, places: usize::MAX };
         let page = self.read(|view| query::page(view, &members, ticket.manifest, offset, offset + 1, every))?;
         let mut stripes = StripeNotes::new(request);
         let entry = self.with_tokens(page, &mut stripes, Some(&members))?.entries.pop();
@@ -133,7 +135,7 @@ impl MasterServer {
         offset: u64,
     ) -> Result<MasterReply, MasterError> {
         let members = self.members()?;
-        let limits = PageLimits { entries: WHERE_ENTRIES_MAX, nodes: usize::MAX };
+        let limits = PageLimits { entries: WHERE_ENTRIES_MAX, nodes: usize::MAX, places: usize::MAX };
         let locate = |view: &dyn MetaView| query::chunk_locations(view, &members, file, offset, limits);
         let mut stripes = StripeNotes::new(request);
         let found = self.read(|view| Described::new(view, file, self.located(locate(view)?, &mut stripes)?))?;

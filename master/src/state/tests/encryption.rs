@@ -106,7 +106,7 @@ fn who_shares_bytes_shares_what_they_are_encrypted_with() {
 
 /// How a file is encrypted, and the streams that a reader of a range is told of.
 fn streams_of(world: &World, key: &str, range: GetRange) -> (Option<Encryption>, Vec<(u64, StreamSalt)>) {
-    let limits = PageLimits { entries: 1, nodes: 1 };
+    let limits = PageLimits { entries: 1, nodes: 1, places: 1 };
     let opened = open(world.view(), &world.members(), (&path(key), None), &Condition::default(), range, limits);
     let ReadOutcome::Here(opened) = opened.unwrap() else { panic!("nothing was asked") };
     (opened.info.attributes.encryption, opened.parts.streams)

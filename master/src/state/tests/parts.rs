@@ -19,7 +19,7 @@ fn lengths(world: &World, key: &str) -> Vec<u64> {
 /// The bytes that are a part; `None`: there is no such part.
 fn part(world: &World, key: &str, number: u32) -> Option<(u64, u64)> {
     let members = world.members();
-    let (limits, none) = (PageLimits { entries: 1, nodes: 1 }, Condition::default());
+    let (limits, none) = (PageLimits { entries: 1, nodes: 1, places: 1 }, Condition::default());
     match open(world.view(), &members, (&path(key), None), &none, GetRange::Part(number), limits).unwrap() {
         ReadOutcome::Here(opened) if opened.bytes == FileBytes::Unsatisfiable => None,
         ReadOutcome::Here(opened) => Some(opened.range),

@@ -416,7 +416,7 @@ impl Run {
     fn compare(&self) {
         assert_eq!(self.world.usage(), self.reference.usage());
         let (view, members) = (self.world.view(), self.world.members());
-        let limits = PageLimits { entries: usize::MAX, nodes: 1 };
+        let limits = PageLimits { entries: usize::MAX, nodes: 1, places: 1 };
         for key in (0..5).map(key_name) {
             let found =
                 crate::query::open(view, &members, (&path(&key), None), &Condition::default(), GetRange::All, limits);
