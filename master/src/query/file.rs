@@ -193,7 +193,7 @@ pub struct ExtentLocation {
     pub owners: Vec<NodeId>,
     /// Nodes outside its owners that are known to have it.
     pub misplaced: Vec<NodeId>,
-    /// All nodes that may have it, in the order in which to ask them.
+    /// Nodes that may have it, in the order in which to ask them.
     pub nodes: Vec<NodeId>,
     /// Its stripes, without tokens. If it has no replicas, their owners are the chunk's.
     pub stripes: Vec<PlacedStripe>,

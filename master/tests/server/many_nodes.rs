@@ -158,6 +158,9 @@ async fn measure(server: &MasterServer, nodes: &mut [Imitation], chunk: ChunkAdd
     let open = MasterRequest::Open { path, version, condition: Condition::default(), range: GetRange::All };
     let (opened, opening) = timed(100, async || ask(server, &admin(), open.clone()).await.unwrap()).await;
     assert!(encode(&opened).len() < 1024, "opening a file names a few nodes");
+    let locate = call::LocateChunks { path: FilePath::new("photos", "first").unwrap(), version, offset: 0 };
+    let located = locate.send(server, &admin()).await.unwrap().entries.remove(0);
+    assert!(located.tokens.len() <= LIKELY_NODES_MAX + 1, "a page of a thousand such chunks must fit into a frame");
 
     let owner = nodes.iter_mut().find(|it| it.node == owners[0]).unwrap();
     let (_, beating) = timed(20, async || owner.beat(server).await).await;

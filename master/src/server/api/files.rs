@@ -10,7 +10,7 @@ use crate::store::MetaView;
 use cairn_common::auth::{OpenTicket, ReadToken};
 use cairn_common::file::Condition;
 use cairn_common::ids::NodeId;
-use cairn_common::limits::{OPEN_TICKET_TTL_MS, PAGE_ENTRIES_MAX, PAGE_NODES_MAX, READ_TOKEN_TTL_MS};
+use cairn_common::limits::{LIKELY_NODES_MAX, OPEN_TICKET_TTL_MS, PAGE_ENTRIES_MAX, PAGE_NODES_MAX, READ_TOKEN_TTL_MS};
 use cairn_common::manifest::Extent;
 use cairn_common::name::{BucketName, FilePath};
 use cairn_common::policy::{Decision, LIST_ALL_BUCKETS, authorize_other};
@@ -27,8 +27,12 @@ const WHERE_ENTRIES_MAX: usize = 1000;
 /// A place beyond the settled ones takes a draw for every node, so it is left to the search.
 const PAGE: PageLimits = PageLimits { entries: PAGE_ENTRIES_MAX, nodes: PAGE_NODES_MAX, places: PLACES };
 
-/// In a larger cluster, `where` asks only the owners of fragments: each node takes a token for each chunk of a page.
+/// In a larger cluster, `where` asks only the likely nodes: each node takes a token for each chunk of a page.
 const LOCATED_NODES_MAX: usize = 16;
+
+fn locates_everywhere(members: &MembershipIndex) -> bool {
+    members.chunkservers().nth(LOCATED_NODES_MAX).is_none()
+}
 
 impl MasterServer {
     pub(super) async fn stat(
@@ -135,7 +139,8 @@ impl MasterServer {
         offset: u64,
     ) -> Result<MasterReply, MasterError> {
         let members = self.members()?;
-        let limits = PageLimits { entries: WHERE_ENTRIES_MAX, nodes: usize::MAX, places: usize::MAX };
+        let places = if locates_everywhere(&members) { usize::MAX } else { LIKELY_NODES_MAX };
+        let limits = PageLimits { entries: WHERE_ENTRIES_MAX, nodes: usize::MAX, places };
         let locate = |view: &dyn MetaView| query::chunk_locations(view, &members, file, offset, limits);
         let mut stripes = StripeNotes::new(request);
         let found = self.read(|view| Described::new(view, file, self.located(locate(view)?, &mut stripes)?))?;
@@ -145,7 +150,7 @@ impl MasterServer {
     fn located(&self, file: FileLocations, notes: &mut StripeNotes) -> Result<MasterReply, Refusal> {
         let expires_ms = self.clock.wall_ms() + READ_TOKEN_TTL_MS;
         // A fragment that was handed off may be on any node.
-        let members = self.members().ok().filter(|members| members.chunkservers().nth(LOCATED_NODES_MAX).is_none());
+        let members = self.members().ok().filter(|members| locates_everywhere(members));
         let entries = file.stretches.into_iter().map(|stretch| {
             notes.add(stretch.offset, self.readable(stretch.stripes, members.as_deref()), !stretch.nodes.is_empty())?;
             Ok(ChunkLocation {
