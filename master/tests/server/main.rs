@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod audit;
+mod chunkservers;
 mod denials;
 mod digests;
 mod drain;
@@ -12,6 +13,7 @@ mod many_files;
 mod many_nodes;
 mod matrix;
 mod members;
+mod node_costs;
 mod policies;
 mod receipts;
 mod replace;

@@ -4,12 +4,12 @@
 
 use super::receipts::{LENGTH, file_of};
 use super::{Talk, admin, ask, bucket, start};
-use cairn_common::auth::{ClusterKey, JoinToken, Secret, TokenKeys};
+use cairn_common::auth::{ClusterKey, JoinToken, Receipt, Secret, TokenKeys};
 use cairn_common::chunk::ChunkAddress;
 use cairn_common::file::Condition;
-use cairn_common::ids::{BootCount, Epoch, Generation, KeyId, NodeId, TenantId, VolumeId};
+use cairn_common::ids::{BootCount, Epoch, Generation, KeyId, NodeId, TenantId, VolumeId, WindowId};
 use cairn_common::limits::LIKELY_NODES_MAX;
-use cairn_common::membership::{Membership, Roles};
+use cairn_common::membership::{Membership, Node, Roles};
 use cairn_common::name::FilePath;
 use cairn_common::ring::Ring;
 use cairn_common::seam::{Clock as _, SystemClock};
@@ -36,7 +36,7 @@ pub(super) struct Imitation {
     epoch: Epoch,
 }
 
-fn address_of(number: u32) -> String {
+pub(super) fn address_of(number: u32) -> String {
     format!("http://127.0.0.1:1/{number}")
 }
 
@@ -55,6 +55,21 @@ impl Imitation {
             Imitation { node: joined.node, boot: BootCount(0), volumes: Vec::new(), revision: 0, epoch: Epoch(0) };
         new.start(server).await;
         new
+    }
+
+    /// The chunkservers that have joined a cluster.
+    pub(super) fn all_of(membership: &Membership) -> Vec<Imitation> {
+        let imitation = |node: &Node| {
+            let volumes = node.volumes.keys().copied().collect();
+            Imitation { node: node.id, boot: node.boot, volumes, revision: 0, epoch: Epoch(0) }
+        };
+        membership.nodes.values().filter(|node| node.roles.chunkserver).map(imitation).collect()
+    }
+
+    /// Its answer to an upload of `length` bytes.
+    pub(super) fn receipt(&self, address: &ChunkAddress, length: u32, window: WindowId) -> Receipt {
+        let key = ClusterKey::new(Secret::new([7; 32])).node_key(Generation(1), self.node);
+        TokenKeys::new(KeyId(1), self.node, &key).receipt(address, length, self.volumes[0], self.boot, window)
     }
 
     async fn start(&mut self, server: &MasterServer) {
@@ -112,12 +127,12 @@ impl Imitation {
     }
 }
 
-async fn membership(server: &MasterServer) -> Membership {
+pub(super) async fn membership(server: &MasterServer) -> Membership {
     newer_membership(server, &admin(), None).await.unwrap().unwrap().0
 }
 
 /// All report until one ring has them all. Returns it.
-async fn settle(server: &MasterServer, nodes: &mut [Imitation]) -> Membership {
+pub(super) async fn settle(server: &MasterServer, nodes: &mut [Imitation]) -> Membership {
     for _ in 0..600 {
         let now = membership(server).await;
         let is_settled = now.rings.len() == 1 && now.rings[0].members.len() == nodes.len();
@@ -132,6 +147,30 @@ async fn settle(server: &MasterServer, nodes: &mut [Imitation]) -> Membership {
         tokio::time::sleep(Duration::from_millis(200)).await;
     }
     panic!("the earlier rings are not retired");
+}
+
+/// One node, and its chunk of the file `photos/first`. While no chunk is stored, every node that joins gets a ring at once. With one, those beyond
+/// the kept rings share the next.
+pub(super) async fn with_first_chunk(server: &MasterServer) -> (Vec<Imitation>, ChunkAddress) {
+    let node = Imitation::join(server, 2).await;
+    let mut talk = Talk::open(server, admin()).await;
+    talk.say(bucket("photos")).await.unwrap();
+    let CommandOutput::Window { window, .. } = talk.say(Command::OpenWindow).await.unwrap() else { panic!() };
+    let chunk = ChunkAddress::of(TenantId::FIRST.domain(), &[5; LENGTH as usize]);
+    talk.say(file_of("first", chunk, vec![node.receipt(&chunk, LENGTH, window)])).await.unwrap();
+    (vec![node], chunk)
+}
+
+/// Nodes join until one ring has `size`.
+pub(super) async fn grow(server: &MasterServer, nodes: &mut Vec<Imitation>, size: usize) {
+    let clock = SystemClock::new();
+    let begun = clock.monotonic();
+    while nodes.len() < size {
+        nodes.push(Imitation::join(server, nodes.len() as u32 + 2).await);
+    }
+    let joined = clock.monotonic();
+    settle(server, nodes).await;
+    println!("joining took {:.1?}, and their ring {:.1?}", joined - begun, clock.monotonic() - joined);
 }
 
 /// The result of the last of many calls, and the microseconds of one in the quickest of ten rounds.
@@ -194,26 +233,9 @@ async fn a_cluster_grows_and_is_restarted_node_by_node() {
     let count = if std::env::var_os("CAIRN_SHORT").is_some() { 40 } else { 1000 };
     let (folder, clock) = (tempfile::tempdir().unwrap(), SystemClock::new());
     let server = start(folder.path()).await;
-    let mut nodes = vec![Imitation::join(&server, 2).await];
-
-    // While no chunk is stored, every node that joins gets a ring at once. With one, those beyond the kept rings share the next.
-    let mut talk = Talk::open(&server, admin()).await;
-    talk.say(bucket("photos")).await.unwrap();
-    let CommandOutput::Window { window, .. } = talk.say(Command::OpenWindow).await.unwrap() else { panic!() };
-    let chunk = ChunkAddress::of(TenantId::FIRST.domain(), &[5; LENGTH as usize]);
-    let Imitation { node, boot, volumes, .. } = &nodes[0];
-    let key = ClusterKey::new(Secret::new([7; 32])).node_key(Generation(1), *node);
-    let receipt = TokenKeys::new(KeyId(1), *node, &key).receipt(&chunk, LENGTH, volumes[0], *boot, window);
-    talk.say(file_of("first", chunk, vec![receipt])).await.unwrap();
-
+    let (mut nodes, chunk) = with_first_chunk(&server).await;
     for size in [9, count] {
-        let begun = clock.monotonic();
-        while nodes.len() < size {
-            nodes.push(Imitation::join(&server, nodes.len() as u32 + 2).await);
-        }
-        let joined = clock.monotonic();
-        settle(&server, &mut nodes).await;
-        println!("joining took {:.1?}, and their ring {:.1?}", joined - begun, clock.monotonic() - joined);
+        grow(&server, &mut nodes, size).await;
         measure(&server, &mut nodes, chunk).await;
     }
 
