@@ -9,7 +9,7 @@ use crate::relay::Relay;
 use crate::replicas::{self, QuorumWrite, ReplicaOp};
 use crate::session::{TokenScope, Window};
 use crate::stripes::StripeWrite;
-use cairn_common::auth::{ReadToken, Receipt, WriteToken};
+use cairn_common::auth::{ReadToken, Receipt, TokenError, WriteToken};
 use cairn_common::chunk::{ChunkAddress, VerifiedChunk};
 use cairn_common::ids::NodeId;
 use cairn_common::quorum::write_quorum;
@@ -27,6 +27,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 /// Nodes beyond the owners for which a relay gets tokens, to hand a chunk off to. All tokens are in one header, of which proxies take 8 KiB.
 const RELAYED_STAND_INS: usize = 8;
+/// If so many nodes take a token for expired, it is hardly their clocks.
+const EXPIRY_WITNESSES: usize = 8;
 
 /// What the chunks of one upload have in common.
 #[derive(Clone)]
@@ -181,8 +183,18 @@ async fn reach_quorum(
             None => WrittenForm::Replicas(target.replicas),
         };
         let (needs_all, tokens, relay) = (target.needs_all(), &*tokens, inner.directory.relay());
-        let attempt =
-            Attempt { inner, view: &view, ring, address, length, form, tokens, window: Some(&window), needs_all };
+        let attempt = Attempt {
+            inner,
+            view: &view,
+            ring,
+            address,
+            length,
+            form,
+            tokens,
+            window: Some(&window),
+            needs_all,
+            may_renew: !fresh_window,
+        };
         let outcome = match relay {
             Some(relay) => attempt.through(relay, job).await,
             None => attempt.direct(job).await,
@@ -226,6 +238,12 @@ pub(crate) fn is_over(error: &ChunkError) -> bool {
     matches!(error, ChunkError::Token(_) | ChunkError::LimitReached)
 }
 
+/// Whether to fetch new tokens before a chunk is offered to more nodes: those of a window all expire together.
+pub(crate) fn needs_new_tokens(failures: &Failures) -> bool {
+    let expired = failures.iter().filter(|(_, error)| *error == ChunkError::Token(TokenError::Expired));
+    BTreeSet::from_iter(expired.map(|(node, _)| node)).len() >= EXPIRY_WITNESSES
+}
+
 fn places_otherwise(view: &ClusterView, before: &ClusterView) -> bool {
     view.epoch() != before.epoch() || view.coding() != before.coding()
 }
@@ -247,7 +265,8 @@ pub(crate) async fn write_for_client(
     }
     let view = &inner.view();
     let Some(ring) = view.ring() else { return Err(Vec::new()) };
-    let attempt = Attempt { inner, view, ring, address, length, form, tokens, window: None, needs_all: false };
+    let attempt =
+        Attempt { inner, view, ring, address, length, form, tokens, window: None, needs_all: false, may_renew: false };
     let job = chunk.map_or(ReplicaOp::Touch, |(chunk, held)| ReplicaOp::Put(chunk, held));
     Ok(attempt.direct(&job).await?.now())
 }
@@ -265,6 +284,8 @@ pub(crate) struct Attempt<'a> {
     pub(crate) window: Option<&'a Window>,
     /// Whether every replica or fragment must be written, and not just a quorum.
     pub(crate) needs_all: bool,
+    /// Whether another attempt follows if the tokens have expired.
+    pub(crate) may_renew: bool,
 }
 
 impl Attempt<'_> {
@@ -284,12 +305,12 @@ impl Attempt<'_> {
     }
 
     async fn direct(&self, job: &ReplicaOp) -> Result<Receipts, Failures> {
-        let Attempt { inner, ring, address, length, tokens, .. } = *self;
+        let Attempt { inner, ring, address, length, tokens, may_renew, .. } = *self;
         match &self.form {
             WrittenForm::Replicas(copies) => {
                 self.note(address);
                 let (wanted, copies, epoch) = (self.wanted(), usize::from(*copies), ring.epoch());
-                QuorumWrite { inner, ring, wanted, copies, address, length, epoch, tokens }
+                QuorumWrite { inner, ring, wanted, copies, address, length, epoch, tokens, may_renew }
                     .run(job)
                     .await
                     .map(Receipts::Replicas)

@@ -6,6 +6,7 @@
 
 use crate::budget::MemoryPermit;
 use crate::client::ClientInner;
+use crate::durable::needs_new_tokens;
 use cairn_common::auth::{ReadToken, Receipt, WriteToken};
 use cairn_common::chunk::{ChunkAddress, VerifiedChunk};
 use cairn_common::error::ErrorKind;
@@ -92,6 +93,8 @@ pub(crate) struct QuorumWrite<'a> {
     pub(crate) length: u32,
     pub(crate) epoch: Epoch,
     pub(crate) tokens: &'a BTreeMap<NodeId, WriteToken>,
+    /// Whether another attempt follows if the tokens have expired.
+    pub(crate) may_renew: bool,
 }
 
 type Answer = (NodeId, Result<Receipt, ChunkError>);
@@ -180,8 +183,12 @@ impl QuorumWrite<'_> {
         let mut running = 0usize;
         let mut failures = Vec::new();
         let start = |count: usize, waiting: &mut Places<'_>, running: &mut usize| {
+            let enough = self.zone_with_enough(&receipts.lock().unwrap_or_else(PoisonError::into_inner));
+            let is_of_use = |node: &NodeId| {
+                self.tokens.contains_key(node) && (enough.is_none() || self.ring.spec().zone_of(*node) != enough)
+            };
             for _ in 0..count {
-                let Some(node) = waiting.find(|node| self.tokens.contains_key(node)) else { break };
+                let Some(node) = waiting.find(is_of_use) else { break };
                 let job = if read_first == Some(node) { job.clone() } else { job.clone().cold() };
                 self.start(node, job, &sender, &receipts);
                 *running += 1;
@@ -221,6 +228,9 @@ impl QuorumWrite<'_> {
                     running -= 1;
                     tracing::debug!(%node, chunk = ?self.address, %error, "a replica was not written");
                     failures.push((node, error));
+                    if self.may_renew && needs_new_tokens(&failures) {
+                        return Err(failures);
+                    }
                     start(1, &mut waiting, &mut running);
                 }
             }
@@ -272,6 +282,12 @@ impl QuorumWrite<'_> {
             }
             let _ = answers.try_send((node, result));
         });
+    }
+
+    /// The zone of all receipts, if only another zone is missing for a quorum.
+    fn zone_with_enough(&self, receipts: &[Receipt]) -> Option<&str> {
+        let any = receipts.first().filter(|_| receipts.len() >= self.wanted && !self.is_quorum(receipts))?;
+        self.ring.spec().zone_of(any.node)
     }
 
     fn is_quorum(&self, receipts: &[Receipt]) -> bool {

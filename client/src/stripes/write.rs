@@ -6,7 +6,7 @@
 
 use super::hand_off::{hand_offs, is_enough};
 use crate::budget::MemoryPermit;
-use crate::durable::{Attempt, Receipts, is_over};
+use crate::durable::{Attempt, Receipts, is_over, needs_new_tokens};
 use crate::replicas::{ReplicaOp, note_health};
 use cairn_common::auth::Receipt;
 use cairn_common::backup::pieces;
@@ -249,6 +249,9 @@ impl<'a> StripeWrite<'a> {
                     }
                 }
                 return Ok(Receipts::Stripe(progress.written));
+            }
+            if self.attempt.may_renew && needs_new_tokens(&progress.failures) {
+                return Err(progress.failures);
             }
             for (number, node) in progress.running.iter().filter(|(_, node)| !progress.doubtful.contains(node)) {
                 expected.entry(*number).or_insert(Holder { node: *node, volume: None });

@@ -8,6 +8,7 @@ mod denials;
 mod digests;
 mod drain;
 mod dry_run;
+mod hand_offs;
 mod listed_metadata;
 mod many_files;
 mod many_nodes;

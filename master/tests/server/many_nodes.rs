@@ -32,6 +32,7 @@ pub(super) struct Imitation {
     pub(super) node: NodeId,
     pub(super) boot: BootCount,
     pub(super) volumes: Vec<VolumeId>,
+    pub(super) zone: String,
     revision: u64,
     epoch: Epoch,
 }
@@ -40,19 +41,25 @@ pub(super) fn address_of(number: u32) -> String {
     format!("http://127.0.0.1:1/{number}")
 }
 
-fn zone_of(number: u32) -> String {
-    format!("rack-{}", number % 25)
-}
-
 impl Imitation {
     pub(super) async fn join(server: &MasterServer, number: u32) -> Imitation {
+        Imitation::join_zone(server, number, format!("rack-{}", number % 25)).await
+    }
+
+    pub(super) async fn join_zone(server: &MasterServer, number: u32, zone: String) -> Imitation {
         let token = call::CreateJoinToken.send(server, &admin()).await.unwrap();
         let joiner = Caller::Joiner(token.parse::<JoinToken>().unwrap().id);
         let (name, roles) = (format!("node-{number}"), Roles { chunkserver: true, ..Roles::default() });
-        let join = MasterRequest::Join { name, zone: zone_of(number), weight: 100, address: address_of(number), roles };
+        let join = MasterRequest::Join { name, zone: zone.clone(), weight: 100, address: address_of(number), roles };
         let MasterReply::Joined(joined) = ask(server, &joiner, join).await.unwrap() else { panic!() };
-        let mut new =
-            Imitation { node: joined.node, boot: BootCount(0), volumes: Vec::new(), revision: 0, epoch: Epoch(0) };
+        let mut new = Imitation {
+            node: joined.node,
+            boot: BootCount(0),
+            volumes: Vec::new(),
+            zone,
+            revision: 0,
+            epoch: Epoch(0),
+        };
         new.start(server).await;
         new
     }
@@ -61,7 +68,7 @@ impl Imitation {
     pub(super) fn all_of(membership: &Membership) -> Vec<Imitation> {
         let imitation = |node: &Node| {
             let volumes = node.volumes.keys().copied().collect();
-            Imitation { node: node.id, boot: node.boot, volumes, revision: 0, epoch: Epoch(0) }
+            Imitation { node: node.id, boot: node.boot, volumes, zone: node.zone.clone(), revision: 0, epoch: Epoch(0) }
         };
         membership.nodes.values().filter(|node| node.roles.chunkserver).map(imitation).collect()
     }
@@ -78,7 +85,7 @@ impl Imitation {
             async |command| call::Write { session: None, command }.send(server, &Caller::Node(node)).await.unwrap();
         let volumes = self.volumes.iter().map(|volume| (*volume, self.boot)).collect();
         let new_disks = (self.volumes.len()..DISKS).map(|disk| format!("disk-{disk}")).collect();
-        let (address, zone) = (address_of(node.0), zone_of(node.0));
+        let (address, zone) = (address_of(node.0), self.zone.clone());
         let booted = write(Command::Boot { node, address, weight: 100, zone, volumes, new_disks }).await;
         let CommandOutput::Boot { boot, new_volumes, .. } = booted else { panic!("{booted:?}") };
         self.boot = boot;
