@@ -96,8 +96,18 @@ fn shortfall(durable: usize, wanted: usize) -> String {
     }
 }
 
+/// Nodes whose errors a message has.
+const REASONS_MAX: usize = 12;
+
 fn reasons(failures: &[(NodeId, ChunkError)]) -> String {
-    failures.iter().map(|(node, error)| format!("; {node}: {error}")).collect()
+    let mut shown = Vec::from_iter(failures);
+    let more = shown.len().saturating_sub(REASONS_MAX);
+    if more > 0 {
+        // In a search, most nodes never had the chunk.
+        shown.sort_by_key(|(_, error)| *error == ChunkError::Absent);
+    }
+    let shown = shown.into_iter().take(REASONS_MAX).map(|(node, error)| format!("; {node}: {error}"));
+    shown.chain((more > 0).then(|| format!("; and {more} more"))).collect()
 }
 
 impl PutError {
@@ -183,5 +193,19 @@ impl GetError {
             GetError::InlineDamaged { .. } | GetError::ManifestDamaged { .. } => ErrorKind::Corrupt,
             GetError::Master(error) => error.kind(),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_search_of_many_nodes_names_the_one_that_matters_first() {
+        let mut tried = Vec::from_iter((1..=1000).map(|node| (NodeId(node), ChunkError::Absent)));
+        tried[776].1 = ChunkError::Damaged;
+        let text = reasons(&tried);
+        assert!(text.starts_with(&reasons(&tried[776..777])) && text.ends_with("; and 988 more"), "{text}");
+        assert_eq!(text.matches(&ChunkError::Absent.to_string()).count(), REASONS_MAX - 1);
     }
 }
