@@ -1,7 +1,7 @@
 //! How chunks are stored, and which are to be converted. Both come from the sums of the slots, so a cluster with nothing to convert reads no row.
 
-use super::QueryError;
 use super::replica_order::ReplicaLocator;
+use super::{QueryError, Search};
 use crate::state::MembershipIndex;
 use crate::store::key::{
     AnyReference, AnyReferenceKey, FormState, ReferenceKey, RowKey as _, StripeCountsKey, StripeKey, decode_row,
@@ -147,13 +147,14 @@ pub fn listed_chunk(view: &dyn MetaView, piece: &ChunkAddress) -> Result<Option<
 /// The nodes of a chunk's replicas, and its stripes.
 type ChunkPlaces = (Vec<NodeId>, Vec<PlacedStripe>);
 
-/// Every node that may have a chunk's replicas, and its stripes that count, without tokens. `None`: nothing refers to it.
+/// The nodes of a search for a chunk's replicas, and its stripes that count, without tokens. `None`: nothing refers to it.
 pub fn all_forms(
     view: &dyn MetaView,
     members: &MembershipIndex,
     address: ChunkAddress,
+    search: Search,
 ) -> Result<Option<ChunkPlaces>, QueryError> {
     let Some(row) = view.row(&ReferenceKey::of(address))? else { return Ok(None) };
-    let limits = (row.copies(members.membership.replicas), usize::MAX);
+    let limits = (row.copies(members.membership.replicas), search.nodes_max());
     Ok(Some(ReplicaLocator::new(view, members)?.forms(address, limits, false)?))
 }

@@ -22,16 +22,34 @@ use std::ops::ControlFlow::{self, Break, Continue};
 
 /// Buckets, rows and entries of manifests that a page reads.
 const STEPS_MAX: usize = 20_000;
-/// Chunks that a page names.
-const CHUNKS_MAX: usize = 1_000;
 
 /// The chunks that may be lost.
 #[derive(Clone, Debug)]
 pub enum Suspects {
     /// No others than these.
     Only(BTreeSet<ChunkAddress>),
-    /// Any.
-    All,
+    /// Any but these.
+    Except(BTreeSet<ChunkAddress>),
+}
+
+impl Suspects {
+    /// Any chunk.
+    pub const ALL: Suspects = Suspects::Except(BTreeSet::new());
+
+    /// The same without chunks that were `found`.
+    pub fn without(&self, found: &BTreeSet<ChunkAddress>) -> Suspects {
+        match self {
+            Suspects::Only(only) => Suspects::Only(only - found),
+            Suspects::Except(except) => Suspects::Except(except | found),
+        }
+    }
+
+    fn contains(&self, address: &ChunkAddress) -> bool {
+        match self {
+            Suspects::Only(only) => only.contains(address),
+            Suspects::Except(except) => !except.contains(address),
+        }
+    }
 }
 
 /// Files with suspect chunks.
@@ -45,16 +63,26 @@ pub struct SuspectPage {
     pub ends_inside: bool,
 }
 
-/// A page of the files that have suspect chunks. The masters' backups are none of them: they are checked by reading them back.
+impl SuspectPage {
+    /// The chunks of all its files.
+    pub fn chunks(&self) -> BTreeSet<ChunkAddress> {
+        self.files.iter().flat_map(|(_, chunks)| chunks).copied().collect()
+    }
+}
+
+/// A page of the files that have suspect chunks, of which it names `chunks_max` (not 0) at most.
+/// The masters' backups are none of them: they are checked by reading them back.
 pub fn suspect_files(
     view: &dyn MetaView,
     request: &FindDamage,
     shown: Shown,
     suspects: &Suspects,
+    chunks_max: usize,
 ) -> Result<SuspectPage, QueryError> {
     let files_max = request.limit.clamp(1, LIST_MAX_KEYS) as usize;
     let from = request.from.as_ref();
-    let mut search = Search { view, suspects, from, files_max, steps: 0, chunks: 0, page: SuspectPage::default() };
+    let mut search =
+        Search { view, suspects, from, files_max, chunks_max, steps: 0, chunks: 0, page: SuspectPage::default() };
     let end = match &request.within {
         Some((name, prefix)) => {
             let row = bucket::find(view, name)?;
@@ -86,6 +114,7 @@ struct Search<'a> {
     suspects: &'a Suspects,
     from: Option<&'a DamageCursor>,
     files_max: usize,
+    chunks_max: usize,
     steps: usize,
     chunks: usize,
     page: SuspectPage,
@@ -134,7 +163,7 @@ impl<'a> Search<'a> {
     }
 
     fn is_full(&self) -> bool {
-        self.steps >= STEPS_MAX || self.chunks >= CHUNKS_MAX || self.page.files.len() >= self.files_max
+        self.steps >= STEPS_MAX || self.chunks >= self.chunks_max || self.page.files.len() >= self.files_max
     }
 
     fn current(&mut self, place: &Place<'_>, names: Names<'_>) -> Step {
@@ -222,7 +251,7 @@ impl<'a> Search<'a> {
             }
             self.steps += 1;
             if let Extent::Chunk { address, .. } = entry.extent
-                && !matches!(self.suspects, Suspects::Only(only) if !only.contains(&address))
+                && self.suspects.contains(&address)
             {
                 chunks.push(address);
                 self.chunks += 1;

@@ -43,6 +43,13 @@ pub enum Search {
     Everywhere,
 }
 
+impl Search {
+    /// How many nodes it names for the replicas of a chunk.
+    pub(super) fn nodes_max(self) -> usize {
+        if self == Search::Likely { LIKELY_NODES_MAX } else { usize::MAX }
+    }
+}
+
 /// Where a chunk belongs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChunkOwners {
@@ -190,11 +197,7 @@ pub fn place_chunks(
         Ok(Some(ChunkOwners {
             copies,
             owners,
-            nodes: places.nodes(
-                *address,
-                copies,
-                if search == Search::Likely { LIKELY_NODES_MAX } else { usize::MAX },
-            )?,
+            nodes: places.nodes(*address, copies, search.nodes_max())?,
             siblings: Vec::new(),
         }))
     };

@@ -4,6 +4,7 @@
 
 mod audit;
 mod chunkservers;
+mod damage;
 mod denials;
 mod digests;
 mod drain;
@@ -88,7 +89,11 @@ async fn start(folder: &Path) -> Arc<MasterServer> {
 }
 
 async fn start_at(folder: &Path, address: &str) -> Arc<MasterServer> {
-    let server = MasterServer::start(config(folder, 1, None), seams()).await.unwrap();
+    start_with(folder, address, seams()).await
+}
+
+async fn start_with(folder: &Path, address: &str, seams: MasterSeams) -> Arc<MasterServer> {
+    let server = MasterServer::start(config(folder, 1, None), seams).await.unwrap();
     if server.is_new().await.unwrap() {
         let roles = Roles { master: true, chunkserver: false, gateway: true };
         let bootstrap = Bootstrap {

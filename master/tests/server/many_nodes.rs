@@ -79,7 +79,7 @@ impl Imitation {
         TokenKeys::new(KeyId(1), self.node, &key).receipt(address, length, self.volumes[0], self.boot, window)
     }
 
-    async fn start(&mut self, server: &MasterServer) {
+    pub(super) async fn start(&mut self, server: &MasterServer) {
         let node = self.node;
         let write =
             async |command| call::Write { session: None, command }.send(server, &Caller::Node(node)).await.unwrap();

@@ -11,7 +11,7 @@ use cairn_common::wire::damage::{FindDamage, KeptAs};
 fn found(world: &World, mut request: FindDamage, shown: Shown, suspects: &Suspects) -> Vec<(KeptAs, String, usize)> {
     let mut found = Vec::new();
     loop {
-        let page = suspect_files(world.view(), &request, shown, suspects).unwrap();
+        let page = suspect_files(world.view(), &request, shown, suspects, 1000).unwrap();
         assert!(page.files.len() <= request.limit as usize);
         found.extend(page.files.iter().map(|(file, chunks)| (file.kept, file.path.to_string(), chunks.len())));
         request.from = page.next;
@@ -58,7 +58,7 @@ fn a_search_within_a_prefix_names_only_what_may_be_listed() {
         world.put_chunks(key, &[1]);
     }
     let request = FindDamage { within: Some((name("one"), "a".to_owned())), from: None, limit: 1 };
-    let keys = |shown| Vec::from_iter(found(&world, request.clone(), shown, &Suspects::All).into_iter().map(|it| it.1));
+    let keys = |shown| Vec::from_iter(found(&world, request.clone(), shown, &Suspects::ALL).into_iter().map(|it| it.1));
     assert_eq!(keys(Shown::All), ["one/a", "one/a-secret", "one/a/b"]);
     assert_eq!(keys(Shown::Below), ["one/a", "one/a/b"]);
 }
@@ -68,8 +68,8 @@ fn a_page_ends_inside_a_long_file() {
     let mut world = World::new();
     world.put_chunks("first", &Vec::from_iter(0..600));
     world.put_chunks("second", &Vec::from_iter(600..1200));
-    let page = suspect_files(world.view(), &everywhere(1000), Shown::All, &Suspects::All).unwrap();
+    let page = suspect_files(world.view(), &everywhere(1000), Shown::All, &Suspects::ALL, 1000).unwrap();
     assert!(page.ends_inside);
-    let counts = Vec::from_iter(found(&world, everywhere(1000), Shown::All, &Suspects::All).into_iter().map(|it| it.2));
+    let counts = Vec::from_iter(found(&world, everywhere(1000), Shown::All, &Suspects::ALL).into_iter().map(|it| it.2));
     assert_eq!(counts, [600, 400, 200]);
 }

@@ -3,12 +3,12 @@
 //! What the nodes report only narrows the search: each names a bounded number of lost chunks, and only after a round. Whether a chunk is lost
 //! is asked of the nodes now. So the list is whole however much was lost, and a file leaves it as soon as it is healed.
 
-use crate::query::{self, Shown, SuspectPage, Suspects};
+use crate::query::{self, Search, Shown, SuspectPage, Suspects};
 use crate::server::MasterServer;
 use crate::store::MetaView;
 use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::NodeId;
-use cairn_common::limits::{LOST_NAMED_MAX, READ_TOKEN_TTL_MS};
+use cairn_common::limits::{LOST_NAMED_MAX, NODES_MAX, READ_TOKEN_TTL_MS};
 use cairn_common::net::RemoteChunkserver;
 use cairn_common::net::handshake::PeerCredential;
 use cairn_common::stripe::gather;
@@ -21,6 +21,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+/// Chunks of a page.
+const CHUNKS_MAX: usize = 1_000;
+/// Chunks that a page looks for on every node, times the nodes. A page must be answered within seconds.
+const QUESTIONS_MAX: usize = 10_000;
+const _: () = assert!(QUESTIONS_MAX >= NODES_MAX);
 /// Chunks that are asked about at the same time.
 const ASKED_AT_ONCE: usize = 32;
 /// A node that takes longer to answer is not asked again for this page.
@@ -32,7 +37,7 @@ enum Presence {
     Held,
     /// Those that answer deny it.
     Unknown,
-    /// Every node denies it.
+    /// Every node that was asked denies it.
     Lost,
 }
 
@@ -53,13 +58,12 @@ impl MasterServer {
         let suspects = match is_all || page.partial {
             true if reported.is_empty() => return Ok(page),
             true => Suspects::Only(reported.clone()),
-            false => Suspects::All,
+            false => Suspects::ALL,
         };
-        let SuspectPage { files, next, ends_inside } =
-            self.read_on_pool(move |view| query::suspect_files(view, &request, shown, &suspects)).await?;
-        let chunks: BTreeSet<ChunkAddress> = files.iter().flat_map(|(_, chunks)| chunks).copied().collect();
+        let inquiry = Inquiry::new(self, down)?;
+        let (SuspectPage { files, next, ends_inside }, chunks) = inquiry.page(&request, shown, suspects).await?;
         let mut lost = BTreeSet::new();
-        for (address, presence) in self.presence(chunks.into_iter().collect(), down).await? {
+        for (address, presence) in inquiry.of_chunks(chunks, Search::Everywhere).await? {
             page.partial |= presence == Presence::Unknown;
             if presence == Presence::Lost || (presence == Presence::Unknown && reported.contains(&address)) {
                 lost.insert(address);
@@ -88,30 +92,63 @@ impl MasterServer {
         }
         Ok((lost, is_all))
     }
+}
 
-    /// Asks the nodes that are not `down` about those of `chunks` that are still referenced.
-    async fn presence(
-        &self,
-        chunks: Vec<ChunkAddress>,
-        down: BTreeSet<NodeId>,
-    ) -> Result<Vec<(ChunkAddress, Presence)>, MasterError> {
-        let (members, asked) = (self.members()?, chunks.clone());
+impl<'a> Inquiry<'a> {
+    /// It asks no node that is `down`.
+    fn new(server: &'a MasterServer, down: BTreeSet<NodeId>) -> Result<Inquiry<'a>, MasterError> {
+        let members = server.members()?;
         let nodes = members.membership.nodes.values().filter(|node| node.roles.chunkserver);
-        let links = nodes.map(|node| (node.id, self.chunkserver_at(&node.address, PeerCredential::anonymous())));
-        let inquiry = &Inquiry { server: self, links: links.collect(), silent: Mutex::new(down) };
-        let forms =
-            move |view: &dyn MetaView| asked.into_iter().map(|chunk| query::all_forms(view, &members, chunk)).collect();
-        let (placed, members): (Vec<_>, _) = (self.read_on_pool(forms).await?, self.members()?);
+        let links = nodes.map(|node| (node.id, server.chunkserver_at(&node.address, PeerCredential::anonymous())));
+        Ok(Inquiry { server, links: links.collect(), silent: Mutex::new(down) })
+    }
+
+    /// A page of files, and those of its chunks that must be looked for everywhere. If those are too many for a cluster of this size, their
+    /// likely nodes are asked first; and if too many are left, the page ends earlier.
+    async fn page(
+        &self,
+        request: &FindDamage,
+        shown: Shown,
+        suspects: Suspects,
+    ) -> Result<(SuspectPage, BTreeSet<ChunkAddress>), MasterError> {
+        let read = |suspects: Suspects, chunks_max| {
+            let request = request.clone();
+            self.server.read_on_pool(move |view| query::suspect_files(view, &request, shown, &suspects, chunks_max))
+        };
+        let searched_max = QUESTIONS_MAX / self.server.members()?.chunkservers().count().max(1);
+        let (mut page, mut held) = (read(suspects.clone(), CHUNKS_MAX).await?, BTreeSet::new());
+        let mut chunks = page.chunks();
+        if chunks.len() > searched_max {
+            let answers = self.of_chunks(chunks.clone(), Search::Likely).await?;
+            held.extend(answers.into_iter().filter(|(_, it)| *it == Presence::Held).map(|(address, _)| address));
+            chunks = &chunks - &held;
+        }
+        if chunks.len() > searched_max {
+            page = read(suspects.without(&held), searched_max).await?;
+            chunks = page.chunks();
+        }
+        Ok((page, chunks))
+    }
+
+    /// Asks about those of `chunks` that are still referenced.
+    async fn of_chunks(
+        &self,
+        chunks: BTreeSet<ChunkAddress>,
+        search: Search,
+    ) -> Result<Vec<(ChunkAddress, Presence)>, MasterError> {
+        let (members, asked) = (self.server.members()?, chunks.clone());
+        let forms = move |view: &dyn MetaView| {
+            asked.into_iter().map(|chunk| query::all_forms(view, &members, chunk, search)).collect()
+        };
+        let (placed, members): (Vec<_>, _) = (self.server.read_on_pool(forms).await?, self.server.members()?);
         let questions = chunks.into_iter().zip(placed).filter_map(|(address, placed)| {
             let (nodes, stripes) = placed?;
-            let stripes = self.readable(stripes, Some(&members));
-            Some(async move { (address, inquiry.of_any_form(address, nodes, stripes).await) })
+            let stripes = self.server.readable(stripes, (search == Search::Everywhere).then_some(&*members));
+            Some(async move { (address, self.of_any_form(address, nodes, stripes).await) })
         });
         Ok(futures::stream::iter(questions.collect::<Vec<_>>()).buffer_unordered(ASKED_AT_ONCE).collect().await)
     }
-}
 
-impl Inquiry<'_> {
     async fn of_any_form(&self, address: ChunkAddress, nodes: Vec<NodeId>, stripes: Vec<PlacedStripe>) -> Presence {
         let mut presence = self.presence(address, nodes).await;
         for stripe in stripes {
