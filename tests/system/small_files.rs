@@ -28,18 +28,29 @@ fn set_modified(path: &Path, time: SystemTime) {
     File::options().write(true).open(path).unwrap().set_modified(time).unwrap();
 }
 
-/// One node with six disks, which may open 1,024 files. The script that limits it lies in `folder`.
-fn node_with_few_files(folder: &Path) -> Cluster {
+/// One node with six disks, which like its command line runs after `ulimit LIMIT`. The script for that lies in `folder`.
+fn node_with_few_files(folder: &Path, limit: &str) -> Cluster {
     let (program, limited) = (cairn_tests::settings::program().unwrap(), folder.join("limited"));
-    std::fs::write(&limited, format!("#!/bin/sh\nulimit -n 1024\nexec '{}' \"$@\"\n", text(&program))).unwrap();
+    std::fs::write(&limited, format!("#!/bin/sh\nulimit {limit}\nexec '{}' \"$@\"\n", text(&program))).unwrap();
     std::fs::set_permissions(&limited, Permissions::from_mode(0o755)).unwrap();
     Cluster::start(Plan { replicas: Some(1), disks: 6, program: Some(limited), ..Plan::new(Shape::Nodes(1)) }).unwrap()
 }
 
 #[test]
+fn the_command_line_is_not_held_to_a_soft_limit_of_open_files() {
+    let folder = new_folder().unwrap();
+    let (tree, cluster) = (folder.join("tree"), node_with_few_files(&folder, "-Sn 24"));
+    write_tree(&tree, 20_000);
+    cluster.cli_json(&["mb", "abc"]).unwrap();
+    assert_eq!(done(&cluster, &["--jobs", "64", "sync", text(&tree), "cairn://abc"]).len() as u64, FILES);
+    cluster.wipe().unwrap();
+    std::fs::remove_dir_all(folder).unwrap();
+}
+
+#[test]
 fn a_node_that_may_open_few_files_takes_and_gives_a_tree() {
     let folder = new_folder().unwrap();
-    let (tree, back, cluster) = (folder.join("tree"), folder.join("back"), node_with_few_files(&folder));
+    let (tree, back, cluster) = (folder.join("tree"), folder.join("back"), node_with_few_files(&folder, "-n 1024"));
     write_tree(&tree, 140_000);
     // Each chunk then takes six requests to the one node.
     cluster.cli_json(&["admin", "code", "set", "4+2"]).unwrap();
@@ -67,7 +78,7 @@ fn encrypted_files_share_the_access_key_and_the_connections_of_their_command() {
     const EMPTY_FOLDERS: u64 = 200;
     let folder = new_folder().unwrap();
     let (tree, back, asked) = (folder.join("tree"), folder.join("back"), folder.join("asked"));
-    let cluster = node_with_few_files(&folder);
+    let cluster = node_with_few_files(&folder, "-n 1024");
     write_tree(&tree, 20_000);
     (0..EMPTY_FOLDERS).for_each(|number| std::fs::create_dir(tree.join(format!("empty-{number}"))).unwrap());
     let run = |arguments: &[&str]| {

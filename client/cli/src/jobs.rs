@@ -35,7 +35,7 @@ pub(crate) struct Jobs {
 impl Jobs {
     /// `given`: by `--jobs`, which holds for files of every length.
     pub(crate) fn new(given: Option<u16>) -> Jobs {
-        Jobs::within(given, platform::open_files_max())
+        Jobs::within(given, platform::raise_open_files())
     }
 
     fn within(given: Option<u16>, open_files_max: usize) -> Jobs {
@@ -99,7 +99,7 @@ mod tests {
         };
         assert_eq!(in_flight(None, 4096), [384, 384, 192, 24, 8, 8]);
         assert_eq!(in_flight(None, 1024), [200, 200, 100, 22, 8, 8]);
-        assert_eq!(in_flight(None, 256), [48, 48, 24, 24, 8, 8], "as on macOS");
+        assert_eq!(in_flight(None, 256), [48, 48, 24, 24, 8, 8]);
         assert_eq!(in_flight(None, 20), [8; 6]);
         assert_eq!(in_flight(Some(3), 1024), [3; 6]);
     }

@@ -6,7 +6,7 @@ mod system;
 
 pub(crate) use system::{
     change_marks, create_private_folder, exclusive, folder_identity, identity, inherit_owner, is_only_ours,
-    keep_output_private, lock_folder, mode, open_files_max, open_for_attributes, private, read_at, release_pages,
+    keep_output_private, lock_folder, mode, open_for_attributes, private, raise_open_files, read_at, release_pages,
     set_mode, sync_folder, umask,
 };
 

@@ -1,5 +1,6 @@
 //! Local files on Linux and macOS.
 
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::fs::{DirBuilder, File, Metadata, OpenOptions, Permissions};
 use std::io;
 use std::os::unix::fs::{
@@ -17,10 +18,14 @@ pub(crate) fn set_mode(file: &File, mode: u32) -> io::Result<()> {
     file.set_permissions(Permissions::from_mode(mode))
 }
 
-/// How many files and connections this process may have open.
-pub(crate) fn open_files_max() -> usize {
-    let limit = rustix::process::getrlimit(rustix::process::Resource::Nofile).current;
-    limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX)
+/// Raises the soft limit of open files and connections, and returns it. A large transfer keeps connections to every node.
+pub(crate) fn raise_open_files() -> usize {
+    /// `OPEN_MAX` of macOS, which may refuse more.
+    const WANTED: u64 = 10_240;
+    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
+    let (current, wanted) = (current.unwrap_or(u64::MAX), maximum.unwrap_or(WANTED).min(WANTED));
+    let is_raised = current < wanted && setrlimit(Resource::Nofile, Rlimit { current: Some(wanted), maximum }).is_ok();
+    usize::try_from(if is_raised { wanted } else { current }).unwrap_or(usize::MAX)
 }
 
 /// The umask of this process.

@@ -85,6 +85,6 @@ pub(crate) fn read_at(file: &File, bytes: &mut [u8], offset: u64) -> io::Result<
 
 pub(crate) fn keep_output_private() {}
 
-pub(crate) fn open_files_max() -> usize {
+pub(crate) fn raise_open_files() -> usize {
     usize::MAX
 }
