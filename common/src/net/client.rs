@@ -34,6 +34,8 @@ pub struct FrameClient {
     cluster: Option<ClusterId>,
     /// Held while connecting, so that one connection is made however many calls wait for it.
     current: tokio::sync::Mutex<Option<Arc<Connection>>>,
+    /// When connecting last failed after a wait, on the monotonic clock, and why.
+    slow_failure: Mutex<Option<(Duration, String)>>,
     in_flight: Semaphore,
     silence_max: Duration,
     /// Whether anything ever listened at the address.
@@ -83,6 +85,7 @@ impl FrameClient {
             last_secret: AtomicUsize::new(0),
             cluster,
             current,
+            slow_failure: Mutex::default(),
             in_flight,
             silence_max,
             reached: AtomicBool::new(false),
@@ -189,6 +192,7 @@ impl FrameClient {
     }
 
     async fn connection(&self) -> Result<Arc<Connection>, CallError> {
+        let asked = self.clock.monotonic();
         let mut current = self.current.lock().await;
         let begun = self.clock.monotonic();
         let begun_ms = u64::try_from(begun.as_millis()).unwrap_or(u64::MAX);
@@ -200,6 +204,12 @@ impl FrameClient {
         };
         if let Some(connection) = current.as_ref().filter(is_good) {
             return Ok(Arc::clone(connection));
+        }
+        // Calls that have waited for an attempt fail with it, and not one timeout after the other.
+        if let Some((when, reason)) = &*self.slow_failure.lock().unwrap_or_else(PoisonError::into_inner)
+            && asked < *when
+        {
+            return Err(self.unreachable(reason));
         }
         let connecting = async {
             let secrets = [vec![self.credential.secret.clone()], self.next_secret.all()].concat();
@@ -217,13 +227,20 @@ impl FrameClient {
                 }
             }
         };
-        let (handshaken, hello) = tokio::select! {
+        let connected = tokio::select! {
             biased;
-            connected = connecting => connected?,
+            connected = connecting => connected,
             () = self.clock.sleep(Duration::from_millis(CONNECT_TIMEOUT_MS)) => {
-                return Err(self.unreachable("connecting took too long"));
+                Err(self.unreachable("connecting took too long"))
             }
         };
+        let now = self.clock.monotonic();
+        if let Err(CallError::Unreachable { reason, .. }) = &connected
+            && now >= begun + Duration::from_millis(SILENCE_MS)
+        {
+            *self.slow_failure.lock().unwrap_or_else(PoisonError::into_inner) = Some((now, reason.clone()));
+        }
+        let (handshaken, hello) = connected?;
         let (reader, writer, sender) = pipe::split(handshaken);
         let connection = Arc::new(Connection {
             sender,
@@ -231,7 +248,7 @@ impl FrameClient {
             waiting: Mutex::new(Some(FastMap::default())),
             hello,
             pulse: reader.pulse(),
-            silence_max: self.silence_max.max(self.clock.monotonic().saturating_sub(begun) * 2),
+            silence_max: self.silence_max.max(now.saturating_sub(begun) * 2),
             used_ms: AtomicU64::new(begun_ms),
             asked: AtomicU64::new(0),
             tasks: OnceLock::new(),

@@ -174,7 +174,7 @@ mod tests {
     use super::super::testing::{QuickClock, StoppableServer};
     use super::*;
     use crate::ids::{ClusterId, Generation};
-    use crate::limits::{CALL_TIMEOUT_MS, SILENCE_MAX_MS};
+    use crate::limits::{CALL_TIMEOUT_MS, CONNECT_TIMEOUT_MS, SILENCE_MAX_MS};
     use crate::seam::{CallError, OsRandom, SystemClock, Transport};
     use bytes::BytesMut;
     use tokio::io::AsyncWriteExt as _;
@@ -306,5 +306,22 @@ mod tests {
         assert!((SILENCE_MAX_MS..SILENCE_MAX_MS + 1000).contains(&took_ms), "{took_ms} ms: {why}");
         let (took_ms, why) = unanswered(false).await;
         assert!(took_ms >= CALL_TIMEOUT_MS, "{took_ms} ms: {why}");
+    }
+
+    #[tokio::test]
+    async fn calls_that_wait_for_one_connection_time_out_together() {
+        let (server, clock) = (Arc::new(StoppableServer::new(Arc::new(Echo))), Arc::new(QuickClock::default()));
+        server.stop();
+        let client = FrameClient::new(
+            "memory".into(),
+            server,
+            Arc::clone(&clock) as Arc<_>,
+            Arc::new(OsRandom),
+            PeerCredential::anonymous(),
+            None,
+        );
+        let answers = futures::future::join_all((0..8).map(|_| client.call(Service::Chunk, Bytes::new()))).await;
+        assert!(answers.iter().all(|answer| matches!(answer, Err(CallError::Unreachable { .. }))), "{answers:?}");
+        assert_eq!(clock.wall_ms(), CONNECT_TIMEOUT_MS);
     }
 }
