@@ -7,7 +7,7 @@ use cairn_common::coding::Coding;
 use cairn_common::ids::{Epoch, NodeId};
 use cairn_common::membership::{Membership, Node};
 use cairn_common::net::handshake::PeerCredential;
-use cairn_common::net::{FrameClient, RemoteChunkserver};
+use cairn_common::net::{FrameClient, Liveness, RemoteChunkserver};
 use cairn_common::ring::{Ring, RingError};
 use cairn_common::seam::{Clock, Random, Transport};
 use cairn_common::wire::chunk::ChunkService;
@@ -166,6 +166,12 @@ impl ChunkserverConnections {
     /// Whether it is this one that runs in this process.
     pub(crate) fn is_local(&self, node: NodeId) -> bool {
         self.local.as_ref().is_some_and(|local| local.node == node)
+    }
+
+    /// Whether a chunkserver is known to answer nothing.
+    pub(crate) fn hangs(&self, node: NodeId) -> bool {
+        let remote = self.remote.lock().unwrap_or_else(PoisonError::into_inner);
+        remote.get(&node).and_then(|(_, chunkserver)| chunkserver.liveness()).is_some_and(Liveness::hangs)
     }
 
     /// The network.

@@ -66,7 +66,7 @@ pub(crate) async fn fetch(inner: &Arc<ClientInner>, wanted: &ChunkRead) -> Resul
     if !wanted.sources.stripes.is_empty() {
         return Box::pin(fetch_any_form(inner, wanted, Arc::clone(&wanted.sources))).await;
     }
-    let mut patience = Backoff::new(inner.clock.as_ref(), READ_PATIENCE);
+    let mut patience = None;
     let mut failures = BTreeMap::new();
     let mut replicas = wanted.sources.replicas.clone();
     let mut has_old_tokens = true;
@@ -89,7 +89,7 @@ pub(crate) async fn fetch(inner: &Arc<ClientInner>, wanted: &ChunkRead) -> Resul
             failures.retain(|_, error| !matches!(error, ChunkError::Token(_)));
         }
         let nodes_left = replicas.iter().any(|(node, _)| !failures.contains_key(node));
-        if !nodes_left && (replicas.is_empty() || !patience.wait().await) {
+        if !nodes_left && (replicas.is_empty() || !wait_to_retry(inner, &mut patience).await) {
             return Err(unreadable(inner, wanted, failures).await);
         }
     }
@@ -101,7 +101,7 @@ async fn fetch_any_form(
     wanted: &ChunkRead,
     mut sources: Arc<ChunkSources>,
 ) -> Result<Pieces, GetError> {
-    let (mut patience, mut searches) = (Backoff::new(inner.clock.as_ref(), READ_PATIENCE), 0);
+    let (mut patience, mut searches) = (None, 0);
     loop {
         let was_direct = inner.directory.relay().is_none();
         let failures = match read_any_form(inner, wanted.range, &sources).await {
@@ -113,13 +113,18 @@ async fn fetch_any_form(
             _ if was_direct && inner.directory.fall_back() => true,
             // Once more: fragments may have moved to nodes that had been asked already.
             _ if failures.values().all(is_final) => searches == 1,
-            _ => patience.wait().await,
+            _ => wait_to_retry(inner, &mut patience).await,
         };
         if !is_worth_more {
             return Err(unreadable(inner, wanted, failures).await);
         }
         (sources, searches) = (Arc::new(every_node(inner, wanted).await?), searches + 1);
     }
+}
+
+/// `false`: the read fails. Its patience begins with the first wait, as a node that pauses may have taken as long already.
+async fn wait_to_retry<'a>(inner: &'a ClientInner, patience: &mut Option<Backoff<'a>>) -> bool {
+    patience.get_or_insert_with(|| Backoff::new(inner.clock.as_ref(), READ_PATIENCE)).wait().await
 }
 
 /// Tries the replicas and each stripe once. The error has, for each node, what speaks most for trying again.

@@ -2,7 +2,8 @@
 //!
 //! All owners are written in parallel; if the chunk may exist, a quorum is asked for it first. A node that is down, full, or
 //! slow is replaced by the next one on the slot's list (a hand-off). The chunk counts as written when a write quorum of
-//! receipts has arrived, over two zones where the ring has them (P1); the replicas beyond it continue in the background.
+//! receipts has arrived, over two zones where the ring has them (P1); the replicas beyond it continue in the background, unless their
+//! node hangs.
 
 use crate::budget::MemoryPermit;
 use crate::client::ClientInner;
@@ -11,9 +12,12 @@ use cairn_common::auth::{ReadToken, Receipt, WriteToken};
 use cairn_common::chunk::{ChunkAddress, VerifiedChunk};
 use cairn_common::error::ErrorKind;
 use cairn_common::ids::{Epoch, NodeId};
+use cairn_common::limits::CHUNK_STALL_MS;
 use cairn_common::quorum::write_quorum;
 use cairn_common::ring::{Places, Ring};
+use cairn_common::seam::Clock;
 use cairn_common::wire::chunk::{ChunkError, ChunkService, PutChunk, StatChunk};
+use futures::FutureExt as _;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -72,6 +76,11 @@ pub(crate) async fn are_still_there(
     futures::future::join_all(asked).await.into_iter().all(|there| there)
 }
 
+/// Whether a write must not count on the node.
+pub(crate) fn is_suspect(inner: &ClientInner, node: NodeId, now: Duration) -> bool {
+    inner.health.is_suspect(node, now) || inner.directory.hangs(node)
+}
+
 /// Remembers how a node did that was asked at `begun`.
 pub(crate) fn note_health<T>(inner: &ClientInner, node: NodeId, begun: Duration, answer: &Result<T, ChunkError>) {
     let now = inner.clock.monotonic();
@@ -126,8 +135,36 @@ impl ReplicaOp {
         }
     }
 
-    /// Does it on `node`, to something of `length` bytes.
-    pub(crate) async fn send(
+    /// Does it on `node`, to something of `length` bytes. A node that hangs is waited for only until the write has gone on without it, which makes
+    /// it `unneeded`: its chunks would otherwise fill the memory of all transfers. It fetches them when it is back.
+    pub(crate) async fn send_while_needed(
+        self,
+        (service, clock): (&dyn ChunkService, &dyn Clock),
+        request: PutChunk,
+        node: NodeId,
+        length: u32,
+        unneeded: impl Future<Output = ()>,
+    ) -> Result<Receipt, ChunkError> {
+        let Some(liveness) = service.liveness() else { return self.send(service, request, node, length).await };
+        let sending = async {
+            // The quorum may depend on a node that only pauses.
+            if self.chunk().is_some() && liveness.hangs() {
+                tokio::select! {
+                    biased;
+                    () = liveness.responsive() => {}
+                    () = clock.sleep(Duration::from_millis(CHUNK_STALL_MS)) => {}
+                }
+            }
+            self.send(service, request, node, length).await
+        };
+        tokio::select! {
+            biased;
+            result = sending => result,
+            () = unneeded.then(|()| liveness.hung()) => Err(ChunkError::Unknown("there is no answer".to_owned())),
+        }
+    }
+
+    async fn send(
         self,
         service: &dyn ChunkService,
         request: PutChunk,
@@ -197,7 +234,7 @@ impl QuorumWrite<'_> {
         // A suspect owner is written all the same, and one more node beside it.
         let now = self.inner.clock.monotonic();
         let first = job.begins_with(self.wanted, self.copies);
-        let suspects = self.candidates().take(first).filter(|node| self.inner.health.is_suspect(*node, now)).count();
+        let suspects = self.candidates().take(first).filter(|node| is_suspect(self.inner, *node, now)).count();
         start(first + suspects, &mut waiting, &mut running);
         loop {
             if running == 0 {
@@ -240,8 +277,9 @@ impl QuorumWrite<'_> {
     /// Waits for the answers that are still `running`, as long again as the quorum `took`. Otherwise a node that is only a little slower than the others
     /// falls ever further behind, until its chunks fill the whole budget here and its own there.
     async fn linger(&self, answers: &mut mpsc::Receiver<Answer>, running: usize, took: Duration) {
+        let hung = self.candidates().take(self.copies).filter(|node| self.inner.directory.hangs(*node)).count();
         let all = async {
-            for _ in 0..running {
+            for _ in hung..running {
                 answers.recv().await;
             }
         };
@@ -275,7 +313,8 @@ impl QuorumWrite<'_> {
         let (inner, length) = (Arc::clone(self.inner), self.length);
         self.inner.background.spawn(async move {
             let begun = inner.clock.monotonic();
-            let result = job.send(&*service, request, node, length).await;
+            let result =
+                job.send_while_needed((&*service, &*inner.clock), request, node, length, answers.closed()).await;
             note_health(&inner, node, begun, &result);
             if let Ok(receipt) = &result {
                 receipts.lock().unwrap_or_else(PoisonError::into_inner).push(receipt.clone());

@@ -7,7 +7,7 @@
 use super::hand_off::{hand_offs, is_enough};
 use crate::budget::MemoryPermit;
 use crate::durable::{Attempt, Receipts, is_over, needs_new_tokens};
-use crate::replicas::{ReplicaOp, note_health};
+use crate::replicas::{ReplicaOp, is_suspect, note_health};
 use cairn_common::auth::Receipt;
 use cairn_common::backup::pieces;
 use cairn_common::chunk::VerifiedChunk;
@@ -177,7 +177,7 @@ impl<'a> StripeWrite<'a> {
     fn suspects(self, code: Code) -> BTreeSet<NodeId> {
         let (inner, places) = (self.attempt.inner, [self.places(code), self.places(code.mirror())].concat());
         let now = inner.clock.monotonic();
-        places.into_iter().map(|(_, node)| node).filter(|node| inner.health.is_suspect(*node, now)).collect()
+        places.into_iter().map(|(_, node)| node).filter(|node| is_suspect(inner, *node, now)).collect()
     }
 
     /// Whether a code can reach its quorum without these nodes.
@@ -288,7 +288,8 @@ impl<'a> StripeWrite<'a> {
         let (inner, written) = (Arc::clone(inner), Arc::clone(written));
         self.attempt.inner.background.spawn(async move {
             let (begun, _held) = (inner.clock.monotonic(), held);
-            let result = job.send(&*service, request, node, stripe.fragment_length).await;
+            let (length, unneeded) = (stripe.fragment_length, answers.closed());
+            let result = job.send_while_needed((&*service, &*inner.clock), request, node, length, unneeded).await;
             // One of its disks: the node itself answers, and has others.
             if !matches!(result, Err(ChunkError::Full | ChunkError::Volume(_))) {
                 note_health(&inner, node, begun, &result);

@@ -7,6 +7,7 @@
 mod client;
 pub mod handshake;
 mod leader_search;
+mod liveness;
 mod pipe;
 mod remote_chunk;
 mod remote_master;
@@ -15,6 +16,7 @@ mod server;
 mod testing;
 
 pub use client::FrameClient;
+pub use liveness::Liveness;
 pub use remote_chunk::{RemoteChunkserver, token_from_header, token_to_header};
 pub use remote_master::RemoteMaster;
 pub use server::{FrameHandler, Peer, serve};

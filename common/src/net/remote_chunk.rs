@@ -1,11 +1,11 @@
 //! A chunkserver, reached over the network: bodies by HTTP, everything else in frames.
 
-use super::FrameClient;
 use super::handshake::PeerCredential;
+use super::{FrameClient, Liveness};
 use crate::auth::Receipt;
 use crate::chunk::{ChunkAddress, VerifiedChunk};
 use crate::ids::{BootCount, ClusterId, NodeId, Slot};
-use crate::limits::{CHUNK_MAX_BYTES, CHUNK_STALL_MS, CLIENT_TRANSFERS_MAX, GROUP_BYTES};
+use crate::limits::{CALL_TIMEOUT_MS, CHUNK_MAX_BYTES, CHUNK_STALL_MS, CLIENT_TRANSFERS_MAX, GROUP_BYTES};
 use crate::seam::{BodyStream, CallError, Clock, Random, Transport};
 use crate::wire::backup_search::{BackupAnswer, BackupQuery};
 use crate::wire::chunk::{
@@ -19,10 +19,11 @@ use async_trait::async_trait;
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use bytes::{Bytes, BytesMut};
-use futures::StreamExt as _;
+use futures::TryStreamExt as _;
 use http::{HeaderMap, Method, Request, StatusCode};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -33,7 +34,8 @@ const ERROR_MAX_BYTES: usize = 16 << 10;
 
 /// A chunkserver elsewhere.
 pub struct RemoteChunkserver {
-    frames: FrameClient,
+    frames: Arc<FrameClient>,
+    liveness: Arc<Liveness>,
     transport: Arc<dyn Transport>,
     clock: Arc<dyn Clock>,
     /// `None`: transfers are not bounded.
@@ -53,8 +55,9 @@ impl RemoteChunkserver {
         cluster: Option<ClusterId>,
     ) -> RemoteChunkserver {
         let (transport_, clock_) = (Arc::clone(&transport), Arc::clone(&clock));
-        let frames = FrameClient::new(address, transport_, clock_, random, credential, cluster);
-        RemoteChunkserver { frames, transport, clock, turns: None, steps: AtomicU64::new(0) }
+        let frames = Arc::new(FrameClient::new(address, transport_, clock_, random, credential, cluster));
+        let liveness = Liveness::new(Arc::clone(&frames), Arc::clone(&transport), Arc::clone(&clock));
+        RemoteChunkserver { frames, liveness, transport, clock, turns: None, steps: AtomicU64::new(0) }
     }
 
     /// The same with at most [`CLIENT_TRANSFERS_MAX`] puts and gets at a time. More wait, for as long as those make progress.
@@ -83,21 +86,29 @@ impl RemoteChunkserver {
         }
     }
 
+    fn must_not_hang(&self) -> Result<(), ChunkError> {
+        if self.liveness.hangs() {
+            return Err(ChunkError::Unavailable(format!("{} does not answer", self.frames.address())));
+        }
+        Ok(())
+    }
+
     async fn frame_within(&self, request: ChunkRequest, patience: Duration) -> Result<ChunkReply, ChunkError> {
-        let answer =
-            self.frames.call_within(Service::Chunk, encode(&request).into(), patience).await.map_err(call_error)?;
+        self.must_not_hang()?;
+        let call = pin!(self.frames.call_within(Service::Chunk, encode(&request).into(), patience));
+        let answer = self.liveness.observe(call).await.map_err(call_error)?;
         decode::<Result<ChunkReply, ChunkError>>(&answer).map_err(|error| ChunkError::Unknown(error.to_string()))?
     }
 
     async fn frame(&self, request: ChunkRequest) -> Result<ChunkReply, ChunkError> {
-        let answer = self.frames.call(Service::Chunk, encode(&request).into()).await.map_err(call_error)?;
-        decode::<Result<ChunkReply, ChunkError>>(&answer).map_err(|error| ChunkError::Unknown(error.to_string()))?
+        self.frame_within(request, Duration::from_millis(CALL_TIMEOUT_MS)).await
     }
 
     /// Waits for the turn of a transfer. On a slow line that may take long; behind a node that has stalled it ends. Cancel-safe.
     async fn turn(&self) -> Result<Option<SemaphorePermit<'_>>, ChunkError> {
+        self.must_not_hang()?;
         let Some(turns) = &self.turns else { return Ok(None) };
-        let mut turn = std::pin::pin!(turns.acquire());
+        let mut turn = pin!(turns.acquire());
         loop {
             let before = self.steps.load(Ordering::Relaxed);
             tokio::select! {
@@ -112,12 +123,12 @@ impl RemoteChunkserver {
     }
 
     /// Waits for `step` of an exchange, at most the stall limit.
-    async fn unless_stalled<T>(&self, step: impl Future<Output = T>) -> Result<T, ChunkError> {
+    async fn unless_stalled<T>(&self, step: impl Future<Output = Result<T, CallError>>) -> Result<T, ChunkError> {
         tokio::select! {
             biased;
-            result = step => {
+            result = self.liveness.observe(step) => {
                 self.steps.fetch_add(1, Ordering::Relaxed);
-                Ok(result)
+                result.map_err(call_error)
             }
             () = self.clock.sleep(Duration::from_millis(CHUNK_STALL_MS)) => {
                 Err(ChunkError::Unknown(format!("{} made no progress", self.frames.address())))
@@ -126,8 +137,7 @@ impl RemoteChunkserver {
     }
 
     async fn http(&self, request: Request<Bytes>) -> Result<http::Response<BodyStream>, ChunkError> {
-        let answer =
-            self.unless_stalled(self.transport.http(self.frames.address(), request)).await?.map_err(call_error)?;
+        let answer = self.unless_stalled(self.transport.http(self.frames.address(), request)).await?;
         if answer.status() == StatusCode::OK {
             return Ok(answer);
         }
@@ -138,8 +148,7 @@ impl RemoteChunkserver {
 
     async fn collect(&self, mut body: BodyStream, at_most: usize) -> Result<Bytes, ChunkError> {
         let mut collected = BytesMut::new();
-        while let Some(piece) = self.unless_stalled(body.next()).await? {
-            let piece = piece.map_err(call_error)?;
+        while let Some(piece) = self.unless_stalled(body.try_next()).await? {
             if collected.len() + piece.len() > at_most {
                 return Err(ChunkError::Unknown("the answer is longer than it may be".to_owned()));
             }
@@ -182,6 +191,10 @@ fn number(headers: &HeaderMap, name: &str) -> Result<u32, ChunkError> {
 
 #[async_trait]
 impl ChunkService for RemoteChunkserver {
+    fn liveness(&self) -> Option<&Liveness> {
+        Some(&self.liveness)
+    }
+
     async fn put(&self, request: PutChunk, chunk: VerifiedChunk) -> Result<Receipt, ChunkError> {
         let _turn = self.turn().await?;
         let head = Request::builder()
@@ -281,6 +294,7 @@ mod tests {
     use super::super::testing::QuickClock;
     use super::*;
     use crate::seam::{HttpTransport, OsRandom, TlsTrust};
+    use futures::FutureExt as _;
 
     #[tokio::test]
     async fn a_transfer_waits_for_its_turn_as_long_as_others_make_progress() {
@@ -297,7 +311,7 @@ mod tests {
 
         let slow_line = async {
             for _ in 0..10 {
-                node.unless_stalled(clock.sleep(Duration::from_millis(CHUNK_STALL_MS / 3))).await.unwrap();
+                node.unless_stalled(clock.sleep(Duration::from_millis(CHUNK_STALL_MS / 3)).map(Ok)).await.unwrap();
             }
             running.pop();
         };

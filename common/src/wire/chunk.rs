@@ -10,6 +10,7 @@ use crate::auth::{ReadToken, Receipt, TokenError, WriteToken};
 use crate::chunk::{ChunkAddress, Outboard, VerifiedChunk};
 use crate::error::ErrorKind;
 use crate::ids::{BootCount, Epoch, NodeId, Slot, Stamp, VolumeId};
+use crate::net::Liveness;
 pub use crate::old_names::wire_chunk::*;
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -48,6 +49,11 @@ pub trait ChunkService: Send + Sync {
 
     /// Which run of which node this is: a master asks before it admits a second process under the same name.
     async fn whoami(&self) -> Result<(NodeId, BootCount), ChunkError>;
+
+    /// Whether the node hangs; calls that begin then fail at once, as `Unavailable`. `None`: that is not watched here.
+    fn liveness(&self) -> Option<&Liveness> {
+        None
+    }
 }
 
 /// Head of a write.
