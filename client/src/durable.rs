@@ -2,7 +2,7 @@
 //! the newest view of the cluster, and through the relay if there is one.
 
 use crate::budget::MemoryPermit;
-use crate::client::{Asker, ClientInner};
+use crate::client::{Asker, Backoff, ClientInner};
 use crate::cluster::ClusterView;
 use crate::error::PutError;
 use crate::relay::Relay;
@@ -24,11 +24,14 @@ use cairn_common::wire::relay::{self, QuorumReceipts, WrittenForm};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 /// Nodes beyond the owners for which a relay gets tokens, to hand a chunk off to. All tokens are in one header, of which proxies take 8 KiB.
 const RELAYED_STAND_INS: usize = 8;
 /// If so many nodes take a token for expired, it is hardly their clocks.
 const EXPIRY_WITNESSES: usize = 8;
+/// How long a holder is waited for that is to renew its receipt.
+const RENEWAL_PATIENCE: Duration = Duration::from_secs(30);
 
 /// What the chunks of one upload have in common.
 #[derive(Clone)]
@@ -152,6 +155,30 @@ pub(crate) async fn touch(
 ) -> Result<DurableChunk, PutError> {
     let stripe = if let QuorumReceipts::Stripe(stripe) = chunk.receipts.now() { Some(stripe) } else { None };
     reach_quorum(inner, target, (chunk.address, chunk.length), &ReplicaOp::Touch, stripe.as_deref()).await
+}
+
+/// The same for an upload whose receipts were refused, mostly because a holder has restarted. That may not serve yet, and without the bytes no
+/// other node can stand in for it.
+pub(crate) async fn renew(
+    inner: &Arc<ClientInner>,
+    target: &WriteTarget,
+    chunk: &DurableChunk,
+) -> Result<DurableChunk, PutError> {
+    let mut patience = Backoff::new(inner.clock.as_ref(), RENEWAL_PATIENCE);
+    let holders: Vec<NodeId> = match chunk.receipts.now() {
+        QuorumReceipts::Replicas(all) => all.iter().map(|receipt| receipt.node).collect(),
+        QuorumReceipts::Stripe(all) => all.receipts.values().map(|receipt| receipt.node).collect(),
+    };
+    let is_away = |(node, error): &(NodeId, ChunkError)| {
+        (holders.is_empty() || holders.contains(node))
+            && matches!(error, ChunkError::Unavailable(_) | ChunkError::Unknown(_))
+    };
+    loop {
+        match touch(inner, target, chunk).await {
+            Err(PutError::ShortOfQuorum { failures, .. }) if failures.iter().any(is_away) && patience.wait().await => {}
+            outcome => return outcome,
+        }
+    }
 }
 
 /// `stripe`: the one that is to be touched.

@@ -274,7 +274,7 @@ impl Client {
         let target = self.target(&self.bucket(bucket).await?);
         for chunk in written.iter_mut() {
             if short.as_ref().is_none_or(|short| short.contains(&chunk.address)) {
-                *chunk = durable::touch(&self.inner, &target, chunk).await?;
+                *chunk = durable::renew(&self.inner, &target, chunk).await?;
             }
         }
         Ok(())

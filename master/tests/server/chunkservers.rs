@@ -9,15 +9,17 @@ use bytes::Bytes;
 use cairn_client::{Client, ClientConfig};
 use cairn_common::auth::WriteToken;
 use cairn_common::chunk::{ChunkAddress, VerifiedChunk};
-use cairn_common::ids::TenantId;
+use cairn_common::ids::{NodeId, TenantId};
 use cairn_common::limits::FRAGMENT_MIN_BYTES;
 use cairn_common::name::{BucketName, FilePath};
-use cairn_common::net::token_from_header;
-use cairn_common::seam::{BodyStream, BoxedIo, CallError, Transport};
-use cairn_common::wire::chunk::{ChunkError, header};
+use cairn_common::net::{FrameHandler, Peer, serve, token_from_header};
+use cairn_common::seam::{BodyStream, BoxedIo, CallError, OsRandom, SystemClock, Transport};
+use cairn_common::wire::chunk::{ChunkError, ChunkReply, ChunkRequest, header};
 use cairn_common::wire::coding::SetCode;
 use cairn_common::wire::command::Command;
-use cairn_common::wire::{Extensible, encode};
+use cairn_common::wire::frame::Service;
+use cairn_common::wire::master::Caller;
+use cairn_common::wire::{Extensible, decode, encode};
 use cairn_master::MasterServer;
 use futures::{StreamExt as _, stream};
 use http::{Method, Request, Response, StatusCode};
@@ -31,7 +33,16 @@ pub(super) const FILE_BYTES: usize = 4 * FRAGMENT_MIN_BYTES as usize;
 struct Chunkservers<F> {
     by_address: BTreeMap<String, Imitation>,
     stored: Mutex<BTreeMap<ChunkAddress, VerifiedChunk>>,
-    refusal: F,
+    refusal: Arc<F>,
+    server: Arc<MasterServer>,
+}
+
+/// Renews the receipts of a node, as of its newest start.
+struct Renewals<F> {
+    node: NodeId,
+    lengths: BTreeMap<ChunkAddress, u32>,
+    refusal: Arc<F>,
+    server: Arc<MasterServer>,
 }
 
 /// A client of the imitations that have joined `server`. Each answers a request with its `refusal`, if there is one.
@@ -41,7 +52,8 @@ pub(super) async fn client_of(
 ) -> Client {
     let nodes = Imitation::all_of(&membership(server).await);
     let by_address = nodes.into_iter().map(|it| (address_of(it.node.0), it)).collect();
-    let transport = Arc::new(Chunkservers { by_address, stored: Mutex::default(), refusal });
+    let (stored, refusal) = (Mutex::default(), Arc::new(refusal));
+    let transport = Arc::new(Chunkservers { by_address, stored, refusal, server: Arc::clone(server) });
     let config = ClientConfig { find: false, ..ClientConfig::new(Vec::<String>::new()) };
     Client::embedded(Arc::clone(server) as Arc<_>, None, admin(), None, transport, &config).await.unwrap()
 }
@@ -86,17 +98,42 @@ fn imitated_answer(
 }
 
 #[async_trait]
-impl<F: Fn(&Imitation) -> Option<ChunkError> + Send + Sync> Transport for Chunkservers<F> {
+impl<F: Fn(&Imitation) -> Option<ChunkError> + Send + Sync + 'static> Transport for Chunkservers<F> {
     async fn connect(&self, address: &str) -> Result<BoxedIo, CallError> {
-        panic!("{address} is asked for more than bodies")
+        let (node, refusal, server) =
+            (self.by_address[address].node, Arc::clone(&self.refusal), Arc::clone(&self.server));
+        let lengths = self.stored.lock().unwrap().iter().map(|(address, chunk)| (*address, chunk.length())).collect();
+        let handler = Arc::new(Renewals { node, lengths, refusal, server: Arc::clone(&server) });
+        let (ours, theirs) = tokio::io::duplex(1 << 16);
+        tokio::spawn(
+            async move { serve(Box::new(theirs), None, &SystemClock::new(), &OsRandom, &*server, handler).await },
+        );
+        Ok(Box::new(ours))
     }
 
     async fn http(&self, address: &str, request: Request<Bytes>) -> Result<Response<BodyStream>, CallError> {
+        if request.uri() == "/healthz" {
+            return Ok(Response::new(stream::empty().boxed()));
+        }
         let node = &self.by_address[address];
         let answer = match (self.refusal)(node) {
             Some(error) => Response::builder().status(StatusCode::SERVICE_UNAVAILABLE).body(encode(&error)).unwrap(),
             None => imitated_answer(&mut self.stored.lock().unwrap(), node, &request),
         };
         Ok(answer.map(|body| stream::iter([Ok(body.into())]).boxed()))
+    }
+}
+
+#[async_trait]
+impl<F: Fn(&Imitation) -> Option<ChunkError> + Send + Sync + 'static> FrameHandler for Renewals<F> {
+    async fn request(&self, _: &Caller, _: Option<Peer>, _: Service, body: Bytes) -> Option<Bytes> {
+        let ChunkRequest::Touch(asked) = decode(&body).unwrap() else { panic!("it only renews receipts") };
+        let node = Imitation::all_of(&membership(&self.server).await).into_iter().find(|it| it.node == self.node)?;
+        let receipt = node.receipt(&asked.address, self.lengths[&asked.address], asked.token.window);
+        Some(encode(&(self.refusal)(&node).map_or(Ok(ChunkReply::Receipt(receipt)), Err)).into())
+    }
+
+    async fn message(&self, _: &Caller, _: Service, _: Bytes) -> Option<()> {
+        None
     }
 }

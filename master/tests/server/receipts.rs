@@ -1,16 +1,22 @@
 //! What proves that a chunk may be referred to.
 
+use super::chunkservers::{FILE_BYTES, client_of, random_body};
+use super::many_nodes::{Imitation, settle, with_first_chunk};
 use super::policies::policy;
 use super::{Talk, admin, boot_with_disks, bucket, key, start};
+use cairn_client::PutOptions;
 use cairn_common::auth::{ClusterKey, Receipt, Secret, TokenKeys};
 use cairn_common::chunk::{ChunkAddress, Chunking};
 use cairn_common::file::{Attributes, Condition, S3ETag};
 use cairn_common::ids::{Generation, KeyId, NodeId, TenantId};
 use cairn_common::manifest::{Entry, RootHasher};
 use cairn_common::name::{BucketName, FilePath};
+use cairn_common::wire::chunk::ChunkError;
 use cairn_common::wire::command::{
     ChunkReceipts, Command, CommandOutput, CommitFile, Grant, NewChunks, NewContent, Refusal, Rights,
 };
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 
 pub(super) const LENGTH: u32 = 1000;
 
@@ -66,5 +72,25 @@ async fn only_who_may_read_everything_refers_to_a_chunk_by_its_name_alone() {
         let said = Talk::open(&server, reader).await.say(file_of(name, address, Vec::new())).await;
         assert_eq!(said.is_ok(), finds, "{condition}: {said:?}");
     }
+    server.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_upload_waits_for_a_holder_that_has_restarted_and_does_not_serve_yet() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = start(folder.path()).await;
+    let (mut nodes, _) = with_first_chunk(&server).await;
+    settle(&server, &mut nodes).await;
+    let (first_boot, renewals) = (nodes[0].boot, Arc::new(AtomicU32::new(0)));
+    let counted = Arc::clone(&renewals);
+    let refusal = move |node: &Imitation| {
+        let is_starting = node.boot != first_boot && counted.fetch_add(1, Ordering::Relaxed) < 3;
+        is_starting.then(|| ChunkError::Unavailable("it has not started yet".to_owned()))
+    };
+    // The chunk gets a receipt of the run before this start.
+    let (client, path) = (client_of(&server, refusal).await, FilePath::new("photos", "file").unwrap());
+    nodes[0].start(&server).await;
+    client.put(&path, &random_body(&path, FILE_BYTES)[..], PutOptions::default()).await.unwrap();
+    assert_eq!(renewals.load(Ordering::Relaxed), 4);
     server.stop().await;
 }
