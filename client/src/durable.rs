@@ -13,7 +13,7 @@ use cairn_common::auth::{ReadToken, Receipt, TokenError, WriteToken};
 use cairn_common::chunk::{ChunkAddress, VerifiedChunk};
 use cairn_common::ids::NodeId;
 use cairn_common::quorum::write_quorum;
-use cairn_common::ring::Ring;
+use cairn_common::ring::{KEPT_PLACES, Ring};
 use cairn_common::seam::seeded_bug;
 use cairn_common::stripe::Failures;
 use cairn_common::wire::chunk::ChunkError;
@@ -28,6 +28,8 @@ use std::time::Duration;
 
 /// Nodes beyond the owners for which a relay gets tokens, to hand a chunk off to. All tokens are in one header, of which proxies take 8 KiB.
 const RELAYED_STAND_INS: usize = 8;
+// Or all nodes would be ordered for each chunk with three replicas.
+const _: () = assert!(3 + RELAYED_STAND_INS <= KEPT_PLACES);
 /// If so many nodes take a token for expired, it is hardly their clocks.
 const EXPIRY_WITNESSES: usize = 8;
 /// How long a holder is waited for that is to renew its receipt.

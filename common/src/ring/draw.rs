@@ -147,7 +147,7 @@ mod tests {
     #[test]
     fn a_few_places_are_the_start_of_the_whole_list() {
         for (seed, zones) in (0..400).zip([1, 2, 7, 25, 1000].into_iter().cycle()) {
-            let count = if seed < 10 { 1000 } else { 10 + mix(seed) % 40 };
+            let count = if seed < 10 { 1000 } else { 12 + mix(seed) % 40 };
             let weight = |node| [0, 1, 100, 100, 101, u32::MAX][(mix(seed << 16 | node) % (1 + seed % 6)) as usize];
             let member = |node| Member { node: NodeId(node as u32), zone: String::new(), weight: weight(node) };
             let members = Vec::from_iter((0..count).map(member));

@@ -36,7 +36,8 @@ pub const SLOTS: usize = 1 << SLOT_BITS;
 /// Leading places of a preference list that are settled: shares at R up to this are exact.
 pub const PLACES: usize = 3;
 /// Places of each list that are kept once they were drawn; the rest is drawn whenever it is asked for.
-const KEPT_PLACES: usize = REPLICAS_MAX as usize;
+pub const KEPT_PLACES: usize = 11;
+const _: () = assert!(KEPT_PLACES >= REPLICAS_MAX as usize);
 
 // All rings that are kept go into one answer, and into one row of the masters' state: three bytes a place at most.
 const _: () = assert!((EPOCHS_KEPT_MAX + 1) * SLOTS * PLACES * 3 < FRAME_MAX_BYTES / 2);

@@ -10,8 +10,8 @@ use bytes::Bytes;
 use cairn_client::{GetOptions, PutOptions};
 use cairn_common::file::Condition;
 use cairn_common::ids::Slot;
-use cairn_common::limits::LIKELY_NODES_MAX;
 use cairn_common::name::FilePath;
+use cairn_common::ring::KEPT_PLACES;
 use cairn_common::version::VersionSelector;
 use cairn_common::wire::master::{GetRange, MasterRequest};
 use cairn_master::MasterServer;
@@ -29,7 +29,7 @@ const REQUESTS: u16 = 100;
 /// How many times as much as with nine nodes a request may cost.
 const TOLERATED: f64 = 1.2;
 /// The one kind that looks at every node, once for a slot and ring; and its most instructions. Ordering all of 1,000 nodes takes 2.5 million.
-const DRAW: &str = "drawing nine places";
+const DRAW: &str = "drawing eleven places";
 const DRAW_MAX: f64 = 1e6;
 
 /// Mean instructions, by the kind of request.
@@ -93,7 +93,7 @@ fn count_requests(server: &Arc<MasterServer>, folder: &Path) -> Costs {
         ask(server, &admin(), open).await.unwrap();
     });
     let ring = Arc::clone(client.view().ring().unwrap());
-    for (kind, count) in [("three owners", 3), (DRAW, LIKELY_NODES_MAX)] {
+    for (kind, count) in [("three owners", 3), (DRAW, KEPT_PLACES)] {
         counter.count(kind, async |number| drop(black_box(Vec::from_iter(ring.owners(Slot(number), count)))));
     }
     counter.costs
