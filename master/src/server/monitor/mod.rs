@@ -13,7 +13,7 @@ mod room;
 
 use crate::query;
 use crate::server::{MasterServer, periodic};
-use cairn_common::ids::NodeId;
+use cairn_common::ids::{Epoch, NodeId};
 use cairn_common::limits::DOWN_AFTER_MS;
 use cairn_common::seam::seeded_bug;
 use cairn_common::wire::command::{Command, Refusal};
@@ -44,6 +44,8 @@ pub(crate) struct ChunkserverMonitor {
 struct MonitorState {
     /// Since when this master leads, on the monotonic clock.
     leading_since: Option<Duration>,
+    /// The newest ring, and when it was first seen, in milliseconds of the wall clock.
+    ring_seen: (Epoch, u64),
     alarms: Vec<String>,
     /// The alarm about disk space, if the disks are nearly full.
     short_of_room: Option<String>,
@@ -90,6 +92,15 @@ impl ChunkserverMonitor {
             tracing::info!(alarm = over, "is over");
         }
         seen.alarms = alarms;
+    }
+
+    /// When the newest ring was first seen; now, if that is `epoch` and new.
+    fn ring_seen_ms(&self, epoch: Epoch, now_ms: u64) -> u64 {
+        let mut seen = self.seen();
+        if seen.ring_seen.0 < epoch {
+            seen.ring_seen = (epoch, now_ms);
+        }
+        seen.ring_seen.1
     }
 
     /// Notes whether this master leads.
@@ -209,6 +220,7 @@ impl MasterServer {
         let (lost, left_silent) = (self.read(query::lost)?, self.read(query::left_silent)?);
         let replaced: Vec<NodeId> = self.read(query::replaced_nodes)?.into_iter().map(|(old, _)| old).collect();
         let (now, widest_code) = (self.clock.monotonic(), self.widest_code());
+        let ring_seen_ms = self.watch.ring_seen_ms(self.members()?.membership.epoch(), self.clock.wall_ms());
         let since = self.leading_since(now);
         let heartbeats = self.heartbeats.lock().unwrap_or_else(PoisonError::into_inner);
         let heard = heartbeats.iter().map(|(node, (when, heartbeat))| {
@@ -218,6 +230,7 @@ impl MasterServer {
         Ok(judge(&ClusterFacts {
             heard: heard.collect(),
             leading_for,
+            ring_seen_ms,
             lost: &lost,
             left_silent: &left_silent,
             replaced: &replaced,

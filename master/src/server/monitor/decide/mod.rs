@@ -38,6 +38,8 @@ pub(super) struct ClusterFacts<'a> {
     pub(super) heard: BTreeMap<NodeId, NodeReport<'a>>,
     /// A node that has never reported counts as unresponsive for this long.
     pub(super) leading_for: Duration,
+    /// When this master first saw the newest ring, in milliseconds of the wall clock.
+    pub(super) ring_seen_ms: u64,
     /// Chunks that are noted as good on no node.
     pub(super) lost: &'a [ChunkAddress],
     /// Nodes that left the ring because they were unresponsive, without being drained.
@@ -113,10 +115,8 @@ fn dead(membership: &Membership, facts: &ClusterFacts<'_>, limits: SilenceLimits
     let others = live.iter().filter(up).count();
     let gone = live.iter().filter(|node| facts.silence(node.id) >= limits.dead_after);
     // The previous node's chunks must be re-replicated first, by those that can: a dead node never finishes.
-    let is_complete =
-        |node: &&Node| facts.heard.get(&node.id).is_some_and(|it| it.heartbeat.upkeep.complete >= membership.epoch());
     let moving = membership.rings.len() > 1
-        && !live.iter().filter(up).all(is_complete)
+        && !live.iter().filter(up).all(|node| has_fetched_what_it_can(membership, facts, limits, node))
         && membership.nodes.values().any(|node| {
             node.state == NodeState::Draining && facts.silence(node.id) >= limits.down_after && node.roles.chunkserver
         });
@@ -155,6 +155,23 @@ fn dead(membership: &Membership, facts: &ClusterFacts<'_>, limits: SilenceLimits
             )),
         }
     }
+}
+
+/// Whether a node has all that it owns, or has ended a round long after the ring changed. What it lacks then may be on dead nodes alone, and must
+/// not keep other chunks from being re-replicated.
+fn has_fetched_what_it_can(
+    membership: &Membership,
+    facts: &ClusterFacts<'_>,
+    limits: SilenceLimits,
+    node: &Node,
+) -> bool {
+    let Some(upkeep) = facts.heard.get(&node.id).map(|heard| &heard.heartbeat.upkeep) else { return false };
+    let has_tried = Duration::from_millis(upkeep.round_ms.saturating_sub(facts.ring_seen_ms)) > limits.dead_after;
+    // What it lacks may still come, and is not counted in the space for the next node.
+    let has_space = facts.space(node.id).is_some_and(|(_, free)| upkeep.missing.bytes <= free / 10);
+    // No ring is retired meanwhile, and operators need some for new nodes.
+    let has_rings = membership.rings.len() <= EPOCHS_KEPT_MAX / 2;
+    upkeep.complete >= membership.epoch() || (has_tried && has_space && has_rings)
 }
 
 fn disks_without(members: &[CodeMember], node: &Node) -> usize {

@@ -93,6 +93,7 @@ impl Scene {
         });
         ClusterFacts {
             heard: heard.collect(),
+            ring_seen_ms: 0,
             leading_for: self.leading_for,
             lost: &self.lost,
             left_silent: &self.left_silent,
@@ -357,4 +358,19 @@ fn a_dead_disk_is_an_alarm_for_as_long_as_its_node_has_it() {
 #[test]
 fn fewer_nodes_than_replicas_are_an_alarm() {
     assert!(Scene::new(&[0, 0], 3, 1).alarm().contains("3 replicas are required, and the ring has only 2"));
+}
+
+#[test]
+fn a_chunk_that_only_dead_nodes_have_does_not_keep_the_next_one_in_the_ring() {
+    let drained = |rings: u64, round_ms: u64, bytes: u64| {
+        let mut scene = Scene::new(&[0, 0, 0, 0, 0, 2_000, 2_000], 2, rings);
+        scene.membership.nodes.get_mut(&NodeId(6)).unwrap().state = NodeState::Draining;
+        *scene.upkeep(1) =
+            UpkeepReport { round_ms, missing: ChunkTotals { chunks: 1, bytes }, ..UpkeepReport::default() };
+        decide(&scene.membership, &scene.facts(), LIMITS).drain
+    };
+    assert_eq!(drained(2, 1, 1), None, "node 1 is still fetching");
+    assert_eq!(drained(4, 601_000, 1), Some(NodeId(7)));
+    assert_eq!(drained(5, 601_000, 1), None, "too many rings are unfinished");
+    assert_eq!(drained(2, 601_000, 50), None, "it may need its space");
 }
