@@ -126,7 +126,9 @@ impl MasterServer {
 
     /// Leader: raises the level to what every node has, if rollback may be closed.
     pub(crate) async fn raise_level(&self) -> Result<(), MasterError> {
-        if self.level()? >= feature_level() {
+        // While this master alone keeps rollback open, no other is asked: there may be a thousand, and one that hangs.
+        let own = Releases { each: [(self.node, Some(self.own_release()))].into(), level: self.level()? };
+        if own.finishes_in_ms() != Some(0) {
             return Ok(());
         }
         let releases = self.releases_since(self.clock.monotonic().saturating_sub(REPORT_ROUND)).await?;
