@@ -106,12 +106,15 @@ class Cluster:
         time.sleep(3)
         self.cli("mb", "files")
         self.keys = [str(number) for number in range(max(1, mib // OBJECT_MIB))]
-        user, url = f"{self.fields['access']}:{self.fields['secret']}", f"{self.fields['endpoint']}/files"
-        signing = ["--aws-sigv4", "aws:amz:us-east-1:s3", "-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD"]
         for key in self.keys:
             (folder / "object").write_bytes(random.randbytes(OBJECT_MIB * MIB))
-            run("curl", "-q", "-fsS", "-u", user, *signing, "-T", folder / "object", f"{url}/{key}")
+            self.s3(f"files/{key}", "-T", folder / "object")
         until(self.is_good, "good health")
+
+    def s3(self, path: str, *options: object) -> None:
+        user = f"{self.fields['access']}:{self.fields['secret']}"
+        signing = ["--aws-sigv4", "aws:amz:us-east-1:s3", "-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD"]
+        run("curl", "-q", "-fsS", "-u", user, *signing, *options, f"{self.fields['endpoint']}/{path}")
 
     def cli(self, *words: object) -> list[dict[str, Any]]:
         return [json.loads(line) for line in run(CLUSTER, "cli", self.folder, "--json", *words).splitlines()]
@@ -227,8 +230,36 @@ def add_a_disk(folder: Path, mib: int, cleanup: contextlib.ExitStack) -> None:
     print(f"written: {moved / MIB:.0f} MiB, {moved / least:.2f} times the seventh of all fragments that the new disk is to hold")
 
 
+def lose_a_node(folder: Path, mib: int, cleanup: contextlib.ExitStack) -> None:
+    cleanup.callback(run, CLUSTER, "down", folder / "cluster")
+    cluster, file = Cluster(folder / "cluster", 3, 2, 0), folder / "file"
+    cluster.cli("mb", "copies", "--replicas", 3)
+    steps: dict[str, Callable[[str], object]] = {
+        "PUT": lambda path: cluster.s3(path, "-T", file),
+        "GET": lambda path: cluster.s3(path, "-o", os.devnull),
+        "`cairn put`": lambda path: cluster.cli("put", file, f"cairn://{path}"),
+        "`cairn get`": lambda path: cluster.cli("get", f"cairn://{path}", folder / path.replace("/", "-")),
+    }
+
+    def seconds(step: Callable[[str], object], path: str) -> str:
+        with file.open("wb") as noise:
+            noise.writelines(random.randbytes(MIB) for _ in range(mib))
+        os.sync()
+        begun = time.monotonic()
+        step(path)
+        return f"{time.monotonic() - begun:.1f}"
+
+    print(f"| seconds for {mib} MiB | {' | '.join(steps)} |")
+    for state, signal in (("all run", "CONT"), ("one hangs", "STOP"), ("one has ended", "KILL")):
+        run(CLUSTER, "kill", cluster.folder, "node-3", signal)
+        for form, bucket in (("three replicas", "copies"), ("4+2", "files")):
+            times = " | ".join(seconds(step, f"{bucket}/{signal}") for step in steps.values())
+            print(f"| {form}, {state} | {times} |", flush=True)
+
+
 def main() -> None:
-    measure, mib = {"disk": (replace_a_disk, 2048), "growth": (add_a_node, 512), "new-disk": (add_a_disk, 512)}[sys.argv[1]]
+    measures = {"disk": replace_a_disk, "growth": add_a_node, "new-disk": add_a_disk, "outage": lose_a_node}
+    measure, mib = measures[sys.argv[1]], 2048 if sys.argv[1] == "disk" else 512
     with tempfile.TemporaryDirectory(prefix="cairn-repair-") as folder, contextlib.ExitStack() as cleanup:
         measure(Path(folder), int(sys.argv[2]) if sys.argv[2:] else mib, cleanup)
 
