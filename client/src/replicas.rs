@@ -26,6 +26,8 @@ use tokio::sync::mpsc;
 
 /// Without a quorum after this long, further nodes are tried as well.
 const HAND_OFF_AFTER: Duration = Duration::from_secs(1);
+/// A call that fails sooner was refused, and has not timed out.
+const TIMEOUT_MIN: Duration = Duration::from_secs(2);
 
 /// With more memory than this in use, uploads give the replicas beyond the quorum some time before they read on.
 const RUN_AHEAD_BYTES: usize = 16 << 20;
@@ -137,30 +139,46 @@ impl ReplicaOp {
 
     /// Does it on `node`, to something of `length` bytes. A node that hangs is waited for only until the write has gone on without it, which makes
     /// it `unneeded`: its chunks would otherwise fill the memory of all transfers. It fetches them when it is back.
-    pub(crate) async fn send_while_needed(
+    pub(crate) async fn send_while_needed<F: Future<Output = ()>>(
         self,
         (service, clock): (&dyn ChunkService, &dyn Clock),
         request: PutChunk,
         node: NodeId,
         length: u32,
-        unneeded: impl Future<Output = ()>,
+        unneeded: impl Fn() -> F,
     ) -> Result<Receipt, ChunkError> {
         let Some(liveness) = service.liveness() else { return self.send(service, request, node, length).await };
+        // The quorum may depend on a node that only pauses. The callers of a touch have their own patience.
+        let patience = Duration::from_millis(if self.chunk().is_some() { CHUNK_STALL_MS } else { 0 });
         let sending = async {
-            // The quorum may depend on a node that only pauses.
-            if self.chunk().is_some() && liveness.hangs() {
-                tokio::select! {
-                    biased;
-                    () = liveness.responsive() => {}
-                    () = clock.sleep(Duration::from_millis(CHUNK_STALL_MS)) => {}
+            let deadline = clock.monotonic() + patience;
+            // Such a call fails with the others on its connection, however short its own wait was.
+            let mut shares_timeout = matches!(self, ReplicaOp::PutIfMissing(..));
+            loop {
+                if liveness.hangs() {
+                    tokio::select! {
+                        biased;
+                        () = liveness.responsive() => {}
+                        () = clock.sleep(deadline.saturating_sub(clock.monotonic())) => {}
+                    }
+                }
+                let sent = clock.monotonic();
+                let error = match self.clone().send(service, request.clone(), node, length).await {
+                    Err(error @ (ChunkError::Unavailable(_) | ChunkError::Unknown(_))) => error,
+                    answer => return answer,
+                };
+                let now = clock.monotonic();
+                let has_waited = now >= sent + TIMEOUT_MIN;
+                let may_be_paused = std::mem::take(&mut shares_timeout) || has_waited || liveness.hangs();
+                if !may_be_paused || now >= deadline || unneeded().now_or_never().is_some() {
+                    return Err(error);
                 }
             }
-            self.send(service, request, node, length).await
         };
         tokio::select! {
             biased;
             result = sending => result,
-            () = unneeded.then(|()| liveness.hung()) => Err(ChunkError::Unknown("there is no answer".to_owned())),
+            () = unneeded().then(|()| liveness.hung()) => Err(ChunkError::Unknown("there is no answer".to_owned())),
         }
     }
 
@@ -314,7 +332,7 @@ impl QuorumWrite<'_> {
         self.inner.background.spawn(async move {
             let begun = inner.clock.monotonic();
             let result =
-                job.send_while_needed((&*service, &*inner.clock), request, node, length, answers.closed()).await;
+                job.send_while_needed((&*service, &*inner.clock), request, node, length, || answers.closed()).await;
             note_health(&inner, node, begun, &result);
             if let Ok(receipt) = &result {
                 receipts.lock().unwrap_or_else(PoisonError::into_inner).push(receipt.clone());

@@ -2,10 +2,11 @@
 
 import json
 import os
+import subprocess
 from pathlib import Path
 
 import pytest
-from conftest import Cluster, eventually
+from conftest import TOP, Cluster, eventually
 
 FILES = 50
 
@@ -47,5 +48,23 @@ def test_a_node_that_hangs_is_passed_over_until_it_answers(base, settings):
         # Quorums now need the node that has only just gone on.
         hang("chunkserver-2")
         eventually(lambda: cluster.cli("admin", "audit", check=False).returncode == 0)
+    finally:
+        cluster.close()
+
+
+def test_the_command_line_waits_for_a_node_that_its_quorum_needs(base):
+    cluster = Cluster(base / "paused", "--masters", "1", "--chunkservers", "1", "--gateways", "1")
+    try:
+        file = cluster.folder / "file"
+        file.write_bytes(os.urandom(3 << 20))
+        cluster.cli("mb", "files")
+        cluster._script("kill", "chunkserver-1", "STOP")
+        command = [TOP / "scripts/cluster", "cli", cluster.folder, "put", file, "cairn://files/a"]
+        with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as put:
+            has_noticed = any("answers nothing" in line for line in put.stderr)
+            cluster._script("kill", "chunkserver-1", "CONT")
+            said = put.stderr.read()
+        assert (put.returncode, has_noticed) == (0, True), said
+        assert cluster.cli("cat", "cairn://files/a").stdout == file.read_bytes()
     finally:
         cluster.close()

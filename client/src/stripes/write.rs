@@ -288,7 +288,7 @@ impl<'a> StripeWrite<'a> {
         let (inner, written) = (Arc::clone(inner), Arc::clone(written));
         self.attempt.inner.background.spawn(async move {
             let (begun, _held) = (inner.clock.monotonic(), held);
-            let (length, unneeded) = (stripe.fragment_length, answers.closed());
+            let (length, unneeded) = (stripe.fragment_length, || answers.closed());
             let result = job.send_while_needed((&*service, &*inner.clock), request, node, length, unneeded).await;
             // One of its disks: the node itself answers, and has others.
             if !matches!(result, Err(ChunkError::Full | ChunkError::Volume(_))) {
