@@ -68,3 +68,30 @@ def test_the_command_line_waits_for_a_node_that_its_quorum_needs(base):
         assert cluster.cli("cat", "cairn://files/a").stdout == file.read_bytes()
     finally:
         cluster.close()
+
+
+def test_chunks_that_do_not_belong_on_a_silent_node_are_converted_without_it(base):
+    roles = ["--masters", "1", "--chunkservers", "8", "--gateways", "1", "--replicas", "3"]
+    cluster = Cluster(base / "converted", *roles, settings='backup-pause = 0\ncode = "replicas"')
+
+    def code():
+        return json.loads(cluster.cli("--json", "admin", "code", "status").stdout.splitlines()[0])
+
+    try:
+        s3, bodies = cluster.boto3(), {str(number): os.urandom(200_000) for number in range(FILES)}
+        cluster.cli("mb", "files")
+        for key, body in bodies.items():
+            s3.put_object(Bucket="files", Key=key, Body=body)
+        cluster.cli("admin", "rebalance", "pause")
+        cluster.cli("admin", "code", "set", "2+2")
+        cluster._script("kill", "chunkserver-8", "STOP")
+        eventually(lambda: "chunkserver-8 is silent" in cluster.alarms())
+        assert code()["chunks_to_convert"] == FILES
+        cluster.cli("admin", "rebalance", "resume")
+        eventually(lambda: code()["chunks_to_convert"] < FILES)
+        assert "chunkserver-8" in code()["waits_for"]
+        cluster._script("kill", "chunkserver-8", "CONT")
+        eventually(lambda: code()["chunks_to_convert"] == 0)
+        assert all(s3.get_object(Bucket="files", Key=key)["Body"].read() == body for key, body in bodies.items())
+    finally:
+        cluster.close()

@@ -111,7 +111,7 @@ pub struct CodeRecord {
     pub free_bytes: Option<u64>,
     /// Minimum time that the conversion takes, at the limit of its rate. `null`: there is nothing to convert, or no gateway.
     pub eta_seconds: Option<u64>,
-    /// Why nothing is converted now, and what to do.
+    /// Why some or all chunks are not converted now, and what to do.
     pub waits_for: Option<String>,
 }
 

@@ -119,7 +119,7 @@ pub struct CodeStatus {
     pub bytes_per_second: u64,
     /// What the disks can still take, in bytes; `None`: not every node has reported.
     pub free_bytes: Option<u64>,
-    /// Why nothing is converted now, with what to do about it.
+    /// Why some or all chunks are not converted now, with what to do about it.
     pub waits_for: Option<String>,
 }
 

@@ -96,16 +96,22 @@ pub struct Unconverted {
 }
 
 /// The next chunks that are not stored as they should be, and where to go on; `None`: these are the last. Give it the store itself.
+/// A form is given up only for one that is whole, so chunks are left out whose new form has an owner that is `down`.
 pub fn unconverted(
     view: &dyn MetaView,
     members: &MembershipIndex,
+    down: &BTreeSet<NodeId>,
     (first, mut after): RecodeCursor,
 ) -> Result<(Vec<Unconverted>, Option<RecodeCursor>), QueryError> {
     let Some(coding) = &members.coding else { return Ok((Vec::new(), None)) };
     let (places, mut found, mut looks) = (ReplicaLocator::new(view, members)?, Vec::new(), 0);
     for slot in (first.0..SLOTS as u16).map(Slot) {
         let (after, of_slot) = (after.take(), ReferenceKey::of_slot(slot));
-        if view.slot_sums(slot)?.totals().iter().all(|(storage, _)| storage.is_wanted(coding)) {
+        let is_due = |storage: &Storage| {
+            !storage.is_wanted(coding)
+                && !new_owners(members, coding, slot, storage).iter().any(|node| down.contains(node))
+        };
+        if !view.slot_sums(slot)?.totals().iter().any(|(storage, _)| is_due(storage)) {
             continue;
         }
         let start = after
@@ -115,7 +121,7 @@ pub fn unconverted(
         while let Some((AnyReferenceKey(ReferenceKey { address, .. }), row)) = decode_row(&*cursor)? {
             if let AnyReference::Chunk(row) = row
                 && let (storage, _) = Storage::of(&address, &row)
-                && !storage.is_wanted(coding)
+                && is_due(&storage)
                 && row.forms.stripes.len() < STRIPES_MAX
             {
                 let copies = row.copies(members.membership.replicas);
@@ -131,6 +137,15 @@ pub fn unconverted(
         }
     }
     Ok((found, None))
+}
+
+/// The nodes that a conversion may write to. Only compression shows whether a chunk is large enough for the code, or gets its mirror.
+fn new_owners(members: &MembershipIndex, coding: &Coding, slot: Slot, storage: &Storage) -> Vec<NodeId> {
+    if storage.wanted_code(coding).is_none() {
+        return members.owners(slot, storage.copies.count(members.membership.replicas));
+    }
+    let tables = coding.written_codes().filter_map(|code| coding.table(code));
+    tables.flat_map(|table| table.owners(slot)).map(|(_, node)| node).collect()
 }
 
 /// The chunk that a replica or a fragment is of, if its form counts.

@@ -93,7 +93,10 @@ impl MasterServer {
         status.waits_for = match status.to_convert.chunks {
             0 => None,
             _ if gateways == 0 => Some("gateways convert chunks, and the cluster has none: start one".to_owned()),
-            _ => self.conversion_obstacle(&members, &coding)?.or_else(|| self.lack_of_room(&coding)),
+            _ => self
+                .conversion_obstacle(&coding)?
+                .or_else(|| self.lack_of_room(&coding))
+                .or(self.silent_owner(&members)?),
         };
         Ok(status)
     }
@@ -104,15 +107,20 @@ impl MasterServer {
         Ok(if limit > 0 { limit } else { FETCH_BYTES_PER_SECOND })
     }
 
-    /// A form is given up only for one that has all its fragments, so conversion needs every node and disk.
-    fn conversion_obstacle(&self, members: &MembershipIndex, coding: &Coding) -> Result<Option<String>, MasterError> {
-        let (orders, ring) = (self.orders()?, members.membership.ring());
-        let down = orders.down.iter().find(|node| ring.is_some_and(|ring| ring.zone_of(**node).is_some()));
+    /// Why the chunks of some slots are not converted; in a small cluster, of all.
+    fn silent_owner(&self, members: &MembershipIndex) -> Result<Option<String>, MasterError> {
+        let in_ring = |node: &NodeId| members.membership.ring().is_some_and(|ring| ring.zone_of(*node).is_some());
+        let name = self.orders()?.down.into_iter().find(in_ring).map(|node| self.called(node));
+        Ok(name.map(|name| {
+            format!("node {name} is silent: start it, or replace it. Any that do not need it are converted meanwhile")
+        }))
+    }
+
+    /// Why nothing is converted.
+    fn conversion_obstacle(&self, coding: &Coding) -> Result<Option<String>, MasterError> {
         let free_percent = self.disk_room()?.map(|room| room.free_percent());
-        Ok(if orders.rebalance.paused {
+        Ok(if self.read(query::rebalance)?.paused {
             Some("moves are paused: cairn admin rebalance resume".to_owned())
-        } else if let Some(node) = down {
-            Some(format!("node {} is silent: start it, or replace it", self.called(*node)))
         } else if let Some(lack) = coding.code.and_then(|code| self.lack_of_disks(coding, code)) {
             Some(format!("{}: replace or add a disk", lack.reason))
         } else if free_percent.is_none_or(|free| free < FREE_PERCENT_MIN) {
@@ -138,11 +146,12 @@ impl MasterServer {
             return Ok((Vec::new(), false));
         };
         search.resumes = self.clock.monotonic() + BLOCKED_PAUSE;
-        if self.conversion_obstacle(&members, &coding)?.is_some() {
+        if self.conversion_obstacle(&coding)?.is_some() {
             return Ok((Vec::new(), false));
         }
         let (store, from) = (self.stores.current(), search.cursor.unwrap_or((Slot(0), None)));
-        let (mut chunks, mut next) = self.scans.run(move || query::unconverted(&*store, &members, from)).await?;
+        let down = self.orders()?.down.into_iter().collect();
+        let (mut chunks, mut next) = self.scans.run(move || query::unconverted(&*store, &members, &down, from)).await?;
         let spare =
             self.disk_room()?.map_or(0, |room| (room.free + 1).saturating_sub(room.capacity / 100 * FREE_PERCENT_MIN));
         let (data, width) = coding.code.map_or((1, 1), |code| (code.data(), code.width()));
