@@ -19,7 +19,7 @@ use cairn_common::seam::seeded_bug;
 use cairn_common::wire::command::{Command, Refusal};
 use cairn_common::wire::master::{Heartbeat, MasterError};
 use cairn_common::wire::repair::LeaderDirectives;
-use decide::{ClusterFacts, Decision, DiskRoom, DrainSpace, NodeReport, SilenceLimits, decide};
+use decide::{ClusterFacts, Decision, DiskRoom, DrainSpace, FinishedMoves, NodeReport, SilenceLimits, decide};
 pub use room::RoomPolicy;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError, Weak};
@@ -125,15 +125,15 @@ fn is_among(alarm: &str, alarms: &[String]) -> bool {
 
 /// Runs until the master stops.
 pub(crate) async fn run(server: Weak<MasterServer>) {
-    let mut misplaced = misplaced::Sweep::default();
+    let (mut misplaced, mut moves) = (misplaced::Sweep::default(), FinishedMoves::default());
     let (mut room, mut majority) = (room::RoomKeeper::default(), None);
     while let Some(server) = periodic::next_tick(&server, PAUSE).await {
         note_majority(server.missing_majority(), &mut majority);
         if !server.watch.leading(server.status().leading, server.clock.monotonic()) {
-            room = room::RoomKeeper::default();
+            (room, moves) = Default::default();
             continue;
         }
-        if let Err(error) = look(&server).await {
+        if let Err(error) = look(&server, &mut moves).await {
             tracing::debug!(%error, "what the chunkservers need is not done yet");
         }
         if let Err(error) = misplaced.go_on(&server).await {
@@ -156,13 +156,13 @@ fn note_majority(missing: Option<String>, told: &mut Option<String>) {
     }
 }
 
-async fn look(server: &MasterServer) -> Result<(), MasterError> {
+async fn look(server: &MasterServer, moves: &mut FinishedMoves) -> Result<(), MasterError> {
     let members = server.members()?;
-    let decision = server.with_facts(|facts| decide(&members.membership, facts, server.watch.limits))?;
+    let decision = server.with_facts(|facts| decide(&members.membership, facts, moves, server.watch.limits))?;
     let Decision { drain, emptied, retire_before, forget, lost, alarms } = decision;
     server.watch.set_alarms(alarms.into_iter().chain(server.disks_alarm()).chain(server.placement_alarms()).collect());
     if let Some(before) = retire_before {
-        tracing::info!(%before, "every chunk is with its owners; earlier rings are retired");
+        tracing::info!(%before, "every node has finished its moves; earlier rings are retired");
         server.execute(Command::RetireEpochs { before }).await?;
     }
     if let Some(node) = drain {

@@ -127,7 +127,7 @@ fn draining(membership: &Membership, facts: &ClusterFacts<'_>, limits: SilenceLi
     if facts.replaced.contains(&node.id) {
         return format!("node {name} was replaced: it is forgotten when the others have all that it held");
     }
-    if is_silent && membership.rings.len() == 1 && facts.lost.is_empty() {
+    if is_silent && membership.rings.len() == 1 && facts.ring_has_all(membership, limits) {
         return format!(
             "node {name} is silent, and the others have all that it held: forget it with `cairn admin node rm {word} --force`"
         );

@@ -2,6 +2,7 @@
 
 mod alarms;
 mod lost;
+mod moves;
 mod room;
 
 use cairn_common::chunk::ChunkAddress;
@@ -11,6 +12,8 @@ use cairn_common::limits::EPOCHS_KEPT_MAX;
 use cairn_common::membership::{Membership, Node, NodeState, VolumeState};
 use cairn_common::stripe::Code;
 use cairn_common::wire::master::{Heartbeat, VolumeReport};
+use cairn_common::wire::repair::UpkeepReport;
+pub(super) use moves::FinishedMoves;
 pub(crate) use room::DiskRoom;
 pub(super) use room::DrainSpace;
 use room::Takers;
@@ -77,10 +80,17 @@ pub(super) fn may_hold_chunks(node: &Node) -> bool {
     node.roles.chunkserver && matches!(node.state, NodeState::Live | NodeState::Draining)
 }
 
-pub(super) fn decide(membership: &Membership, facts: &ClusterFacts<'_>, limits: SilenceLimits) -> Decision {
+/// `moves` is kept from one call to the next, while this master leads.
+pub(super) fn decide(
+    membership: &Membership,
+    facts: &ClusterFacts<'_>,
+    moves: &mut FinishedMoves,
+    limits: SilenceLimits,
+) -> Decision {
+    moves.note(membership.epoch(), &facts.heard);
     let mut decision = Decision::default();
     dead(membership, facts, limits, &mut decision);
-    decision.retire_before = finished(membership, facts, limits).or(decision.retire_before);
+    decision.retire_before = finished(membership, facts, moves, limits).or(decision.retire_before);
     decision.emptied = emptied(membership, facts);
     decision.forget = replaced(membership, facts, limits);
     decision.lost = lost::lost(membership, facts, limits);
@@ -98,6 +108,19 @@ impl ClusterFacts<'_> {
         let is_unheard = |node: &&Node| in_ring(node) && self.silence(node.id) >= self.leading_for;
         let unheard = || membership.nodes.values().find(is_unheard).map(|node| node.name.clone());
         if self.leading_for < limits.down_after { unheard() } else { None }
+    }
+
+    /// What a node that is up says of its upkeep.
+    fn upkeep(&self, node: NodeId, limits: SilenceLimits) -> Option<&UpkeepReport> {
+        let heard = self.heard.get(&node).filter(|heard| heard.silent_for < limits.down_after)?;
+        Some(&heard.heartbeat.upkeep)
+    }
+
+    /// Whether every node of the ring says now that it has all that it owns, and no chunk is lost.
+    fn ring_has_all(&self, membership: &Membership, limits: SilenceLimits) -> bool {
+        let has_all = |upkeep: &UpkeepReport| upkeep.complete >= membership.epoch() && upkeep.lost.is_empty();
+        let mut nodes = membership.nodes.values().filter(|node| in_ring(node));
+        self.lost.is_empty() && nodes.all(|node| self.upkeep(node.id, limits).is_some_and(has_all))
     }
 
     /// Bytes a node holds and could still take, as last reported; `None`: it has not reported.
@@ -194,23 +217,33 @@ fn replaced(membership: &Membership, facts: &ClusterFacts<'_>, limits: SilenceLi
     let is_over = |node: &NodeId| {
         let state = membership.nodes.get(node).map(|node| node.state);
         let has_nothing = facts.heard.get(node).map_or(Epoch(0), |heard| heard.heartbeat.upkeep.emptied);
-        let is_gone = facts.silence(*node) >= limits.down_after && facts.lost.is_empty();
+        let is_gone = facts.silence(*node) >= limits.down_after && facts.ring_has_all(membership, limits);
         let is_needless = is_gone || has_nothing >= membership.epoch();
         state == Some(NodeState::Draining) && membership.rings.len() == 1 && is_needless
     };
     facts.replaced.iter().copied().find(is_over)
 }
 
-/// The newest ring, if every node in it says that it has all that it owns there, and an earlier one is still kept.
-fn finished(membership: &Membership, facts: &ClusterFacts<'_>, limits: SilenceLimits) -> Option<Epoch> {
+/// The newest ring, if every node in it has finished its moves, and an earlier one is still kept.
+fn finished(
+    membership: &Membership,
+    facts: &ClusterFacts<'_>,
+    moves: &FinishedMoves,
+    limits: SilenceLimits,
+) -> Option<Epoch> {
     let newest = membership.ring().filter(|_| membership.rings.len() > 1)?;
-    let complete = |node: NodeId| {
-        let heard = facts.heard.get(&node);
-        heard.is_some_and(|heard| {
-            heard.silent_for < limits.down_after && heard.heartbeat.upkeep.complete >= newest.epoch
-        })
+    // Only earlier rings lead readers to a draining node. While one serves replicas, only what the others say now counts.
+    let serves = |node: &Node| {
+        may_hold_chunks(node)
+            && !in_ring(node)
+            && facts.upkeep(node.id, limits).is_some_and(|upkeep| upkeep.emptied < newest.epoch)
     };
-    newest.members.iter().all(|member| complete(member.node)).then_some(newest.epoch)
+    let is_draining = membership.nodes.values().any(serves);
+    let has_finished = |node: NodeId| match is_draining {
+        true => facts.upkeep(node, limits).is_some_and(|upkeep| upkeep.complete >= newest.epoch),
+        false => moves.include(node),
+    };
+    newest.members.iter().all(|member| has_finished(member.node)).then_some(newest.epoch)
 }
 
 #[cfg(test)]

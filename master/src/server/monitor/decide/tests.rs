@@ -103,7 +103,11 @@ impl Scene {
     }
 
     fn decide(&self) -> Decision {
-        decide(&self.membership, &self.facts(), LIMITS)
+        self.decide_after(&mut FinishedMoves::default())
+    }
+
+    fn decide_after(&self, moves: &mut FinishedMoves) -> Decision {
+        decide(&self.membership, &self.facts(), moves, LIMITS)
     }
 
     fn room_without(&self, node: u32) -> DrainSpace {
@@ -155,6 +159,7 @@ fn nodes_leave_one_at_a_time() {
 #[test]
 fn a_dead_node_leaves_however_many_moves_are_unfinished() {
     let mut scene = Scene::new(&[0, 0, 0, 0, 700], 3, EPOCHS_KEPT_MAX as u64 + 1);
+    scene.upkeep(5).complete = Epoch(1);
     assert_eq!((scene.decide().drain, scene.decide().retire_before), (None, Some(Epoch(2))));
     scene.membership.rings.remove(0);
     assert_eq!((scene.decide().drain, scene.decide().retire_before), (Some(NodeId(5)), None));
@@ -168,7 +173,7 @@ fn earlier_rings_go_when_every_node_of_the_newest_has_said_that_it_is_complete()
     assert_eq!(scene.decide().retire_before, None);
     scene.upkeep(2).complete = Epoch(2);
     scene.heartbeats.get_mut(&NodeId(3)).unwrap().0 = 10;
-    assert_eq!(scene.decide().retire_before, None, "what a silent node said may not be so any more");
+    assert_eq!(scene.decide().retire_before, Some(Epoch(2)), "it had finished before it fell silent");
     assert_eq!(Scene::new(&[0, 0, 0], 3, 1).decide().retire_before, None);
 }
 
@@ -257,6 +262,11 @@ fn a_node_that_was_replaced_is_forgotten_when_the_others_have_all_that_it_held()
     scene.upkeep(4).emptied = Epoch(0);
     assert_eq!(scene.decide().forget, None, "the others still fetch");
     scene.membership.rings.remove(0);
+    assert_eq!(scene.decide().forget, None, "node 1 may have lost a disk since the ring was retired");
+    scene.upkeep(1).complete = Epoch(2);
+    scene.heartbeats.get_mut(&NodeId(2)).unwrap().0 = 10;
+    assert_eq!(scene.decide().forget, None, "what a silent node said may not be so any more");
+    scene.heartbeats.get_mut(&NodeId(2)).unwrap().0 = 0;
     assert_eq!(scene.decide().forget, Some(NodeId(4)));
     scene.lost = vec![ChunkAddress::of(cairn_common::ids::Domain(1), &[1])];
     assert_eq!(scene.decide().forget, None, "it may have what nobody else has");
@@ -367,10 +377,50 @@ fn a_chunk_that_only_dead_nodes_have_does_not_keep_the_next_one_in_the_ring() {
         scene.membership.nodes.get_mut(&NodeId(6)).unwrap().state = NodeState::Draining;
         *scene.upkeep(1) =
             UpkeepReport { round_ms, missing: ChunkTotals { chunks: 1, bytes }, ..UpkeepReport::default() };
-        decide(&scene.membership, &scene.facts(), LIMITS).drain
+        scene.decide().drain
     };
     assert_eq!(drained(2, 1, 1), None, "node 1 is still fetching");
     assert_eq!(drained(4, 601_000, 1), Some(NodeId(7)));
     assert_eq!(drained(5, 601_000, 1), None, "too many rings are unfinished");
     assert_eq!(drained(2, 601_000, 50), None, "it may need its space");
+}
+
+#[test]
+fn rings_are_retired_although_the_nodes_are_never_complete_together() {
+    let mut moves = FinishedMoves::default();
+    let mut retired = |rings: u64, doubting: u32, chunks: u64| {
+        let mut scene = Scene::new(&[0, 0, 0], 3, rings);
+        *scene.upkeep(doubting) = UpkeepReport { missing: ChunkTotals { chunks, bytes: 0 }, ..UpkeepReport::default() };
+        scene.decide_after(&mut moves).retire_before
+    };
+    assert_eq!(retired(2, 1, 0), None);
+    assert_eq!(retired(2, 2, 5), None, "node 2 has lost chunks since");
+    assert_eq!(retired(2, 2, 0), None, "its next round has only begun");
+    assert_eq!(retired(2, 3, 0), Some(Epoch(2)));
+    assert_eq!(retired(3, 1, 0), None, "node 1 has finished an earlier ring only");
+}
+
+#[test]
+fn nobody_is_told_to_forget_a_silent_node_while_another_is_silent_or_in_doubt() {
+    let is_advised = |silence: u64, complete: u64| {
+        let mut scene = Scene::new(&[silence, 0, 0, 900], 1, 1);
+        scene.membership.nodes.get_mut(&NodeId(4)).unwrap().state = NodeState::Draining;
+        (scene.upkeep(4).emptied, scene.upkeep(1).complete) = (Epoch(0), Epoch(complete));
+        scene.alarm().contains("node rm node-4")
+    };
+    assert_eq!([is_advised(0, 1), is_advised(10, 1), is_advised(0, 0)], [true, false, false]);
+}
+
+#[test]
+fn an_earlier_word_does_not_count_after_the_loss_of_a_disk_or_while_a_draining_node_has_replicas() {
+    let (mut scene, mut moves) = (Scene::new(&[0, 0, 0], 1, 2), FinishedMoves::default());
+    scene.decide_after(&mut moves);
+    scene.upkeep(1).complete = Epoch(0);
+    scene.membership.nodes.get_mut(&NodeId(3)).unwrap().state = NodeState::Draining;
+    scene.upkeep(3).emptied = Epoch(0);
+    assert_eq!(scene.decide_after(&mut moves).retire_before, None);
+    scene.upkeep(3).emptied = Epoch(2);
+    assert_eq!(scene.decide_after(&mut moves).retire_before, Some(Epoch(2)));
+    scene.heartbeats.get_mut(&NodeId(1)).unwrap().1.volumes[0].fault = Some("EIO".to_owned());
+    assert_eq!(scene.decide_after(&mut moves).retire_before, None);
 }

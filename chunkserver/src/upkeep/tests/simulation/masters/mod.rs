@@ -277,7 +277,7 @@ impl MastersInner {
         }
     }
 
-    /// As the leading master does it: once every node of the newest ring has all that it owns there.
+    /// As the leading master does it while a node drains: once every node of the newest ring has all that it owns there.
     fn retire_rings(&mut self, now_ms: u64) {
         let Some(newest) = self.state.membership.rings.last().cloned() else { return };
         let complete = |node: &NodeId| {
