@@ -78,9 +78,11 @@ impl<'a> StripeWrite<'a> {
             code = code.mirror();
         }
         loop {
-            let packed = packed.clone();
+            let (bytes, packed) = (packed.stored_length() as usize, packed.clone());
             let encode = move || Some(packed.stripe(code)).filter(|stripe| !needs_all || stripe.is_its_chunk());
-            let Some(stripe) = self.attempt.inner.pool.run(encode).await else {
+            // Copies take one hash. Parity takes more, and so does the check, which decompresses.
+            let cost = if code.is_mirror() && !needs_all { bytes } else { usize::MAX };
+            let Some(stripe) = self.attempt.inner.pool.compute(cost, encode).await else {
                 tracing::error!(chunk = %self.attempt.address, %code, "a stripe that was just made is not its chunk; check this machine's memory");
                 return Err(Vec::new());
             };
