@@ -14,7 +14,7 @@ use std::pin::pin;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
-const PAIRS_PER_TURN: usize = 64;
+const PAIRS_PER_TURN: usize = 128;
 /// Turns that are begun before their pairs are asked for.
 const TURNS_AHEAD: usize = 8;
 
