@@ -234,11 +234,16 @@ def lose_a_node(folder: Path, mib: int, cleanup: contextlib.ExitStack) -> None:
     cleanup.callback(run, CLUSTER, "down", folder / "cluster")
     cluster, file = Cluster(folder / "cluster", 3, 2, 0), folder / "file"
     cluster.cli("mb", "copies", "--replicas", 3)
+
+    def whole(path: str) -> str:
+        """The file of that bucket from when all nodes ran. Later ones may be copies in place of stripes."""
+        return f"{path.split('/')[0]}/CONT"
+
     steps: dict[str, Callable[[str], object]] = {
         "PUT": lambda path: cluster.s3(path, "-T", file),
-        "GET": lambda path: cluster.s3(path, "-o", os.devnull),
-        "`cairn put`": lambda path: cluster.cli("put", file, f"cairn://{path}"),
-        "`cairn get`": lambda path: cluster.cli("get", f"cairn://{path}", folder / path.replace("/", "-")),
+        "GET": lambda path: cluster.s3(whole(path), "-o", os.devnull),
+        "`cairn put`": lambda path: cluster.cli("put", file, f"cairn://{path}-cli"),
+        "`cairn get`": lambda path: cluster.cli("get", f"cairn://{whole(path)}-cli", folder / path.replace("/", "-")),
     }
 
     def seconds(step: Callable[[str], object], path: str) -> str:
