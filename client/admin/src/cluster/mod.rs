@@ -221,7 +221,7 @@ fn alarms(status: &Status) -> impl Iterator<Item = String> {
     let silent = status.membership.nodes.values().filter_map(|node| {
         let (name, seconds) = (&node.name, status.silent_ms(node)? / 1000);
         let advice = match node.state {
-            NodeState::Draining => "it is leaving, and its chunks are restored from other replicas".to_owned(),
+            NodeState::Draining => "it is leaving, and its chunks are restored where other nodes have replicas".to_owned(),
             _ => format!(
                 "see whether it runs and reaches the masters, its log says why not. If it is permanently lost: cairn admin node replace {}",
                 shell_word(name)

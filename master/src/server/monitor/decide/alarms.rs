@@ -125,7 +125,9 @@ fn draining(membership: &Membership, facts: &ClusterFacts<'_>, limits: SilenceLi
     let (name, word) = (&node.name, shell_word(&node.name));
     let is_silent = facts.silence(node.id) >= limits.down_after;
     if facts.replaced.contains(&node.id) {
-        return format!("node {name} was replaced: it is forgotten when the others have all that it held");
+        return format!(
+            "node {name} was replaced: it is forgotten when the others have all that it held. Keep its disks until then"
+        );
     }
     if is_silent && membership.rings.len() == 1 && facts.ring_has_all(membership, limits) {
         return format!(
@@ -159,7 +161,7 @@ fn waits_for(membership: &Membership, facts: &ClusterFacts<'_>, limits: SilenceL
         return "it is silent: start it, and they can be fetched from it".to_owned();
     }
     if let Some(silent) = others().find(|other| facts.silence(other.id) >= limits.down_after) {
-        return format!("{} is silent, and has to confirm its own first: start it, or remove it", silent.name);
+        return format!("{} is silent, and has to confirm its own first: start it, or replace it", silent.name);
     }
     let missing = others().filter_map(|other| facts.heard.get(&other.id));
     match missing.map(|heard| heard.heartbeat.upkeep.missing.chunks).sum() {

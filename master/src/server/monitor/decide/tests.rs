@@ -424,3 +424,10 @@ fn an_earlier_word_does_not_count_after_the_loss_of_a_disk_or_while_a_draining_n
     scene.heartbeats.get_mut(&NodeId(1)).unwrap().1.volumes[0].fault = Some("EIO".to_owned());
     assert_eq!(scene.decide_after(&mut moves).retire_before, None);
 }
+
+#[test]
+fn a_silent_node_that_holds_up_a_drain_is_to_be_replaced_which_keeps_its_last_replicas() {
+    let mut scene = Scene::new(&[20, 0, 0], 1, 2);
+    scene.membership.nodes.get_mut(&NodeId(3)).unwrap().state = NodeState::Draining;
+    assert!(scene.alarm().ends_with("start it, or replace it"), "{}", scene.alarm());
+}
