@@ -296,8 +296,7 @@ pub fn a_lost_stripe_is_uploaded_again() -> Result<()> {
     })
 }
 
-/// Replicas fill 80 % of the disks, and the next writes leave more than the 7 % that conversion needs. They become stripes, and with more files
-/// replicas again as far as there is room. No write is refused.
+/// Replicas fill 85 % of the disks. They become stripes, and with more files replicas again as far as there is room. No write is refused.
 pub fn a_full_cluster_converts() -> Result<()> {
     const SMALL: &str = "code = \"replicas\"\nrepair-pause = 1\ndisk-capacity = 134217728\n";
     block_on(async {
@@ -307,7 +306,7 @@ pub fn a_full_cluster_converts() -> Result<()> {
         let status = scene.client.status().await?;
         let disks = status.heartbeats.values().flat_map(|(_, heartbeat)| &heartbeat.volumes);
         let room: u64 = disks.map(|disk| disk.free_bytes).sum();
-        for (code, percent) in [("4+2", 80), ("replicas", 60)] {
+        for (code, percent) in [("4+2", 85), ("replicas", 60)] {
             for round in 0.. {
                 if scene.client.code_status(None).await?.stored_bytes * 100 >= room * percent {
                     break;
@@ -316,6 +315,12 @@ pub fn a_full_cluster_converts() -> Result<()> {
             }
             scene.reconnect().await?;
             scene.admin(&format!("code set {code}"))?;
+            // A write before that would take the space that conversion needs to begin.
+            let has_begun = async || {
+                let status = scene.client.code_status(None).await?;
+                Ok(status.to_convert.chunks < status.chunks.chunks)
+            };
+            ensure!(eventually(PATIENCE, has_begun).await?, "{:?}", scene.client.code_status(None).await?);
             scene.write(&format!("{code}-during"), 1).await.context("a write during the conversion")?;
             if code == "replicas" {
                 let is_out_of_room = async || {
