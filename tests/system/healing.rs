@@ -82,6 +82,11 @@ fn a_node_that_never_comes_back_is_forgotten_by_force() {
 }
 
 #[test]
+fn a_draining_node_serves_its_replicas_after_its_last_ring() {
+    replace::the_new_owner_dies_during_a_drain().unwrap();
+}
+
+#[test]
 fn a_drain_goes_on_after_a_crash() {
     replace::drain_with_a_crash().unwrap();
 }

@@ -22,7 +22,7 @@ pub(super) enum FetchOutcome {
     Deferred,
     /// This node cannot store it now, whichever has it.
     NotStored,
-    /// Every node that was named has reported that it does not have it, or that its replica is bad.
+    /// Every node that was named has left, or has reported that it does not have it or that its replica is bad.
     Lost,
 }
 
@@ -45,6 +45,9 @@ impl Context {
         }
         let (mut lost, mut is_paid) = (true, false);
         for (node, token) in nodes {
+            if self.view.has_left(node) {
+                continue;
+            }
             if !is_paid {
                 self.fetching.spend(u64::from(chunk.length)).await;
             }

@@ -6,7 +6,7 @@
 use cairn_common::coding::Coding;
 use cairn_common::ids::{Epoch, NodeId, Slot};
 use cairn_common::limits::{LIKELY_NODES_MAX, REPLICAS_MAX};
-use cairn_common::membership::Membership;
+use cairn_common::membership::{Membership, NodeState};
 use cairn_common::ring::{Ring, RingError};
 use cairn_common::stripe::StripeId;
 use cairn_common::wire::repair::{LeaderDirectives, ReferencedChunk};
@@ -146,6 +146,16 @@ impl ClusterView {
         let owners = earlier.map(|ring| ring.owners_of(slot, usize::from(copies)));
         let is_there = |owner: &NodeId| *owner != self.node && !known.orders.down.contains(owner);
         owners.into_iter().any(|owners| !owners.is_empty() && owners.iter().all(is_there))
+    }
+
+    /// Whether a node is down, and its chunks have moved to others. It may stay so for ever, and nothing waits for it.
+    pub(crate) fn has_left(&self, node: NodeId) -> bool {
+        let known = self.known();
+        let is_out = |membership: &Arc<Membership>| {
+            membership.nodes.get(&node).is_some_and(|node| node.state == NodeState::Draining)
+                && membership.rings.iter().all(|ring| ring.zone_of(node).is_none())
+        };
+        known.orders.down.contains(&node) && known.membership.as_ref().is_some_and(is_out)
     }
 
     fn known(&self) -> MutexGuard<'_, ViewState> {

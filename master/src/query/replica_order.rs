@@ -45,7 +45,8 @@ impl<'a> ReplicaLocator<'a> {
     }
 
     /// Up to `limit` nodes, in the order in which to ask them: the owners; those of earlier rings, whose moves are
-    /// unfinished; those that are known to have it though they own it in no ring; and then all others.
+    /// unfinished; those that are known to have it though they own it in no ring; and then all others of the ring.
+    /// A search without limits ends with the draining nodes, whose replicas may outlast their last ring.
     pub(super) fn nodes(&self, address: ChunkAddress, replicas: u8, limit: usize) -> Result<Vec<NodeId>, StoreError> {
         let slot = address.slot();
         let mut nodes: Vec<NodeId> = Vec::with_capacity(limit.min(16));
@@ -59,6 +60,11 @@ impl<'a> ReplicaLocator<'a> {
         self.add(&mut nodes, limit, self.misplaced(slot, address)?);
         if let Some(newest) = self.members.ring() {
             self.add(&mut nodes, limit, newest.places(slot).take(self.places));
+        }
+        if limit == usize::MAX && self.places == usize::MAX {
+            let all = self.members.membership.nodes.values();
+            let draining = all.filter(|node| node.roles.chunkserver && node.state == NodeState::Draining);
+            self.add(&mut nodes, limit, draining.map(|node| node.id));
         }
         Ok(nodes)
     }

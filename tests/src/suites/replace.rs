@@ -140,3 +140,20 @@ pub fn drain_with_a_crash() -> Result<()> {
         cluster.wipe()
     })
 }
+
+/// A draining node keeps its replicas for an open upload window, longer than its ring is kept. Then their new owner dies.
+pub fn the_new_owner_dies_during_a_drain() -> Result<()> {
+    block_on(async {
+        let cluster = Cluster::start(plan(1, 1, None))?;
+        let client = client_with_bucket(&cluster).await?;
+        let bodies = files(&client).await?;
+        let new = cluster.add("chunkserver", &[])?;
+        cluster.cli_json(&["admin", "node", "drain", "chunkserver-1"])?;
+        let is_retired = async || Ok(client.status().await?.membership.rings.len() == 1);
+        ensure!(eventually(PATIENCE, is_retired).await?, "not moved: {:?}", client.status().await?.alarms);
+        cluster.kill(&new, "KILL")?;
+        are_there(&client, &bodies).await?;
+        client.close().await;
+        cluster.wipe()
+    })
+}

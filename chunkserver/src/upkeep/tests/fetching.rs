@@ -5,6 +5,7 @@ use super::world::{World, chunks};
 use crate::testing::chunk;
 use cairn_common::ids::{Epoch, NodeId};
 use cairn_common::limits::{COMPARED_SLOTS_MAX, COMPARED_SPARSE_SLOTS_MAX};
+use cairn_common::membership::NodeState;
 use cairn_common::wire::repair::{LeaderDirectives, Rebalance};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -177,5 +178,23 @@ async fn nodes_that_lack_a_chunk_or_are_down_spend_nothing_of_the_rate() {
     world.context(NodeId(1)).view.set_orders(LeaderDirectives { rebalance, ..LeaderDirectives::default() });
     // The nodes' clock stands still, so whatever is spent after the first chunk waits for ever.
     tokio::time::timeout(Duration::from_secs(60), world.round(1)).await.unwrap();
+    assert!(world.has(1, &chunk).await);
+}
+
+#[tokio::test]
+async fn a_node_that_has_left_hides_no_loss_and_gives_its_replicas_when_it_is_back() {
+    let (world, chunk) = (World::new(3, &[1, 2]).await, chunk(1, 1_000));
+    world.put(3, &chunk, 5).await;
+    world.refer(&chunk, 2);
+    world.state().membership.nodes.get_mut(&NodeId(3)).unwrap().state = NodeState::Draining;
+    world.state().membership.revision += 1;
+    world.learn(NodeId(1));
+    let (view, gone) = (&world.context(NodeId(1)).view, world.near.0.lock().unwrap().remove(&NodeId(3)).unwrap());
+    view.set_orders(LeaderDirectives { down: vec![NodeId(3)], ..LeaderDirectives::default() });
+    world.round(1).await;
+    assert_eq!(world.upkeep(1).lost, [chunk.address()]);
+    world.near.0.lock().unwrap().insert(NodeId(3), gone);
+    view.set_orders(LeaderDirectives::default());
+    world.round(1).await;
     assert!(world.has(1, &chunk).await);
 }
