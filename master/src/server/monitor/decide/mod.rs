@@ -90,7 +90,7 @@ pub(super) fn decide(
     moves.note(membership.epoch(), &facts.heard);
     let mut decision = Decision::default();
     dead(membership, facts, limits, &mut decision);
-    decision.retire_before = finished(membership, facts, moves, limits).or(decision.retire_before);
+    decision.retire_before = finished(membership, moves).or(decision.retire_before);
     decision.emptied = emptied(membership, facts);
     decision.forget = replaced(membership, facts, limits);
     decision.lost = lost::lost(membership, facts, limits);
@@ -225,25 +225,9 @@ fn replaced(membership: &Membership, facts: &ClusterFacts<'_>, limits: SilenceLi
 }
 
 /// The newest ring, if every node in it has finished its moves, and an earlier one is still kept.
-fn finished(
-    membership: &Membership,
-    facts: &ClusterFacts<'_>,
-    moves: &FinishedMoves,
-    limits: SilenceLimits,
-) -> Option<Epoch> {
+fn finished(membership: &Membership, moves: &FinishedMoves) -> Option<Epoch> {
     let newest = membership.ring().filter(|_| membership.rings.len() > 1)?;
-    // Only earlier rings lead readers to a draining node. While one serves replicas, only what the others say now counts.
-    let serves = |node: &Node| {
-        may_hold_chunks(node)
-            && !in_ring(node)
-            && facts.upkeep(node.id, limits).is_some_and(|upkeep| upkeep.emptied < newest.epoch)
-    };
-    let is_draining = membership.nodes.values().any(serves);
-    let has_finished = |node: NodeId| match is_draining {
-        true => facts.upkeep(node, limits).is_some_and(|upkeep| upkeep.complete >= newest.epoch),
-        false => moves.include(node),
-    };
-    newest.members.iter().all(|member| has_finished(member.node)).then_some(newest.epoch)
+    newest.members.iter().all(|member| moves.include(member.node)).then_some(newest.epoch)
 }
 
 #[cfg(test)]

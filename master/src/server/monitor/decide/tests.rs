@@ -412,14 +412,12 @@ fn nobody_is_told_to_forget_a_silent_node_while_another_is_silent_or_in_doubt() 
 }
 
 #[test]
-fn an_earlier_word_does_not_count_after_the_loss_of_a_disk_or_while_a_draining_node_has_replicas() {
+fn an_earlier_word_counts_while_a_node_drains_and_not_after_the_loss_of_a_disk() {
     let (mut scene, mut moves) = (Scene::new(&[0, 0, 0], 1, 2), FinishedMoves::default());
     scene.decide_after(&mut moves);
     scene.upkeep(1).complete = Epoch(0);
     scene.membership.nodes.get_mut(&NodeId(3)).unwrap().state = NodeState::Draining;
     scene.upkeep(3).emptied = Epoch(0);
-    assert_eq!(scene.decide_after(&mut moves).retire_before, None);
-    scene.upkeep(3).emptied = Epoch(2);
     assert_eq!(scene.decide_after(&mut moves).retire_before, Some(Epoch(2)));
     scene.heartbeats.get_mut(&NodeId(1)).unwrap().1.volumes[0].fault = Some("EIO".to_owned());
     assert_eq!(scene.decide_after(&mut moves).retire_before, None);
