@@ -4,16 +4,18 @@ use super::common_prefix::CommonPrefixes;
 use super::names::{Names, Shown};
 use super::page::FlatManifestWalk;
 use super::{QueryError, bucket, walk};
+use crate::state::MembershipIndex;
 use crate::store::key::{
     BodyLocation, BucketKey, BucketRow, CurrentRow, ManifestKey, NoncurrentKey, PastKey, Record as _, RowKey,
     decode_row,
 };
 use crate::store::{KeyRange, MetaView, ScanDirection, StoreError, Table, successor};
 use cairn_common::chunk::ChunkAddress;
-use cairn_common::ids::{Stamp, TenantId};
+use cairn_common::ids::{NodeId, Slot, Stamp, TenantId};
 use cairn_common::limits::LIST_MAX_KEYS;
 use cairn_common::manifest::Extent;
 use cairn_common::name::{BucketName, FilePath};
+use cairn_common::ring::SLOTS;
 use cairn_common::version::Versioning;
 use cairn_common::wire::DecodeError;
 use cairn_common::wire::damage::{DamageCursor, DamagedFile, FindDamage, KeptAs};
@@ -24,31 +26,42 @@ use std::ops::ControlFlow::{self, Break, Continue};
 const STEPS_MAX: usize = 20_000;
 
 /// The chunks that may be lost.
-#[derive(Clone, Debug)]
-pub enum Suspects {
-    /// No others than these.
-    Only(BTreeSet<ChunkAddress>),
-    /// Any but these.
-    Except(BTreeSet<ChunkAddress>),
+#[derive(Clone, Debug, Default)]
+pub struct Suspects {
+    /// These,
+    pub chunks: BTreeSet<ChunkAddress>,
+    /// and all of these slots,
+    pub slots: BTreeSet<Slot>,
+    /// but for those that were found.
+    pub found: BTreeSet<ChunkAddress>,
 }
 
 impl Suspects {
     /// Any chunk.
-    pub const ALL: Suspects = Suspects::Except(BTreeSet::new());
+    pub fn all() -> Suspects {
+        Suspects { slots: (0..SLOTS as u16).map(Slot).collect(), ..Suspects::default() }
+    }
 
-    /// The same without chunks that were `found`.
-    pub fn without(&self, found: &BTreeSet<ChunkAddress>) -> Suspects {
-        match self {
-            Suspects::Only(only) => Suspects::Only(only - found),
-            Suspects::Except(except) => Suspects::Except(except | found),
-        }
+    /// The chunks that were reported, and those that one of the `doubtful` nodes would have to report: a lost chunk is missed by every owner of
+    /// its replicas, and by some owner of a fragment.
+    pub fn of(members: &MembershipIndex, chunks: BTreeSet<ChunkAddress>, doubtful: &BTreeSet<NodeId>) -> Suspects {
+        let is_doubtful = |slot: &Slot| {
+            let tables = members.coding.iter().flat_map(|coding| &coding.tables);
+            let of_fragments = tables.flat_map(|table| table.owners(*slot)).map(|(_, node)| node);
+            let owners = members.owners(*slot, members.membership.replicas);
+            owners.into_iter().chain(of_fragments).any(|node| doubtful.contains(&node))
+        };
+        let slots = (0..SLOTS as u16).map(Slot).take_while(|_| !doubtful.is_empty()).filter(is_doubtful).collect();
+        Suspects { chunks, slots, found: BTreeSet::new() }
+    }
+
+    /// Whether no chunk is suspect.
+    pub fn is_empty(&self) -> bool {
+        self.chunks.is_empty() && self.slots.is_empty()
     }
 
     fn contains(&self, address: &ChunkAddress) -> bool {
-        match self {
-            Suspects::Only(only) => only.contains(address),
-            Suspects::Except(except) => !except.contains(address),
-        }
+        (self.chunks.contains(address) || self.slots.contains(&address.slot())) && !self.found.contains(address)
     }
 }
 

@@ -90,14 +90,27 @@ async fn pages_are_shorter_in_a_large_cluster_and_name_just_the_lost_files() {
 
     let (mut request, mut listed) = (Some(FindDamage { limit: 1000, ..FindDamage::default() }), Vec::new());
     while let Some(next) = request {
-        // No node is down, and one has not reported since its start: so every chunk is suspect.
+        // No node is down, and none has reported since its start: so every chunk is suspect.
         settle(&server, &mut nodes).await;
-        nodes[0].start(&server).await;
+        futures::future::join_all(nodes.iter_mut().map(|node| node.start(&server))).await;
         let page = client.find_damage(next.clone()).await.unwrap().unwrap();
         assert!(!page.partial && page.files.len() * nodes.len() <= 10_000, "{} files", page.files.len());
         listed.extend(page.files.into_iter().map(|file| file.path));
         request = page.next.map(|from| FindDamage { from: Some(from), ..next });
     }
     assert_eq!(listed, Vec::from_iter((0..360).filter(|number| number % 8 > 1).map(path_of)));
+
+    // The others say that they have all, so only the chunks of this one are looked for.
+    let membership = settle(&server, &mut nodes).await;
+    listed.retain(|path| {
+        let body = random_body(path, INLINE_MAX_BYTES as usize + 1);
+        let slot = ChunkAddress::of(TenantId::FIRST.domain(), &body).slot();
+        membership.rings[0].owners_of(slot, membership.replicas.into()).contains(&nodes[1].node)
+    });
+    settle(&server, &mut nodes).await;
+    nodes[1].start(&server).await;
+    let page = client.find_damage(FindDamage { limit: 1000, ..FindDamage::default() }).await.unwrap().unwrap();
+    assert!((1..60).contains(&listed.len()), "{}", listed.len());
+    assert_eq!((Vec::from_iter(page.files.into_iter().map(|file| file.path)), page.next), (listed, None));
     server.stop().await;
 }

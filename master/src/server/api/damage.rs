@@ -52,14 +52,16 @@ impl MasterServer {
     pub(super) async fn find_damage(&self, request: FindDamage, shown: Shown) -> Result<DamagePage, MasterError> {
         self.must_lead()?;
         let down: BTreeSet<NodeId> = self.orders()?.down.into_iter().collect();
-        let (reported, is_all) = self.reported_lost()?;
+        let (reported, mut doubtful) = self.reported_lost()?;
         let mut page = DamagePage { partial: !down.is_empty(), ..DamagePage::default() };
-        // While a node is down, no other chunk can be shown to be lost.
-        let suspects = match is_all || page.partial {
-            true if reported.is_empty() => return Ok(page),
-            true => Suspects::Only(reported.clone()),
-            false => Suspects::ALL,
-        };
+        if page.partial {
+            // While a node is down, no other chunk can be shown to be lost.
+            doubtful.clear();
+        }
+        let suspects = Suspects::of(&*self.members()?, reported.clone(), &doubtful);
+        if suspects.is_empty() {
+            return Ok(page);
+        }
         let inquiry = Inquiry::new(self, down)?;
         let (SuspectPage { files, next, ends_inside }, chunks) = inquiry.page(&request, shown, suspects).await?;
         let mut lost = BTreeSet::new();
@@ -82,15 +84,15 @@ impl MasterServer {
         Ok(page)
     }
 
-    /// The chunks that nodes have reported as lost, and whether there can be no others.
-    fn reported_lost(&self) -> Result<(BTreeSet<ChunkAddress>, bool), MasterError> {
-        let mut is_all = self.unconfirmed_nodes()?.is_empty();
+    /// The chunks that nodes have reported as lost, and the nodes that may have lost others.
+    fn reported_lost(&self) -> Result<(BTreeSet<ChunkAddress>, BTreeSet<NodeId>), MasterError> {
+        let mut doubtful = BTreeSet::from_iter(self.unconfirmed_nodes()?);
         let mut lost: BTreeSet<ChunkAddress> = self.read(query::lost)?.into_iter().collect();
-        for (_, heartbeat) in self.heartbeats.lock().unwrap_or_else(PoisonError::into_inner).values() {
+        for (node, (_, heartbeat)) in self.heartbeats.lock().unwrap_or_else(PoisonError::into_inner).iter() {
             lost.extend(&heartbeat.upkeep.lost);
-            is_all &= heartbeat.upkeep.lost.len() < LOST_NAMED_MAX;
+            doubtful.extend((heartbeat.upkeep.lost.len() >= LOST_NAMED_MAX).then_some(*node));
         }
-        Ok((lost, is_all))
+        Ok((lost, doubtful))
     }
 }
 
@@ -124,7 +126,7 @@ impl<'a> Inquiry<'a> {
             chunks = &chunks - &held;
         }
         if chunks.len() > searched_max {
-            page = read(suspects.without(&held), searched_max).await?;
+            page = read(Suspects { found: held, ..suspects }, searched_max).await?;
             chunks = page.chunks();
         }
         Ok((page, chunks))
