@@ -335,6 +335,7 @@ def test_an_audit_comes_to_its_end(api, tmp_path):
 def test_no_file_of_a_sound_cluster_is_damaged(api):
     page = api.get("damaged?limit=1")
     assert page["files"] == records(api, "damaged", "damaged") == []
+    assert api.get("damaged?unavailable")["files"] == []
     api.do("GET", "damaged?cursor=x", status=400)
 
 

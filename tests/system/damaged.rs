@@ -1,4 +1,4 @@
-//! A disk is lost that had the only replicas: its files are named, and uploading them again heals them.
+//! A disk or a node is lost that had the only replicas: its files are named, and uploading them again heals them.
 
 use cairn_tests::cluster::{Cluster, Plan, Shape, new_folder};
 use cairn_tests::content::TestBody;
@@ -48,6 +48,37 @@ fn the_files_of_a_replaced_disk_are_named_and_a_sync_heals_them() {
         assert_eq!((sent, damaged()?.len()), (named.len(), 0));
         cluster.cli_json(&["verify", "-r", "cairn://abc"])?;
         assert!(comes("good").await?);
+        std::fs::remove_dir_all(&folder)?;
+        cluster.wipe()
+    })
+    .unwrap();
+}
+
+#[test]
+fn the_files_that_need_a_dead_node_are_those_that_its_removal_loses() {
+    block_on(async {
+        let shape = Shape::Split { masters: 1, chunkservers: 2, gateways: 0 };
+        let (cluster, folder) = (Cluster::start(Plan { replicas: Some(1), ..Plan::new(shape) })?, new_folder()?);
+        for seed in 0..30 {
+            std::fs::write(folder.join(seed.to_string()), TestBody { seed, length: 20_000 }.bytes())?;
+        }
+        cluster.cli_json(&["mb", "abc"])?;
+        cluster.cli_json(&["sync", folder.to_str().unwrap(), "cairn://abc"])?;
+        let listed = |flags: &[&str], unavailable: bool| {
+            let mut records = cluster.cli_json(&[&["admin", "damaged"], flags].concat()).unwrap();
+            records.retain(|record| record["type"] == "damaged");
+            assert!(records.iter().all(|record| record["unavailable"] == unavailable), "{records:?}");
+            Vec::from_iter(records.iter().map(|record| record["key"].to_string()))
+        };
+        assert!(listed(&["--unavailable"], true).is_empty());
+        // The leader has not missed it yet.
+        cluster.kill("chunkserver-2", "KILL")?;
+        let needing = listed(&["--unavailable"], true);
+        assert!((1..30).contains(&needing.len()) && listed(&[], false).is_empty(), "{needing:?}");
+        let remove = async || Ok(cluster.cli(&["admin", "node", "rm", "--force", "chunkserver-2"])?.status.success());
+        assert!(eventually(Duration::from_secs(90), remove).await?);
+        assert_eq!(listed(&["--unavailable"], false), needing);
+        assert_eq!(listed(&[], false), needing);
         std::fs::remove_dir_all(&folder)?;
         cluster.wipe()
     })

@@ -20,16 +20,23 @@ pub struct ListDamagedFiles {
     pub limit: PageLimit,
     /// The cursor of the previous page.
     pub cursor: Option<String>,
+    /// Also list the files that need a node which does not answer. That looks for every chunk.
+    #[serde(default)]
+    pub unavailable: bool,
 }
 
 impl Operation for ListDamagedFiles {
-    const ROUTE: Route = Route::get("damaged").query(&[Parameter::Text("limit"), Parameter::Text("cursor")]);
+    const ROUTE: Route = Route::get("damaged").query(&[
+        Parameter::Text("limit"),
+        Parameter::Text("cursor"),
+        Parameter::Flag("unavailable"),
+    ]);
     type Output = DamagedFiles;
 
     async fn run(self, client: &Client) -> Result<DamagedFiles, AdminError> {
         let from = self.cursor.as_deref().map(parse_cursor).transpose()?;
         let limit = u32::try_from(self.limit.0).unwrap_or(u32::MAX);
-        let page = client.find_damage(FindDamage { within: None, from, limit }).await?;
+        let page = client.find_damage(FindDamage { within: None, from, limit, unavailable: self.unavailable }).await?;
         let page = page.ok_or(AdminError::OldMasters { release: "0.2.0 or earlier" })?;
         let files = page.files.into_iter().map(DamagedRecord::from).collect();
         Ok(DamagedFiles {
@@ -72,6 +79,8 @@ pub struct DamagedRecord {
     pub modified: String,
     /// Its length.
     pub bytes: u64,
+    /// It is not known to be damaged: nodes that do not answer may have what it lacks.
+    pub unavailable: bool,
 }
 
 impl From<DamagedFile> for DamagedRecord {
@@ -87,6 +96,7 @@ impl From<DamagedFile> for DamagedRecord {
             version: file.version.map(|version| version.to_string()),
             modified: moment(file.stamp.ms()),
             bytes: file.length,
+            unavailable: file.unavailable,
         }
     }
 }

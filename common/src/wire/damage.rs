@@ -16,6 +16,9 @@ pub struct FindDamage {
     pub from: Option<DamageCursor>,
     /// At most this many, from 1 to 1,000. A page may have fewer, and none, and still not be the last.
     pub limit: u32,
+    /// Also files that need a node which does not answer. Every chunk is looked for then, so it is for administrators.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unavailable: bool,
 }
 
 /// What keeps a version of a file.
@@ -58,6 +61,9 @@ pub struct DamagedFile {
     pub stamp: Stamp,
     /// Its length, in bytes.
     pub length: u64,
+    /// It is not known to be damaged: nodes that do not answer may have what it lacks.
+    #[serde(default)]
+    pub unavailable: bool,
 }
 
 /// Damaged files, by bucket, then by what keeps them, then by key.

@@ -241,7 +241,14 @@ impl<'a> Search<'a> {
             let path = FilePath::new(place.name.as_str(), key)
                 .map_err(|_| StoreError::row(Table::Current, key.as_bytes(), DecodeError::Malformed))?;
             let version = (place.row.versioning != Versioning::Off).then(|| row.id());
-            let file = DamagedFile { path, kept: place.kept, version, stamp: row.stamp, length: row.length };
+            let file = DamagedFile {
+                path,
+                kept: place.kept,
+                version,
+                stamp: row.stamp,
+                length: row.length,
+                unavailable: false,
+            };
             self.page.files.push((file, chunks));
             self.page.ends_inside = rest.is_some();
         }

@@ -595,7 +595,11 @@ fn requests(session: SessionId) -> Vec<MasterRequest> {
         MasterRequest::Abandon(Extensible(AbandonChunks { node: THERE, token: forged_write_token(), chunks: vec![] })),
         MasterRequest::Unattested(Extensible::default()),
         MasterRequest::Damage(Extensible::default()),
-        MasterRequest::Damage(Extensible(FindDamage { within: Some((photos(), String::new())), from: None, limit: 9 })),
+        MasterRequest::Damage(Extensible(FindDamage {
+            within: Some((photos(), String::new())),
+            limit: 9,
+            ..FindDamage::default()
+        })),
         MasterRequest::Upgrade(UpgradeOrder::Show),
         MasterRequest::Upgrade(UpgradeOrder::Finish),
         MasterRequest::ReplaceNode { node: THERE },

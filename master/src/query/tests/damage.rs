@@ -57,7 +57,7 @@ fn a_search_within_a_prefix_names_only_what_may_be_listed() {
     for key in ["a", "a-secret", "a/b", "b"] {
         world.put_chunks(key, &[1]);
     }
-    let request = FindDamage { within: Some((name("one"), "a".to_owned())), from: None, limit: 1 };
+    let request = FindDamage { within: Some((name("one"), "a".to_owned())), ..everywhere(1) };
     let keys =
         |shown| Vec::from_iter(found(&world, request.clone(), shown, &Suspects::all()).into_iter().map(|it| it.1));
     assert_eq!(keys(Shown::All), ["one/a", "one/a-secret", "one/a/b"]);

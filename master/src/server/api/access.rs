@@ -282,7 +282,7 @@ pub(super) fn need(request: &MasterRequest, stated: Option<Action>) -> Requireme
         MasterRequest::ListVersions(list) => {
             Demand::list(&list.bucket, &list.prefix, list.delimiter.as_deref(), &[Action::ListBucketVersions])
         }
-        MasterRequest::Damage(find) => match &find.within {
+        MasterRequest::Damage(find) => match find.within.as_ref().filter(|_| !find.unavailable) {
             Some((bucket, prefix)) => Demand::list(bucket, prefix, None, &[Action::ListBucket]),
             None => return Requirement::ClusterAdmin,
         },

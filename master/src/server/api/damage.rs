@@ -14,7 +14,7 @@ use cairn_common::net::handshake::PeerCredential;
 use cairn_common::stripe::gather;
 use cairn_common::wire::chunk::{ChunkError, ChunkService as _, StatChunk};
 use cairn_common::wire::coding::PlacedStripe;
-use cairn_common::wire::damage::{DamagePage, FindDamage};
+use cairn_common::wire::damage::{DamagePage, DamagedFile, FindDamage};
 use cairn_common::wire::master::MasterError;
 use futures::StreamExt as _;
 use std::collections::{BTreeMap, BTreeSet};
@@ -58,29 +58,39 @@ impl MasterServer {
             // While a node is down, no other chunk can be shown to be lost.
             doubtful.clear();
         }
-        let suspects = Suspects::of(&*self.members()?, reported.clone(), &doubtful);
+        let suspects = match request.unavailable {
+            // Nodes are given up by this answer, so it rests on no report.
+            true => Suspects::all(),
+            false => Suspects::of(&*self.members()?, reported.clone(), &doubtful),
+        };
         if suspects.is_empty() {
             return Ok(page);
         }
         let inquiry = Inquiry::new(self, down)?;
         let (SuspectPage { files, next, ends_inside }, chunks) = inquiry.page(&request, shown, suspects).await?;
-        let mut lost = BTreeSet::new();
+        let mut unreadable = BTreeMap::new();
         for (address, presence) in inquiry.of_chunks(chunks, Search::Everywhere).await? {
             page.partial |= presence == Presence::Unknown;
             if presence == Presence::Lost || (presence == Presence::Unknown && reported.contains(&address)) {
-                lost.insert(address);
+                unreadable.insert(address, Presence::Lost);
+            } else if presence == Presence::Unknown && request.unavailable {
+                unreadable.insert(address, presence);
             }
         }
-        let is_damaged = |chunks: &[ChunkAddress]| chunks.iter().any(|address| lost.contains(address));
+        let worst =
+            |chunks: &[ChunkAddress]| chunks.iter().filter_map(|address| unreadable.get(address).copied()).max();
         page.next = next;
         if let Some(next) = &mut page.next
             && ends_inside
-            && files.last().is_some_and(|(_, chunks)| is_damaged(chunks))
+            && files.last().is_some_and(|(_, chunks)| worst(chunks).is_some())
         {
             // It is listed once.
             next.offset = u64::MAX;
         }
-        page.files = files.into_iter().filter(|(_, chunks)| is_damaged(chunks)).map(|(file, _)| file).collect();
+        let listed = |(file, chunks): (DamagedFile, Vec<ChunkAddress>)| {
+            Some(DamagedFile { unavailable: worst(&chunks)? == Presence::Unknown, ..file })
+        };
+        page.files = files.into_iter().filter_map(listed).collect();
         Ok(page)
     }
 

@@ -100,7 +100,7 @@ pub(super) async fn run(session: &CommandContext, args: AuditArgs) -> Result<Tal
     match failed {
         None if total.findings == 0 => Ok(Tally::one(total.bytes)),
         None if has_lost => Err(Failure::new(Exit::Corrupt, findings)
-            .advise("`cairn admin damaged` lists the files of lost chunks; while data moves, audit again when it has")),
+            .advise("`cairn admin damaged --unavailable` lists the files of lost chunks; while data moves, audit again when it has")),
         None => Err(Failure::new(Exit::Corrupt, findings)
             .advise("see `cairn admin status`; while data moves, audit again when it has")),
         // What was found so far was shown, and is not looked for again.

@@ -8,10 +8,19 @@ use crate::units::{printable, size};
 use cairn_admin::Operation as _;
 use cairn_admin::damaged::{DamagedRecord, ListDamagedFiles};
 use cairn_admin::operation::PageLimit;
+use clap::Args;
+
+/// Arguments of `admin damaged`.
+#[derive(Args, Debug)]
+pub(crate) struct DamagedArgs {
+    /// Also list the files that need a node which does not answer; that looks for every chunk
+    #[arg(long)]
+    unavailable: bool,
+}
 
 impl OutputRecord for DamagedRecord {
     const KIND: &'static str = "damaged";
-    const COLUMNS: &'static str = "FILE, KEPT AS, VERSION, MODIFIED, >SIZE";
+    const COLUMNS: &'static str = "FILE, KEPT AS, VERSION, MODIFIED, >SIZE, STATE";
 
     fn cells(&self, exact: bool) -> Vec<String> {
         vec![
@@ -20,19 +29,21 @@ impl OutputRecord for DamagedRecord {
             self.version.clone().unwrap_or_else(|| "-".to_owned()),
             self.modified.clone(),
             size(self.bytes, exact),
+            if self.unavailable { "unavailable" } else { "damaged" }.to_owned(),
         ]
     }
 }
 
 /// Runs `admin damaged`.
-pub(super) async fn run(session: &CommandContext) -> Result<Tally, Failure> {
+pub(super) async fn run(session: &CommandContext, DamagedArgs { unavailable }: DamagedArgs) -> Result<Tally, Failure> {
     let client = session.clients.current().await?;
     let (mut tally, mut cursor) = (Tally::default(), None);
-    let (mut is_partial, mut has_current) = (false, false);
+    let (mut is_partial, mut has_current, mut has_unavailable) = (false, false, false);
     loop {
-        let page = ListDamagedFiles { limit: PageLimit::default(), cursor }.run(&client).await?;
+        let page = ListDamagedFiles { limit: PageLimit::default(), cursor, unavailable }.run(&client).await?;
         is_partial |= page.partial;
-        has_current |= page.files.iter().any(|file| file.kept == "current");
+        has_current |= page.files.iter().any(|file| file.kept == "current" && !file.unavailable);
+        has_unavailable |= page.files.iter().any(|file| file.unavailable);
         tally.add(list(session, page.files)?);
         cursor = page.cursor;
         if cursor.is_none() {
@@ -40,15 +51,25 @@ pub(super) async fn run(session: &CommandContext) -> Result<Tally, Failure> {
         }
     }
     session.out.flush()?;
+    if has_unavailable {
+        session.out.note(
+            "unavailable files need a node that does not answer: start it, or put its disks and its data directory into another machine. \
+             Removing it loses them. `cairn admin status` names such nodes",
+        );
+    }
     if has_current {
-        session.out.note("`cairn sync` or `cairn put` of the originals heals them");
-    } else if tally.done > 0 {
+        session.out.note("`cairn sync` or `cairn put` of the originals heals the damaged ones");
+    } else if tally.done > 0 && !has_unavailable {
         session.out.note("no current file is damaged; the health stays `damaged` while these versions are kept");
-    } else if !is_partial {
+    } else if tally.done == 0 && unavailable {
+        session.out.note("the nodes that answer hold every file; `cairn admin audit --deep` also reads what they hold");
+    } else if tally.done == 0 && !is_partial {
         session.out.note("no file is damaged");
     }
-    if is_partial {
-        session.out.note("a node does not answer, so the list may be incomplete: see `cairn admin status`");
+    if is_partial && !unavailable {
+        session.out.note(
+            "a node does not answer, so the list may be incomplete: `cairn admin damaged --unavailable` also lists the files that need it",
+        );
     }
     Ok(tally)
 }

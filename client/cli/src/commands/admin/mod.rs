@@ -122,7 +122,7 @@ pub(crate) enum AdminVerb {
     /// List the files that have a chunk without an intact replica
     ///
     /// `cairn sync` or `cairn put` of the originals heals them.
-    Damaged,
+    Damaged(damaged::DamagedArgs),
     /// Back up the masters' state to a file, for `cairn master restore`
     Backup(backup::BackupArgs),
 }
@@ -140,7 +140,7 @@ pub(crate) async fn run(session: &CommandContext, verb: AdminVerb) -> Result<Tal
         AdminVerb::Rebalance(verb) => rebalance::run(session, verb).await,
         AdminVerb::Audit(args) => audit::run(session, args).await,
         AdminVerb::Figures => figures::run(session).await,
-        AdminVerb::Damaged => damaged::run(session).await,
+        AdminVerb::Damaged(args) => damaged::run(session, args).await,
         AdminVerb::Backup(args) => backup::run(session, args).await,
         AdminVerb::Key(verb) => key::run(session, verb).await,
         AdminVerb::Account(verb) => account::run(session, verb).await,

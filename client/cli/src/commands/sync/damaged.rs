@@ -21,7 +21,7 @@ pub(super) struct DamagedFiles {
 impl DamagedFiles {
     pub(super) fn below(root: &Remote, client: &Client) -> DamagedFiles {
         let within = Some((root.bucket.clone(), root.prefix()));
-        let next = Some(FindDamage { within, from: None, limit: LIST_MAX_KEYS });
+        let next = Some(FindDamage { within, limit: LIST_MAX_KEYS, ..FindDamage::default() });
         DamagedFiles { client: client.clone(), files: VecDeque::new(), next }
     }
 

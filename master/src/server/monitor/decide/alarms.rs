@@ -112,7 +112,8 @@ fn left_silent(node: &Node, is_silent: bool) -> String {
     match is_silent {
         true => format!(
             "node {name} is silent and has left the ring: the others re-replicate its chunks. Start it and {take_back}; or, \
-             if it will never return, replace it with `cairn admin node replace {word}`, or forget it with `cairn admin node rm {word} --force`"
+             if it will never return, replace it with `cairn admin node replace {word}`, or forget it with `cairn admin node rm {word} --force`. \
+             That loses the files that no other node has: see `cairn admin damaged --unavailable` first"
         ),
         false => format!(
             "node {name} was silent, has left the ring, and is back: it serves what it has and gets nothing new. To use it again, \

@@ -351,7 +351,12 @@ fn a_name_is_one_word_in_every_command_of_an_alarm() {
         scene.left_silent = Vec::from_iter(left_silent.then_some(NodeId(4)));
         alarms += &scene.alarm();
     }
-    let commands: Vec<&str> = alarms.split('`').skip(1).step_by(2).collect();
+    let commands: Vec<&str> = alarms
+        .split('`')
+        .skip(1)
+        .step_by(2)
+        .filter(|command| *command != "cairn admin damaged --unavailable")
+        .collect();
     assert!(commands.len() > 8 && commands.iter().all(|command| command.contains(" 'a$(b)'")), "{commands:?}");
 }
 
