@@ -37,6 +37,8 @@ const READ_BACK_AT_ONCE: usize = 4;
 const SLOTS_AT_ONCE: usize = 16;
 /// How often a node that is at another ring is asked again.
 const EPOCH_TRIES: u32 = 3;
+/// How long a batch waits for the first answer of a node that is down.
+const DOWN_WAIT: Duration = Duration::from_millis(500);
 /// Chunks of a batch after which it ends early.
 const STRETCH_CHUNKS: u64 = 20_000;
 
@@ -101,9 +103,23 @@ impl MasterServer {
                 audited.note(AuditFinding::State(format!("{violation:?}")));
             }
         }
-        let (links, begun, silent) = (self.links()?, self.clock.monotonic(), BTreeSet::new());
+        let links = self.links()?;
+        let (silent, begun) = (self.still_down(&links).await?, self.clock.monotonic());
         let stretch = AuditRun { server: self, links, options, begun, silent, audited };
         stretch.go_on(from).await
+    }
+
+    /// The nodes that send no heartbeats, and do not answer at once either. Every batch would wait longer for them than it works.
+    async fn still_down(&self, links: &Links) -> Result<BTreeSet<NodeId>, MasterError> {
+        let down = self.orders()?.down;
+        let asked = links.iter().filter(|(node, _)| down.contains(node)).map(|(node, link)| async move {
+            tokio::select! {
+                biased;
+                answer = link.whoami() => answer.is_err().then_some(*node),
+                () = self.clock.sleep(DOWN_WAIT) => Some(*node),
+            }
+        });
+        Ok(futures::future::join_all(asked.collect::<Vec<_>>()).await.into_iter().flatten().collect())
     }
 
     /// Ways to all chunkservers, as a master.
