@@ -187,7 +187,11 @@ fn health(ClusterStatus { status, details }: &ClusterStatus) -> String {
     let upkeep = || status.heartbeats.values().map(|(_, heartbeat)| &heartbeat.upkeep);
     let missing: u64 = upkeep().map(|upkeep| upkeep.missing.chunks).sum();
     let name = |node: &NodeId| node_name(&status.membership, *node);
-    let eta = eta_seconds(status).map_or_else(String::new, |seconds| format!(", at least {seconds} s to go"));
+    let mut eta = eta_seconds(status).map_or_else(String::new, |seconds| format!(", at least {seconds} s to go"));
+    let mut chunkservers = status.membership.nodes.values().filter(|node| node.roles.chunkserver);
+    if let Some(silent) = chunkservers.find(|node| status.silent_ms(node).is_some()) {
+        eta += &format!("; if that does not fall, they may need {}, which is silent", silent.name);
+    }
     if has_lost_chunks(status) {
         "damaged: some chunks are good on no node".to_owned()
     } else if details.disks_to_spare.is_some() {
