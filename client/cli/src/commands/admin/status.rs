@@ -18,8 +18,11 @@ impl OutputRecord for ClusterRecord {
         >APPLIED, >LAG, TIME, FEATURE LEVEL";
 
     fn cells(&self, exact: bool) -> Vec<String> {
-        let copies =
-            if self.replicas_rise { format!("{} (rises to 3)", self.replicas) } else { self.replicas.to_string() };
+        let copies = if self.replicas_rise && self.replicas < 3 {
+            format!("{} (rises to 3)", self.replicas)
+        } else {
+            self.replicas.to_string()
+        };
         let copies = self.coding.as_ref().and_then(|coding| coding.code.clone()).unwrap_or(copies);
         vec![
             self.health.clone(),
