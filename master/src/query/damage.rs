@@ -15,12 +15,12 @@ use cairn_common::ids::{NodeId, Slot, Stamp, TenantId};
 use cairn_common::limits::LIST_MAX_KEYS;
 use cairn_common::manifest::Extent;
 use cairn_common::name::{BucketName, FilePath};
-use cairn_common::ring::SLOTS;
 use cairn_common::version::Versioning;
 use cairn_common::wire::DecodeError;
 use cairn_common::wire::damage::{DamageCursor, DamagedFile, FindDamage, KeptAs};
 use std::collections::BTreeSet;
 use std::ops::ControlFlow::{self, Break, Continue};
+use std::sync::Arc;
 
 /// Buckets, rows and entries of manifests that a page reads.
 const STEPS_MAX: usize = 20_000;
@@ -28,40 +28,44 @@ const STEPS_MAX: usize = 20_000;
 /// The chunks that may be lost.
 #[derive(Clone, Debug, Default)]
 pub struct Suspects {
-    /// These,
-    pub chunks: BTreeSet<ChunkAddress>,
-    /// and all of these slots,
-    pub slots: BTreeSet<Slot>,
-    /// but for those that were found.
+    /// Those that nodes have reported.
+    pub reported: BTreeSet<ChunkAddress>,
+    /// Others.
+    pub unreported: Unreported,
+    /// Those of both that were found since.
     pub found: BTreeSet<ChunkAddress>,
 }
 
-impl Suspects {
+/// Which chunks may be lost although no node has said so.
+#[derive(Clone, Debug, Default)]
+pub enum Unreported {
+    /// No chunk.
+    #[default]
+    None,
+    /// Those of the slots that one of these nodes owns: a lost chunk is missed by every owner of its replicas, and by some owner of a fragment.
+    OwnedBy(BTreeSet<NodeId>, Arc<MembershipIndex>),
     /// Any chunk.
-    pub fn all() -> Suspects {
-        Suspects { slots: (0..SLOTS as u16).map(Slot).collect(), ..Suspects::default() }
-    }
+    All,
+}
 
-    /// The chunks that were reported, and those that one of the `doubtful` nodes would have to report: a lost chunk is missed by every owner of
-    /// its replicas, and by some owner of a fragment.
-    pub fn of(members: &MembershipIndex, chunks: BTreeSet<ChunkAddress>, doubtful: &BTreeSet<NodeId>) -> Suspects {
-        let is_doubtful = |slot: &Slot| {
-            let tables = members.coding.iter().flat_map(|coding| &coding.tables);
-            let of_fragments = tables.flat_map(|table| table.owners(*slot)).map(|(_, node)| node);
-            let owners = members.owners(*slot, members.membership.replicas);
-            owners.into_iter().chain(of_fragments).any(|node| doubtful.contains(&node))
-        };
-        let slots = (0..SLOTS as u16).map(Slot).take_while(|_| !doubtful.is_empty()).filter(is_doubtful).collect();
-        Suspects { chunks, slots, found: BTreeSet::new() }
+impl Unreported {
+    fn covers(&self, slot: Slot) -> bool {
+        match self {
+            Unreported::None => false,
+            Unreported::OwnedBy(nodes, members) => {
+                let tables = members.coding.iter().flat_map(|coding| &coding.tables);
+                let of_fragments = tables.flat_map(|table| table.owners(slot)).map(|(_, node)| node);
+                let owners = members.owners(slot, members.membership.replicas);
+                owners.into_iter().chain(of_fragments).any(|node| nodes.contains(&node))
+            }
+            Unreported::All => true,
+        }
     }
+}
 
-    /// Whether no chunk is suspect.
-    pub fn is_empty(&self) -> bool {
-        self.chunks.is_empty() && self.slots.is_empty()
-    }
-
+impl Suspects {
     fn contains(&self, address: &ChunkAddress) -> bool {
-        (self.chunks.contains(address) || self.slots.contains(&address.slot())) && !self.found.contains(address)
+        (self.reported.contains(address) || self.unreported.covers(address.slot())) && !self.found.contains(address)
     }
 }
 

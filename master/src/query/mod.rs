@@ -51,7 +51,7 @@ pub use cluster::{
 pub use coding::{
     RecodeCursor, StoredChunks, Unconverted, all_forms, listed_chunk, stored_chunks, stored_codes, unconverted,
 };
-pub use damage::{SuspectPage, Suspects, suspect_files};
+pub use damage::{SuspectPage, Suspects, Unreported, suspect_files};
 pub use delegation::{delegation, shares, usable_delegation};
 pub use details::{list_with_details, listed_metadata, upload_details, version_details};
 pub use event::{

@@ -1,6 +1,6 @@
 //! The search for the files of certain chunks.
 
-use crate::query::{Shown, Suspects, suspect_files};
+use crate::query::{Shown, Suspects, Unreported, suspect_files};
 use crate::state::tests::{World, address, name};
 use cairn_common::bucket::BucketChange;
 use cairn_common::version::Versioning;
@@ -21,6 +21,10 @@ fn found(world: &World, mut request: FindDamage, shown: Shown, suspects: &Suspec
     }
 }
 
+fn all() -> Suspects {
+    Suspects { unreported: Unreported::All, ..Suspects::default() }
+}
+
 fn everywhere(limit: u32) -> FindDamage {
     FindDamage { limit, ..FindDamage::default() }
 }
@@ -39,7 +43,7 @@ fn every_version_with_a_suspect_chunk_is_found_once_whatever_the_size_of_pages()
     }
     world.put_chunks("sound", &[5]);
     world.put_inline("small", b"small");
-    let suspects = Suspects { chunks: [address(1), address(4)].into(), ..Suspects::default() };
+    let suspects = Suspects { reported: [address(1), address(4)].into(), ..Suspects::default() };
     let expected = [
         (KeptAs::Current, "one/versions".to_owned(), 2),
         (KeptAs::Noncurrent, "one/versions".to_owned(), 1),
@@ -58,8 +62,7 @@ fn a_search_within_a_prefix_names_only_what_may_be_listed() {
         world.put_chunks(key, &[1]);
     }
     let request = FindDamage { within: Some((name("one"), "a".to_owned())), ..everywhere(1) };
-    let keys =
-        |shown| Vec::from_iter(found(&world, request.clone(), shown, &Suspects::all()).into_iter().map(|it| it.1));
+    let keys = |shown| Vec::from_iter(found(&world, request.clone(), shown, &all()).into_iter().map(|it| it.1));
     assert_eq!(keys(Shown::All), ["one/a", "one/a-secret", "one/a/b"]);
     assert_eq!(keys(Shown::Below), ["one/a", "one/a/b"]);
 }
@@ -69,9 +72,8 @@ fn a_page_ends_inside_a_long_file() {
     let mut world = World::new();
     world.put_chunks("first", &Vec::from_iter(0..600));
     world.put_chunks("second", &Vec::from_iter(600..1200));
-    let page = suspect_files(world.view(), &everywhere(1000), Shown::All, &Suspects::all(), 1000).unwrap();
+    let page = suspect_files(world.view(), &everywhere(1000), Shown::All, &all(), 1000).unwrap();
     assert!(page.ends_inside);
-    let counts =
-        Vec::from_iter(found(&world, everywhere(1000), Shown::All, &Suspects::all()).into_iter().map(|it| it.2));
+    let counts = Vec::from_iter(found(&world, everywhere(1000), Shown::All, &all()).into_iter().map(|it| it.2));
     assert_eq!(counts, [600, 400, 200]);
 }

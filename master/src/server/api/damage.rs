@@ -3,7 +3,7 @@
 //! What the nodes report only narrows the search: each names a bounded number of lost chunks, and only after a round. Whether a chunk is lost
 //! is asked of the nodes now. So the list is whole however much was lost, and a file leaves it as soon as it is healed.
 
-use crate::query::{self, Search, Shown, SuspectPage, Suspects};
+use crate::query::{self, Search, Shown, SuspectPage, Suspects, Unreported};
 use crate::server::MasterServer;
 use crate::store::MetaView;
 use cairn_common::chunk::ChunkAddress;
@@ -52,20 +52,17 @@ impl MasterServer {
     pub(super) async fn find_damage(&self, request: FindDamage, shown: Shown) -> Result<DamagePage, MasterError> {
         self.must_lead()?;
         let down: BTreeSet<NodeId> = self.orders()?.down.into_iter().collect();
-        let (reported, mut doubtful) = self.reported_lost()?;
+        let (reported, doubtful) = self.reported_lost()?;
         let mut page = DamagePage { partial: !down.is_empty(), ..DamagePage::default() };
-        if page.partial {
-            // While a node is down, no other chunk can be shown to be lost.
-            doubtful.clear();
-        }
-        let suspects = match request.unavailable {
+        // While a node is down, no other chunk can be shown to be lost.
+        let unreported = match doubtful.is_empty() || page.partial {
             // Nodes are given up by this answer, so it rests on no report.
-            true => Suspects::all(),
-            false => Suspects::of(&*self.members()?, reported.clone(), &doubtful),
+            _ if request.unavailable => Unreported::All,
+            true if reported.is_empty() => return Ok(page),
+            true => Unreported::None,
+            false => Unreported::OwnedBy(doubtful, self.members()?),
         };
-        if suspects.is_empty() {
-            return Ok(page);
-        }
+        let suspects = Suspects { reported: reported.clone(), unreported, found: BTreeSet::new() };
         let inquiry = Inquiry::new(self, down)?;
         let (SuspectPage { files, next, ends_inside }, chunks) = inquiry.page(&request, shown, suspects).await?;
         let mut unreadable = BTreeMap::new();
