@@ -141,7 +141,8 @@ pub fn drain_with_a_crash() -> Result<()> {
     })
 }
 
-/// A draining node keeps its replicas for an open upload window, longer than its ring is kept. Then their new owner dies.
+/// A draining node keeps its replicas for an open upload window, longer than its ring is kept. Then their new owner dies, and
+/// returns without them while the draining node is down.
 pub fn the_new_owner_dies_during_a_drain() -> Result<()> {
     block_on(async {
         let cluster = Cluster::start(plan(1, 1, None))?;
@@ -153,6 +154,19 @@ pub fn the_new_owner_dies_during_a_drain() -> Result<()> {
         ensure!(eventually(PATIENCE, is_retired).await?, "not moved: {:?}", client.status().await?.alarms);
         cluster.kill(&new, "KILL")?;
         are_there(&client, &bodies).await?;
+
+        cluster.kill("chunkserver-1", "KILL")?;
+        let disk = &cluster.disks(&new)[0];
+        std::fs::remove_dir_all(disk)?;
+        std::fs::create_dir(disk)?;
+        declare_new(disk)?;
+        cluster.start_process(&new)?;
+        let is_told = async || Ok(client.status().await?.alarms.concat().contains("may be on a node that is silent"));
+        ensure!(eventually(PATIENCE, is_told).await?, "no loss is told: {:?}", client.status().await?.alarms);
+        let listed = cluster.cli_json(&["admin", "damaged", "--unavailable"])?;
+        ensure!(listed.iter().filter(|file| file["unavailable"] == true).count() == bodies.len(), "{listed:?}");
+        cluster.start_process("chunkserver-1")?;
+        audited(&cluster).await?;
         client.close().await;
         cluster.wipe()
     })

@@ -68,11 +68,14 @@ impl MasterServer {
         let mut unreadable = BTreeMap::new();
         for (address, presence) in inquiry.of_chunks(chunks, Search::Everywhere).await? {
             page.partial |= presence == Presence::Unknown;
-            if presence == Presence::Lost || (presence == Presence::Unknown && reported.contains(&address)) {
-                unreadable.insert(address, Presence::Lost);
-            } else if presence == Presence::Unknown && request.unavailable {
-                unreadable.insert(address, presence);
-            }
+            let presence = match presence {
+                // Even if it was reported as lost: repair does not wait for a node that has left the ring.
+                Presence::Unknown if request.unavailable => presence,
+                Presence::Unknown if reported.contains(&address) => Presence::Lost,
+                Presence::Lost => presence,
+                Presence::Unknown | Presence::Held => continue,
+            };
+            unreadable.insert(address, presence);
         }
         let worst =
             |chunks: &[ChunkAddress]| chunks.iter().filter_map(|address| unreadable.get(address).copied()).max();

@@ -62,7 +62,7 @@ pub(super) async fn run(session: &CommandContext, DamagedArgs { unavailable }: D
     } else if tally.done > 0 && !has_unavailable {
         session.out.note("no current file is damaged; the health stays `damaged` while these versions are kept");
     } else if tally.done == 0 && unavailable {
-        session.out.note("the nodes that answer hold every file; `cairn admin audit --deep` also reads what they hold");
+        session.out.note("the nodes that answer hold every file. That includes draining nodes: to see what one of those alone has, stop it first");
     } else if tally.done == 0 && !is_partial {
         session.out.note("no file is damaged");
     }

@@ -19,6 +19,8 @@ pub(super) fn alarms(
     alarms: &mut Vec<String>,
 ) {
     alarms.extend(shared_zones(membership).into_iter().chain(too_few_nodes(membership)));
+    let is_absent = |node: &Node| may_hold_chunks(node) && facts.silence(node.id) >= limits.down_after;
+    let has_absent_node = membership.nodes.values().any(is_absent);
     for node in membership.nodes.values().filter(|node| may_hold_chunks(node)) {
         let name = &node.name;
         if node.state == NodeState::Draining {
@@ -36,6 +38,9 @@ pub(super) fn alarms(
             let first_disks = match has_absent_disk(membership, facts) {
                 true => {
                     "They may be on disks that are out of service: bring those back first, and keep them as they are. "
+                }
+                false if has_absent_node => {
+                    "They may be on a node that is silent: start that first, and keep its disks. "
                 }
                 false => "",
             };
