@@ -189,8 +189,8 @@ fn health(ClusterStatus { status, details }: &ClusterStatus) -> String {
     let name = |node: &NodeId| node_name(&status.membership, *node);
     let mut eta = eta_seconds(status).map_or_else(String::new, |seconds| format!(", at least {seconds} s to go"));
     let mut chunkservers = status.membership.nodes.values().filter(|node| node.roles.chunkserver);
-    if let Some(silent) = chunkservers.find(|node| status.silent_ms(node).is_some()) {
-        eta += &format!("; if that does not fall, they may need {}, which is silent", silent.name);
+    if chunkservers.any(|node| status.silent_ms(node).is_some()) {
+        eta += "; if that does not fall, they may need a node that is silent";
     }
     if has_lost_chunks(status) {
         "damaged: some chunks are good on no node".to_owned()
