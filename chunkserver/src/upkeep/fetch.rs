@@ -22,7 +22,7 @@ pub(super) enum FetchOutcome {
     Deferred,
     /// This node cannot store it now, whichever has it.
     NotStored,
-    /// Every node that was named has left, or has reported that it does not have it or that its replica is bad.
+    /// Every node that was named has reported that it does not have it, or that its replica is bad. One that has left is asked for no replica.
     Lost,
 }
 
