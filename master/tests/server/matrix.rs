@@ -129,7 +129,7 @@ fn needs(request: &MasterRequest) -> Needs {
         R::BucketSetting(_) | R::BucketAccess { .. } | R::Logging { .. } | R::OldStore { .. } | R::ImportJob { .. } => {
             Needs::Access
         }
-        R::Damage(find) if find.within.is_some() => Needs::Files,
+        R::Damage(find) if find.within.is_some() && !find.unavailable => Needs::Files,
         R::Damage(_) => Needs::Administrator,
         R::Switch(get) if get.keys.is_empty() => Needs::Access,
         R::Credential { .. }
@@ -598,6 +598,11 @@ fn requests(session: SessionId) -> Vec<MasterRequest> {
         MasterRequest::Damage(Extensible(FindDamage {
             within: Some((photos(), String::new())),
             limit: 9,
+            ..FindDamage::default()
+        })),
+        MasterRequest::Damage(Extensible(FindDamage {
+            within: Some((photos(), String::new())),
+            unavailable: true,
             ..FindDamage::default()
         })),
         MasterRequest::Upgrade(UpgradeOrder::Show),
