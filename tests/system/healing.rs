@@ -87,6 +87,11 @@ fn a_draining_node_serves_its_replicas_after_its_last_ring() {
 }
 
 #[test]
+fn a_node_is_not_drained_while_chunks_are_lost() {
+    replace::a_drain_that_leaves_chunks_lost().unwrap();
+}
+
+#[test]
 fn a_drain_goes_on_after_a_crash() {
     replace::drain_with_a_crash().unwrap();
 }

@@ -156,11 +156,7 @@ pub fn the_new_owner_dies_during_a_drain() -> Result<()> {
         are_there(&client, &bodies).await?;
 
         cluster.kill("chunkserver-1", "KILL")?;
-        let disk = &cluster.disks(&new)[0];
-        std::fs::remove_dir_all(disk)?;
-        std::fs::create_dir(disk)?;
-        declare_new(disk)?;
-        cluster.start_process(&new)?;
+        start_with_an_empty_disk(&cluster, &new)?;
         let is_told = async || Ok(client.status().await?.alarms.concat().contains("may be on a node that is silent"));
         ensure!(eventually(PATIENCE, is_told).await?, "no loss is told: {:?}", client.status().await?.alarms);
         let listed = cluster.cli_json(&["admin", "damaged", "--unavailable"])?;
@@ -170,4 +166,35 @@ pub fn the_new_owner_dies_during_a_drain() -> Result<()> {
         client.close().await;
         cluster.wipe()
     })
+}
+
+/// The disk with the only replicas is exchanged for an empty one, and its node is drained.
+pub fn a_drain_that_leaves_chunks_lost() -> Result<()> {
+    block_on(async {
+        let (cluster, name) = (Cluster::start(plan(2, 1, None))?, "chunkserver-1");
+        let client = client_with_bucket(&cluster).await?;
+        files(&client).await?;
+        client.close().await;
+        cluster.kill(name, "TERM")?;
+        start_with_an_empty_disk(&cluster, name)?;
+        cluster.cli_json(&["admin", "node", "drain", name])?;
+        let client = cluster.client().await?;
+        let alarms = async || client.status().await.map(|status| status.alarms.concat());
+        let says = async |words: &str| eventually(PATIENCE, async || Ok(alarms().await?.contains(words))).await;
+        ensure!(says("handed over all that it can read").await?, "{}", alarms().await?);
+        ensure!(!cluster.cli(&["admin", "node", "rm", name])?.status.success(), "it was removed without force");
+        files(&client).await?;
+        ensure!(says("is drained: it can be unplugged").await?, "{}", alarms().await?);
+        cluster.cli_json(&["admin", "node", "rm", name])?;
+        client.close().await;
+        cluster.wipe()
+    })
+}
+
+fn start_with_an_empty_disk(cluster: &Cluster, name: &str) -> Result<()> {
+    let disk = &cluster.disks(name)[0];
+    std::fs::remove_dir_all(disk)?;
+    std::fs::create_dir(disk)?;
+    declare_new(disk)?;
+    cluster.start_process(name)
 }

@@ -52,7 +52,7 @@ impl MasterServer {
         }
         let emptied = self.emptied(node) >= members.membership.epoch();
         let was_needed = known.roles.chunkserver && known.state == NodeState::Draining;
-        if was_needed && !force && (!emptied || members.membership.rings.len() > 1) {
+        if was_needed && !force && (!emptied || members.membership.rings.len() > 1 || self.has_lost_chunks()?) {
             let reason = "the node may hold chunks that others still have to fetch, and without it files are lost that have no other replica \
                           (if it is down, `cairn admin damaged --unavailable` lists them): wait until `cairn admin status` says that it is drained";
             return Err(Refusal::Invalid(format!("{reason}{FORCE_REMOVAL_TEXT}")).into());

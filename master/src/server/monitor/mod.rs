@@ -244,6 +244,12 @@ impl MasterServer {
         self.with_facts(|facts| DiskRoom::of(&members.membership, facts, limits))
     }
 
+    /// Whether some chunk is known to be good on no node.
+    pub(crate) fn has_lost_chunks(&self) -> Result<bool, MasterError> {
+        let members = self.members()?;
+        self.with_facts(|facts| facts.has_lost_chunks(&members.membership))
+    }
+
     /// Whether this master leads and the disks are so full that history is given up.
     pub fn is_short_of_room(&self) -> bool {
         self.watch.seen().short_of_room.is_some()

@@ -147,6 +147,12 @@ fn draining(membership: &Membership, facts: &ClusterFacts<'_>, limits: SilenceLi
     };
     let upkeep = &heard.heartbeat.upkeep;
     if upkeep.emptied >= membership.epoch() && membership.rings.len() == 1 {
+        if facts.has_lost_chunks(membership) {
+            return format!(
+                "node {name} has handed over all that it can read, but its disks may have chunks that are good on no node. Let it run until \
+                 the files of `cairn admin damaged` are healed; to give up what it has, type `cairn admin node rm {word} --force`"
+            );
+        }
         return format!("node {name} is drained: it can be unplugged, and forgotten with `cairn admin node rm {word}`");
     }
     let waits_for = waits_for(membership, facts, limits, node);

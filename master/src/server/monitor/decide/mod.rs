@@ -123,6 +123,13 @@ impl ClusterFacts<'_> {
         self.lost.is_empty() && nodes.all(|node| self.upkeep(node.id, limits).is_some_and(has_all))
     }
 
+    /// Whether some chunk is good on no node. A node that has handed over all it can read may have that in quarantine, or on a failed disk.
+    pub(super) fn has_lost_chunks(&self, membership: &Membership) -> bool {
+        let mut heard =
+            membership.nodes.values().filter(|node| in_ring(node)).filter_map(|node| self.heard.get(&node.id));
+        !self.lost.is_empty() || heard.any(|heard| !heard.heartbeat.upkeep.lost.is_empty())
+    }
+
     /// Bytes a node holds and could still take, as last reported; `None`: it has not reported.
     fn space(&self, node: NodeId) -> Option<(u64, u64)> {
         let volumes = &self.heard.get(&node)?.heartbeat.volumes;
@@ -211,14 +218,14 @@ fn emptied(membership: &Membership, facts: &ClusterFacts<'_>) -> Vec<(NodeId, Vo
     reports.filter(is_empty).map(|(node, report)| (node, report.volume)).collect()
 }
 
-/// A node that was replaced, once other nodes have all that it held. One that is gone and may have had the last replica of a chunk stays, in case it
-/// returns.
+/// A node that was replaced, once other nodes have all that it held. One that may have the last replica of a chunk stays, in case that
+/// can be read again.
 fn replaced(membership: &Membership, facts: &ClusterFacts<'_>, limits: SilenceLimits) -> Option<NodeId> {
     let is_over = |node: &NodeId| {
         let state = membership.nodes.get(node).map(|node| node.state);
         let has_nothing = facts.heard.get(node).map_or(Epoch(0), |heard| heard.heartbeat.upkeep.emptied);
         let is_gone = facts.silence(*node) >= limits.down_after && facts.ring_has_all(membership, limits);
-        let is_needless = is_gone || has_nothing >= membership.epoch();
+        let is_needless = is_gone || (has_nothing >= membership.epoch() && !facts.has_lost_chunks(membership));
         state == Some(NodeState::Draining) && membership.rings.len() == 1 && is_needless
     };
     facts.replaced.iter().copied().find(is_over)

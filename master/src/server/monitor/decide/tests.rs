@@ -434,3 +434,15 @@ fn a_silent_node_that_holds_up_a_drain_is_to_be_replaced_which_keeps_its_last_re
     scene.membership.nodes.get_mut(&NodeId(3)).unwrap().state = NodeState::Draining;
     assert!(scene.alarm().ends_with("start it, or replace it"), "{}", scene.alarm());
 }
+
+#[test]
+fn an_emptied_node_is_neither_called_drained_nor_forgotten_while_a_chunk_is_lost() {
+    for is_lost in [false, true] {
+        let mut scene = Scene::new(&[0, 0, 0, 0], 1, 1);
+        scene.membership.nodes.get_mut(&NodeId(4)).unwrap().state = NodeState::Draining;
+        scene.upkeep(1).lost.extend(is_lost.then(|| ChunkAddress::of(cairn_common::ids::Domain(1), &[1])));
+        assert_eq!(scene.alarm().contains("is drained"), !is_lost, "{}", scene.alarm());
+        scene.replaced = vec![NodeId(4)];
+        assert_eq!(scene.decide().forget.is_some(), !is_lost);
+    }
+}
