@@ -227,7 +227,8 @@ fn alarms(status: &Status) -> impl Iterator<Item = String> {
         let advice = match node.state {
             NodeState::Draining => "it is leaving, and its chunks are restored where other nodes have replicas".to_owned(),
             _ => format!(
-                "see whether it runs and reaches the masters, its log says why not. If it is permanently lost: cairn admin node replace {}",
+                "see whether it runs and reaches the masters, its log says why not. {}If it is permanently lost: cairn admin node replace {}",
+                if node.roles.chunkserver { "`cairn admin damaged --unavailable` lists any files that need it. " } else { "" },
                 shell_word(name)
             ),
         };

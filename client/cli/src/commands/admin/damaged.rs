@@ -58,11 +58,14 @@ pub(super) async fn run(session: &CommandContext, DamagedArgs { unavailable }: D
         );
     }
     if has_current {
-        session.out.note("`cairn sync` or `cairn put` of the originals heals the damaged ones");
+        session.out.note(
+            "`cairn sync` or `cairn put` of the originals heals the damaged ones. If `cairn admin status` names a disk that is missing, \
+             bring that back first",
+        );
     } else if tally.done > 0 && !has_unavailable {
         session.out.note("no current file is damaged; the health stays `damaged` while these versions are kept");
     } else if tally.done == 0 && unavailable {
-        session.out.note("the nodes that answer hold every file. That includes draining nodes: to see what one of those alone has, stop it first");
+        session.out.note("every chunk is in the index of a node that answers, draining ones included. None was read: `cairn admin audit --deep` does that");
     } else if tally.done == 0 && !is_partial {
         session.out.note("no file is damaged");
     }
