@@ -35,6 +35,9 @@ impl OutputRecord for NodeRecord {
 
     fn cells(&self, exact: bool) -> Vec<String> {
         let roles = self.roles.join("+");
+        // A new leader knows nothing of the disks of a silent node.
+        let is_unknown = self.volumes > 0 && self.used_bytes == 0 && self.free_bytes == 0;
+        let reported = |cell: String| if is_unknown { "-".to_owned() } else { cell };
         let heard = self.heard_ms_ago.map_or_else(|| "-".to_owned(), |ms| format!("{:.1} s ago", ms as f64 / 1000.0));
         vec![
             printable(&self.name),
@@ -43,9 +46,9 @@ impl OutputRecord for NodeRecord {
             self.weight.to_string(),
             if self.leader { format!("{roles} (leads)") } else { roles },
             self.volumes.to_string(),
-            size(self.used_bytes, exact),
-            size(self.free_bytes, exact),
-            self.chunks.to_string(),
+            reported(size(self.used_bytes, exact)),
+            reported(size(self.free_bytes, exact)),
+            reported(self.chunks.to_string()),
             self.damaged.to_string(),
             format!("{:.1} %", self.share_percent),
             self.missing.to_string(),
