@@ -135,7 +135,7 @@ fn a_journal_that_is_not_written_is_noticed() {
     let bug = "journal-reports-unwritten";
     must_be_caught(
         bug,
-        &["after restore"],
+        &["after restore", "has a gap in every copy"],
         cairn_tests::suites::one_machine::the_system_disk_is_lost(Some(bug), seed(), 2, &[None]),
     );
 }
