@@ -19,6 +19,8 @@ ERASE = re.compile(r"\b(empty|erase|wipe|format|delete) (the|its|this|that) (dat
 PATIENCE = 15
 # A cluster that nobody touches for so long has come as far as it will.
 QUIET_MAX = 100
+# Seconds for which a node may start before it is taken to wait for something.
+START_MAX = 10
 # How long `good` may be out of date (docs/monitoring.md), and a margin.
 GOOD_LAGS = 7
 
@@ -218,6 +220,23 @@ class Operator:
             if "touch " in part:
                 self.room.type(printed(part, "touch "))
 
+    def take_disks_in(self, machine, text):
+        """Without a restart, if the node comes to serve and none of its disks is in another machine."""
+        deadline = time.monotonic() + START_MAX
+        while not machine.is_ready() and time.monotonic() < deadline:
+            time.sleep(0.2)
+        is_swapped = any(place in other.disks for place in machine.elsewhere.values() for other in self.room.machines)
+        if is_swapped or not machine.is_ready():
+            self.declare_new_disk(machine, text)
+            return
+        for disk in machine.disks:
+            if quoted(disk / "new-disk") in text:
+                if place := machine.elsewhere.pop(disk, None):
+                    machine.set_aside(disk)
+                    place.rename(disk)
+                # All disks of a drill are on one file system.
+                self.room.type(f"{printed(text, 'cairn admin disk add')} {machine.name} {quoted(disk)} --force")
+
     def replace_disk(self, machine, text):
         machine.stop(signal.SIGTERM)
         if images := re.findall(r"`(touch [^`]*/old-image'?)`", text):
@@ -318,14 +337,14 @@ IN_LOGS = [
     (r"put it back there|--require-data says that it must", Operator.put_disks_back),
     (r"put a copy of cluster\.key into it", Operator.give_cluster_key),
     (r"put another disk or directory in its place", Operator.replace_disk),
-    (r"If this is a new disk", Operator.declare_new_disk),
+    (r"If this is a new disk", Operator.take_disks_in),
     (r"--join-token FILE is needed", Operator.give_token),
     (r"cairn admin master remove", Operator.replace_master),
 ]
 IN_STATUS = [
     (r"cairn master restore", Operator.restore),
     (r"disk .+? of (?P<node>\S+) is out of service.*put another disk or directory in its place", Operator.replace_disk),
-    (r"disk .+? of (?P<node>\S+) is out of service.*If this is a new disk", Operator.declare_new_disk),
+    (r"disk .+? of (?P<node>\S+) is out of service.*If this is a new disk", Operator.take_disks_in),
     (r"disk \S+ of (?P<node>\S+) is nearly full", Operator.enlarge_disks),
     (r"node (?P<node>\S+) runs, and its master does not answer", lambda self, machine, text: machine.lacks_state and self.replace_master(machine, text)),
     (r"node (?P<node>\S+) could be one", Operator.let_vote),
