@@ -5,6 +5,7 @@
 //!   - [`fetch`]: chunks that this node owns and lacks come from nodes that have them (repair, moves, hand-offs going home);
 //!   - [`rebuild`]: the same for fragments, which can be made of k others;
 //!   - [`drop_unowned`]: chunks that belong to others are dropped once those have them (the drop rule);
+//!   - [`quarantine`]: bad replicas are removed once they are replaced or not needed;
 //!   - [`collect`]: unreferenced chunks are removed once no new reference is possible.
 //! - [`scrub`]: verifies every replica and quarantines bad ones, which the next round fetches anew.
 //! - [`duplicates`]: of a chunk stored on two disks of this node, one replica is removed.
@@ -28,6 +29,7 @@ mod level_disks;
 mod pace;
 mod peers;
 mod progress;
+mod quarantine;
 mod rate_limit;
 mod rebuild;
 mod reclaim;

@@ -129,6 +129,7 @@ impl Context {
             upkeep.emptied = at_epoch_if(round.foreign.chunks == 0);
         });
         self.progress.set_complete(at_epoch_if(round.missing.chunks == 0), doubts);
+        self.clear_quarantines(&mut round.candidates, round.horizon).await;
         round.more_to_collect = self.collect(std::mem::take(&mut round.candidates), round.began).await?;
         Ok(round)
     }

@@ -95,6 +95,11 @@ fn packs_and_damaged_records_have_rows_of_their_own() {
         index.write(&batch).unwrap();
         assert_eq!(index.packs().unwrap(), [(PackNumber(2), PackRow::default()), (PackNumber(300), pack)]);
         assert_eq!(index.bad(None).unwrap().len(), 3);
+        let all = index.bad(None).unwrap();
+        assert_eq!(index.scan_bad(None, 2).unwrap(), all[..2]);
+        for (at, (address, position, _)) in all.iter().enumerate() {
+            assert_eq!(index.scan_bad(Some((*address, *position)), 9).unwrap(), all[at + 1..]);
+        }
         let of_one = index.bad(Some(&address(1))).unwrap();
         assert_eq!(of_one, [(address(1), at(512), bad), (address(1), at(4096), bad)]);
         let settled = IndexBatch {

@@ -120,6 +120,16 @@ impl ChunkIndex for MemoryIndex {
         Ok(wanted.map(|((address, position), row)| (*address, *position, *row)).collect())
     }
 
+    fn scan_bad(
+        &self,
+        after: Option<(ChunkAddress, Position)>,
+        limit: usize,
+    ) -> Result<Vec<(ChunkAddress, Position, QuarantinedRow)>, IndexError> {
+        let state = self.read()?;
+        let rows = state.rows.bad.range((after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded));
+        Ok(rows.take(limit).map(|((address, position), row)| (*address, *position, *row)).collect())
+    }
+
     fn flush(&self, _wait: bool) -> Result<(), IndexError> {
         let mut state = self.lock();
         if let Some(fault) = state.fault() {

@@ -73,6 +73,13 @@ pub trait ChunkIndex: Send + Sync {
     /// Damaged records of one address, or of all.
     fn bad(&self, address: Option<&ChunkAddress>) -> Result<Vec<(ChunkAddress, Position, QuarantinedRow)>, IndexError>;
 
+    /// At most `limit` damaged records behind `after`, ordered by address and position.
+    fn scan_bad(
+        &self,
+        after: Option<(ChunkAddress, Position)>,
+        limit: usize,
+    ) -> Result<Vec<(ChunkAddress, Position, QuarantinedRow)>, IndexError>;
+
     /// Makes everything written so far durable; without `wait`, some time after it returns.
     fn flush(&self, wait: bool) -> Result<(), IndexError>;
 }

@@ -174,6 +174,11 @@ fn behind(prefix: &[u8]) -> Vec<u8> {
     end
 }
 
+fn decode_bad(key: &[u8], value: &[u8]) -> Result<(ChunkAddress, Position, QuarantinedRow), IndexError> {
+    let (address, position) = parts_of_bad_key(key)?;
+    Ok((address, position, QuarantinedRow::decode(value)?))
+}
+
 impl RocksIndex {
     /// Rows from `start` (included or not) to before `end`, decoded.
     fn rows<T>(
@@ -243,10 +248,16 @@ impl ChunkIndex for RocksIndex {
 
     fn bad(&self, address: Option<&ChunkAddress>) -> Result<Vec<(ChunkAddress, Position, QuarantinedRow)>, IndexError> {
         let prefix = address.map_or_else(|| b"q".to_vec(), |address| bad_key(address, None));
-        self.rows((&prefix, true), behind(&prefix), usize::MAX, |key, value| {
-            let (address, position) = parts_of_bad_key(key)?;
-            Ok((address, position, QuarantinedRow::decode(value)?))
-        })
+        self.rows((&prefix, true), behind(&prefix), usize::MAX, decode_bad)
+    }
+
+    fn scan_bad(
+        &self,
+        after: Option<(ChunkAddress, Position)>,
+        limit: usize,
+    ) -> Result<Vec<(ChunkAddress, Position, QuarantinedRow)>, IndexError> {
+        let start = after.map_or_else(|| b"q".to_vec(), |(address, position)| bad_key(&address, Some(position)));
+        self.rows((&start, false), behind(b"q"), limit, decode_bad)
     }
 
     fn flush(&self, wait: bool) -> Result<(), IndexError> {

@@ -4,7 +4,7 @@
 //! one node count as one, and take the space of two.
 
 use super::super::index::{IndexError, ScanStart};
-use super::super::volume::{AppendError, ReadError, RemoveOutcome, Volume};
+use super::super::volume::{AppendError, ReadError, RemoveOutcome, ReplicaTimes, Volume};
 use super::{DIGEST_ROWS, Store};
 use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::{Slot, Stamp};
@@ -54,14 +54,38 @@ impl Store {
         let Some(kept) = self.run(move || good_copy(&volumes, &address, horizon)).await? else { return Ok(false) };
         let mut alone = true;
         for other in self.volumes().iter().filter(|volume| volume.is_serving() && volume.id() != kept.id()) {
-            let kept = Arc::clone(&kept);
-            let may = move || kept.is_serving() && kept.find(&address).is_ok_and(|row| row.is_some());
-            let remove_if =
-                Box::new(move |holding: super::super::volume::ReplicaTimes| holding.touched < horizon && may());
-            alone &= other.remove(address, remove_if).await? != RemoveOutcome::Kept;
+            alone &= remove_beside(other, Arc::clone(&kept), address, horizon).await? != RemoveOutcome::Kept;
         }
         Ok(alone)
     }
+
+    /// Removes a quarantined replica from `volume`, if another volume has one that verifies now. `horizon` as for duplicates.
+    pub(crate) async fn remove_replaced(
+        &self,
+        volume: &Volume,
+        address: ChunkAddress,
+        horizon: Stamp,
+    ) -> Result<(), DuplicateError> {
+        for other in self.each_volume().filter(|other| other.is_serving() && other.id() != volume.id()) {
+            let verified = Arc::clone(&other);
+            if self.run(move || verified.verify(&address)).await?.is_some() {
+                remove_beside(volume, other, address, horizon).await?;
+                break;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Removes a replica that no open window relies on, as long as `kept` has one.
+async fn remove_beside(
+    volume: &Volume,
+    kept: Arc<Volume>,
+    address: ChunkAddress,
+    horizon: Stamp,
+) -> Result<RemoveOutcome, AppendError> {
+    let is_kept = move || kept.is_serving() && kept.find(&address).is_ok_and(|row| row.is_some());
+    volume.remove(address, Box::new(move |holding: ReplicaTimes| holding.touched < horizon && is_kept())).await
 }
 
 fn doubles(volumes: &[Arc<Volume>], after: ScanStart) -> Result<DuplicateChunks, IndexError> {

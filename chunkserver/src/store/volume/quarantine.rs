@@ -5,7 +5,7 @@
 //! normal replica again. Wrong bytes are read once per run. A record that could not be read at all is tried again after a pause, which
 //! doubles each time: a disk that was gone for a moment soon serves again, and one that is dying is not kept busy with its bad sectors.
 
-use super::super::index::{ChunkRow, IndexBatch, QuarantineReason};
+use super::super::index::{ChunkRow, IndexBatch, IndexError, QuarantineReason, QuarantinedRow};
 use super::super::lru::Lru;
 use super::super::pack::Position;
 use super::Volume;
@@ -13,8 +13,8 @@ use super::job::VolumeOp;
 use super::read::{self, ReadError};
 use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::Stamp;
-use cairn_common::limits::{CLOCK_SKEW_MS, QUARANTINED_KNOWN_MAX};
-use std::sync::atomic::{AtomicBool, Ordering};
+use cairn_common::limits::{PLACEMENT_MAX, QUARANTINED_KNOWN_MAX};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -38,13 +38,27 @@ enum Retry {
 pub(super) struct Quarantine {
     /// Whether there may be any. Almost always there are none, and the index is not asked.
     any: AtomicBool,
+    /// No window that began later has touched one of them: their own touches were lost with their rows.
+    touched: AtomicU64,
     /// Those that were found bad in this run.
     bad: Mutex<Lru<(ChunkAddress, Position), Retry>>,
 }
 
 impl Quarantine {
-    pub(super) fn new(any: bool) -> Quarantine {
-        Quarantine { any: AtomicBool::new(any), bad: Mutex::new(Lru::new(QUARANTINED_KNOWN_MAX)) }
+    /// `started`: the stamp of the volume's admission.
+    pub(super) fn new(any: bool, started: Stamp) -> Quarantine {
+        let (any, touched) = (AtomicBool::new(any), AtomicU64::new(if any { started.0 } else { 0 }));
+        Quarantine { any, touched, bad: Mutex::new(Lru::new(QUARANTINED_KNOWN_MAX)) }
+    }
+
+    /// The touch that counts for every quarantined record.
+    pub(super) fn touched(&self) -> Stamp {
+        Stamp(self.touched.load(Ordering::Acquire))
+    }
+
+    /// Keeps the touch of a row that is about to be quarantined.
+    pub(super) fn keep_touch(&self, touched: Stamp) {
+        self.touched.fetch_max(touched.0, Ordering::AcqRel);
     }
 
     /// Records changes that were written.
@@ -82,6 +96,20 @@ impl Quarantine {
 }
 
 impl Volume {
+    /// The touch that counts for its quarantined records; `None`: it has had none in this run.
+    pub(crate) fn quarantine_touch(&self) -> Option<Stamp> {
+        let quarantine = &self.shared.quarantine;
+        quarantine.any.load(Ordering::Acquire).then(|| quarantine.touched())
+    }
+
+    /// The next quarantined records, as many as one placement takes. Blocks on the index.
+    pub(crate) fn scan_quarantine(
+        &self,
+        after: Option<(ChunkAddress, Position)>,
+    ) -> Result<Vec<(ChunkAddress, Position, QuarantinedRow)>, IndexError> {
+        self.shared.ask_index(|index| index.scan_bad(after, PLACEMENT_MAX))
+    }
+
     /// Rereads quarantined records of a chunk with no good replica here. Returns whether it has one now. Blocks on the disk.
     pub(super) fn take_back(&self, address: &ChunkAddress) -> Result<bool, ReadError> {
         let shared = &self.shared;
@@ -101,9 +129,8 @@ impl Volume {
                 }
             };
             shared.quarantine.found_good(*address, position);
-            // Its last touch was lost with its row; it may have been just now.
             let now_ms = shared.clock.wall_ms();
-            let touched = record.header.touched.max(Stamp::before_ms(now_ms.saturating_add(CLOCK_SKEW_MS)));
+            let touched = record.header.touched.max(shared.quarantine.touched());
             let (address, row) = (*address, ChunkRow { touched, verified_ms: now_ms, ..row });
             // A volume that no longer takes changes will not take this one either.
             if self.ask_blocking(|answer| VolumeOp::TakeBack { address, row, answer }).unwrap_or(false) {

@@ -93,6 +93,7 @@ pub(super) struct InitialState {
     pub(super) file_bytes: BTreeMap<PackNumber, u64>,
     pub(super) damaged: u64,
     pub(super) end: Position,
+    pub(super) quarantine: Quarantine,
 }
 
 impl Shared {
@@ -105,12 +106,11 @@ impl Shared {
         (clock, failed): (Arc<dyn Clock>, Arc<Notify>),
         beginning: InitialState,
     ) -> Shared {
-        let InitialState { rows, file_bytes, damaged, end } = beginning;
+        let InitialState { rows, file_bytes, damaged, end, quarantine } = beginning;
         let scrubbed = folder.scrubbed().unwrap_or_else(|| {
             let is_empty = rows.values().all(|row| row.live_chunks == 0);
             if is_empty { SlotScrubTimes::empty(clock.wall_ms()) } else { SlotScrubTimes::nothing() }
         });
-        let quarantine = Quarantine::new(rows.values().any(|row| row.bad > 0));
         Shared {
             has_fragments: Mutex::new(identity.has_fragments),
             folder,

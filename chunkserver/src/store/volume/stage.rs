@@ -107,6 +107,9 @@ pub(super) fn stage(shared: &Shared, group: &mut CommitGroup, job: VolumeOp) -> 
         }
         VolumeOp::Quarantine { address, position, bad, answer } => {
             if group.changes.quarantine(address, position, bad)? {
+                if let Some(row) = row {
+                    shared.quarantine.keep_touch(row.touched);
+                }
                 tracing::error!(%address, ?position, why = ?bad.why, "a damaged chunk was quarantined");
                 shared.damaged.fetch_add(1, Ordering::Relaxed);
             }
@@ -161,5 +164,5 @@ fn holding(shared: &Shared, address: ChunkAddress, row: Option<ChunkRow>) -> Res
         return Ok(Some(ReplicaTimes { touched: row.touched.max(floor), verified_ms: row.verified_ms }));
     }
     let damaged = !shared.index.bad(Some(&address))?.is_empty();
-    Ok(damaged.then_some(ReplicaTimes { touched: floor, verified_ms: 0 }))
+    Ok(damaged.then_some(ReplicaTimes { touched: shared.quarantine.touched().max(floor), verified_ms: 0 }))
 }

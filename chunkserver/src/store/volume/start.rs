@@ -6,6 +6,7 @@ use super::append::Appender;
 use super::changes::PackRows;
 use super::folder::{FolderError, FolderState, VolumeFolder};
 use super::identity::VolumeIdentity;
+use super::quarantine::Quarantine;
 use super::recover::{self, RecoverError, RecoveredPacks};
 use super::shared::{InitialState, Shared, VolumeSettings};
 use super::worker::VolumeWorker;
@@ -109,6 +110,7 @@ impl Volume {
             rows: found.rows.clone(),
             file_bytes: found.file_bytes,
             damaged: found.damaged,
+            quarantine: Quarantine::new(found.rows.values().any(|row| row.bad > 0), admission.stamp),
         };
         let (clock, failed) = (Arc::clone(&seams.clock), Arc::clone(&seams.failed));
         let shared = Shared::new(folder, identity, settings, pack_bytes, index, (clock, failed), beginning);

@@ -30,6 +30,11 @@ impl World {
 
     /// The same; `threads` do the nodes' work.
     pub(super) async fn with_threads(count: u32, in_ring: &[u32], threads: PoolMode) -> World {
+        World::with_disks(count, in_ring, threads, &["/disk-1"]).await
+    }
+
+    /// The same, with these disks on each node.
+    pub(super) async fn with_disks(count: u32, in_ring: &[u32], threads: PoolMode, disks: &[&str]) -> World {
         let first = membership(count, ring_of(1, in_ring));
         let ring = Ring::new(first.rings[0].clone()).unwrap();
         let (stamp, horizon) = (Stamp(1_000), Stamp(900));
@@ -54,8 +59,8 @@ impl World {
         let (near, clock) = (Near::default(), TestClock::new());
         let mut nodes = BTreeMap::new();
         for id in (1..=count).map(NodeId) {
-            let mut test = TestNode::new(&["/disk-1"]);
-            test.config.disks[0].capacity_bytes = Some(1 << 30);
+            let mut test = TestNode::new(disks);
+            test.config.disks.iter_mut().for_each(|disk| disk.capacity_bytes = Some(1 << 30));
             (test.clock, test.threads) = (clock.clone(), threads);
             (test.identity.node, test.identity.key) = (id, cluster_key().node_key(Generation(1), id));
             let server = test.start(&TestMaster::new()).await.unwrap();

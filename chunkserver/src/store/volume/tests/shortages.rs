@@ -160,9 +160,9 @@ fn what_was_set_aside_without_reason_is_taken_back() {
     assert_eq!(read(&volume, &chunks[3]), Read::Absent, "it is really bad");
     assert_eq!(volume.quarantined().unwrap(), [(chunks[3].address(), 100)]);
     check_counts(&sim.index());
-    // Its last touch is unknown, so it is removed no sooner than what is written now.
+    // Its last touch is unknown, but was before this start.
     let row = volume.find(&chunks[0].address()).unwrap().unwrap();
-    assert!(row.touched >= Stamp::from_ms(row.verified_ms) && row.verified_ms > 0);
+    assert!(row.touched == Stamp::from_ms(1_000 * u64::from(sim.rig.boot)) && row.verified_ms > 0);
     drop(volume);
     sim.crash(CrashPolicy::LoseUnsynced);
     all_right(&sim.start(), &chunks[..3]);
