@@ -2,7 +2,7 @@
 
 use super::server::Shared;
 use cairn_chunkserver::{Chunkserver, FailedDisk};
-use cairn_common::ids::NodeId;
+use cairn_common::ids::{NodeId, VolumeId};
 use cairn_common::limits::REPORT_MS;
 use cairn_common::wire::master::{Caller, Master, MasterCall, MasterRequest, NodeReport, UnidentifiedDisk};
 use cairn_common::wire::{Extensible, feature_level};
@@ -34,6 +34,7 @@ pub(super) async fn run(
         report.clock_ms = Some(clock.wall_ms());
         report.master_disk = own.map(MasterServer::disk_report);
         report.unidentified_disks = faults().into_iter().map(unidentified).collect();
+        report.quarantined = chunkserver.map(quarantined).unwrap_or_default();
         report.shares_file_system = chunkserver.is_some_and(shares_file_system);
         report.outages = outages.alarms();
         report.outages.extend(gateway.into_iter().flat_map(Gateway::outages));
@@ -43,6 +44,11 @@ pub(super) async fn run(
         }
         clock.sleep(Duration::from_millis(REPORT_MS)).await;
     }
+}
+
+fn quarantined(chunkserver: &Chunkserver) -> Vec<(VolumeId, u64)> {
+    let volumes = chunkserver.adder().volumes();
+    volumes.iter().filter(|it| it.is_draining()).map(|it| (it.id(), it.quarantined_count())).collect()
 }
 
 fn shares_file_system(chunkserver: &Chunkserver) -> bool {

@@ -1,13 +1,15 @@
 //! What a cluster does by itself: it heals, grows, shrinks, and gives space back.
 
-use cairn_client::PutOptions;
+use cairn_client::{Client, PutOptions};
 use cairn_common::membership::VolumeState;
 use cairn_tests::cluster::{Cluster, Plan, Shape};
 use cairn_tests::content::TestBody;
+use cairn_tests::faults::find_one;
+use cairn_tests::oracle::ReadResult;
 use cairn_tests::settings::{by_effort, seed};
 use cairn_tests::suites::replace::{self, Fate};
 use cairn_tests::suites::{block_on, client_with_bucket, eventually, healing, resize, room};
-use cairn_tests::workload::path;
+use cairn_tests::workload::{path, read_file};
 use std::time::Duration;
 
 #[test]
@@ -107,10 +109,7 @@ fn a_disk_drain_does_not_wait_for_the_next_round_when_an_upload_window_closes() 
             writer.put(&path(&seed.to_string())?, body.source(), PutOptions::default()).await?;
         }
         assert!(cluster.cli(&["admin", "disk", "drain", "node-1", "disk-2"])?.status.success());
-        let is_retired = async || {
-            let nodes = watcher.status().await?.membership.nodes;
-            Ok(nodes.values().flat_map(|node| node.volumes.values()).any(|disk| disk.state == VolumeState::Retired))
-        };
+        let is_retired = async || has_retired_disk(&watcher).await;
         assert!(!eventually(Duration::from_secs(5), is_retired).await?, "chunks of an open window were moved");
         writer.close().await;
         assert!(eventually(Duration::from_secs(60), is_retired).await?, "the drain stands still");
@@ -118,4 +117,38 @@ fn a_disk_drain_does_not_wait_for_the_next_round_when_an_upload_window_closes() 
     })
     .unwrap();
     cluster.wipe().unwrap();
+}
+
+#[test]
+fn a_disk_drain_waits_for_a_last_replica_that_cannot_be_read_for_a_time() {
+    let plan = Plan { replicas: Some(1), disks: 2, config: "repair-pause = 1\n", ..Plan::new(Shape::Nodes(1)) };
+    let (cluster, patience) = (Cluster::start(plan).unwrap(), Duration::from_secs(90));
+    block_on(async {
+        let (writer, body) = (client_with_bucket(&cluster).await?, TestBody { seed: 1, length: 100_000 });
+        writer.put(&path("file")?, body.source(), PutOptions::default()).await?;
+        writer.close().await;
+        let mut disks = cluster.disks("node-1").into_iter().zip(["disk-1", "disk-2"]);
+        let needle = &body.bytes()[50_000..50_064];
+        let (place, label) = disks.find_map(|(disk, label)| Some((find_one(&disk, needle).ok()?, label))).unwrap();
+        place.flip_bit()?;
+        cluster.cli_json(&["admin", "disk", "drain", "node-1", label])?;
+        let client = cluster.client().await?;
+        let alarms = async || client.status().await.map(|status| status.alarms.concat());
+        let waits = async || Ok(alarms().await?.contains(": 1 chunks to go, all in quarantine"));
+        assert!(eventually(patience, waits).await?, "{}", alarms().await?);
+
+        cluster.kill("node-1", "TERM")?;
+        place.flip_bit()?;
+        cluster.start_process("node-1")?;
+        assert!(eventually(patience, async || has_retired_disk(&client).await).await?, "{}", alarms().await?);
+        assert_eq!(read_file(&client, "file").await?, ReadResult::File(body.length, body.hash()));
+        Ok(())
+    })
+    .unwrap();
+    cluster.wipe().unwrap();
+}
+
+async fn has_retired_disk(client: &Client) -> anyhow::Result<bool> {
+    let nodes = client.status().await?.membership.nodes;
+    Ok(nodes.values().flat_map(|node| node.volumes.values()).any(|disk| disk.state == VolumeState::Retired))
 }

@@ -17,6 +17,11 @@ impl Context {
         }
     }
 
+    /// Whether one of them has quarantined replicas, which only a round removes.
+    pub(super) fn drain_needs_round(&self) -> bool {
+        self.store.each_volume().any(|it| it.is_serving() && it.is_draining() && it.quarantined_count() > 0)
+    }
+
     async fn empty(&self, volume: &Arc<Volume>) -> Result<(), RoundError> {
         let mut after = ScanStart::SlotStart(Slot(0));
         loop {

@@ -183,6 +183,7 @@ impl Context {
                     let pause = match round.left_something() {
                         true => self.retry(),
                         false if round.found_lost() => self.settings.pause.min(LOST_PAUSE),
+                        false if self.drain_needs_round() => self.settings.pause.min(DRAIN_PAUSE),
                         false => self.settings.pause,
                     };
                     if round.more_to_collect {

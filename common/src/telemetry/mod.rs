@@ -117,7 +117,7 @@ pub const METRICS: &[Metric] = {
         row("cairn_disk_size_bytes", OF_CLUSTER, DISK, "What the disk may hold"),
         row("cairn_disk_used_bytes", OF_CLUSTER, DISK, "What the chunks on the disk take"),
         row("cairn_disk_free_bytes", OF_CLUSTER, DISK, "What the disk can still take"),
-        row("cairn_disk_chunks", OF_CLUSTER, DISK, "Replicas on the disk"),
+        row("cairn_disk_chunks", OF_CLUSTER, DISK, "Replicas on the disk; while it drains, also quarantined ones"),
         row("cairn_disk_damaged_total", (MetricKind::Counter, MetricScope::Cluster), DISK, "Damaged replicas found on the disk since its node started"),
         row("cairn_disk_verified_timestamp_seconds", OF_CLUSTER, DISK, "Everything on the disk was scrubbed since then (0: not yet)"),
 

@@ -1,6 +1,6 @@
 //! What the nodes last reported about themselves. Only the leader hears them, and only in memory.
 
-use cairn_common::ids::{BootCount, NodeId};
+use cairn_common::ids::{BootCount, NodeId, VolumeId};
 use cairn_common::membership::{Membership, Node};
 use cairn_common::wire::master::{MasterDisk, NodeReport};
 use std::collections::BTreeMap;
@@ -43,6 +43,7 @@ impl NodeReports {
     pub(crate) fn note(&self, node: &Node, mut report: NodeReport, now: Duration, now_ms: u64) {
         report.version = report.version.chars().take(VERSION_MAX).collect();
         report.unidentified_disks.truncate(FAULTS_MAX);
+        report.quarantined.truncate(node.volumes.len());
         if report.outages.len() > FAULTS_MAX {
             let more = report.outages.drain(FAULTS_MAX - 1..).count();
             report.outages.push(format!("{more} more services cannot be used. The node's log names them"));
@@ -59,6 +60,12 @@ impl NodeReports {
             before.at_level_ms.saturating_add(since_ms)
         });
         all.insert(node.id, HeardReport { report, at_level_ms, ahead_ms, boot: node.boot, when: now });
+    }
+
+    /// Quarantined replicas on draining disks, as last reported.
+    pub(crate) fn quarantined(&self) -> BTreeMap<VolumeId, u64> {
+        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        all.values().flat_map(|heard| &heard.report.quarantined).copied().collect()
     }
 
     /// The disks of the masters as they last reported them, however long ago: one that is down will need its space again.

@@ -239,7 +239,8 @@ impl Volume {
         let space = self.shared.last_space().filter(|_| fault.is_none());
         // Before the chunks are counted: a disk that says both that it is draining and that it is empty is taken out.
         let draining = self.shared.arrivals.are_over();
-        let (chunks, _) = self.shared.counts();
+        let (live, quarantined) = self.shared.counts();
+        let chunks = if draining || self.is_draining() { live + quarantined } else { live };
         VolumeReport {
             volume: self.id(),
             label: self.shared.folder.label(),

@@ -5,10 +5,11 @@
 //! normal replica again. Wrong bytes are read once per run. A record that could not be read at all is tried again after a pause, which
 //! doubles each time: a disk that was gone for a moment soon serves again, and one that is dying is not kept busy with its bad sectors.
 
-use super::super::index::{ChunkRow, IndexBatch, IndexError, QuarantineReason, QuarantinedRow};
+use super::super::index::{ChunkIndex, ChunkRow, IndexBatch, IndexError, QuarantineReason, QuarantinedRow};
 use super::super::lru::Lru;
 use super::super::pack::Position;
 use super::Volume;
+use super::changes::PackRows;
 use super::job::VolumeOp;
 use super::read::{self, ReadError};
 use cairn_common::chunk::ChunkAddress;
@@ -40,15 +41,29 @@ pub(super) struct Quarantine {
     any: AtomicBool,
     /// No window that began later has touched one of them: their own touches were lost with their rows.
     touched: AtomicU64,
+    /// Stretches of damaged bytes without a header. They pin their packs too, but name no chunk, and only a start finds them.
+    nameless: u64,
     /// Those that were found bad in this run.
     bad: Mutex<Lru<(ChunkAddress, Position), Retry>>,
 }
 
 impl Quarantine {
-    /// `started`: the stamp of the volume's admission.
-    pub(super) fn new(any: bool, started: Stamp) -> Quarantine {
-        let (any, touched) = (AtomicBool::new(any), AtomicU64::new(if any { started.0 } else { 0 }));
-        Quarantine { any, touched, bad: Mutex::new(Lru::new(QUARANTINED_KNOWN_MAX)) }
+    /// `started`: the stamp of the volume's admission. Blocks on the index.
+    pub(super) fn load(index: &dyn ChunkIndex, packs: &PackRows, started: Stamp) -> Quarantine {
+        let pins: u64 = packs.values().map(|row| u64::from(row.bad)).sum();
+        // An index that fails is found out by its next use, which has it made anew.
+        let named = if pins == 0 { 0 } else { count_records(index, packs).unwrap_or(pins) };
+        Quarantine {
+            any: AtomicBool::new(named > 0),
+            touched: AtomicU64::new(if named > 0 { started.0 } else { 0 }),
+            nameless: pins.saturating_sub(named),
+            bad: Mutex::new(Lru::new(QUARANTINED_KNOWN_MAX)),
+        }
+    }
+
+    /// How many records it has, if the packs count so many `pins`.
+    pub(super) fn records(&self, pins: u64) -> u64 {
+        pins.saturating_sub(self.nameless)
     }
 
     /// The touch that counts for every quarantined record.
@@ -95,11 +110,27 @@ impl Quarantine {
     }
 }
 
+/// Without those whose pack is gone.
+fn count_records(index: &dyn ChunkIndex, packs: &PackRows) -> Result<u64, IndexError> {
+    let (mut count, mut after) = (0, None);
+    loop {
+        let records = index.scan_bad(after, PLACEMENT_MAX)?;
+        let Some((last, position, _)) = records.last() else { return Ok(count) };
+        after = Some((*last, *position));
+        count += records.iter().filter(|(_, position, _)| packs.contains_key(&position.pack)).count() as u64;
+    }
+}
+
 impl Volume {
     /// The touch that counts for its quarantined records; `None`: it has had none in this run.
     pub(crate) fn quarantine_touch(&self) -> Option<Stamp> {
         let quarantine = &self.shared.quarantine;
         quarantine.any.load(Ordering::Acquire).then(|| quarantine.touched())
+    }
+
+    /// How many records are quarantined. Never waits for the disk.
+    pub fn quarantined_count(&self) -> u64 {
+        self.shared.counts().1
     }
 
     /// The next quarantined records, as many as one placement takes. Blocks on the index.

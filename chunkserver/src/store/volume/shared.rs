@@ -252,12 +252,12 @@ impl Shared {
         self.scrubbed.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Live chunks, and damaged records that are not settled.
+    /// Live chunks and quarantined records, at one moment.
     pub(super) fn counts(&self) -> (u64, u64) {
         let packs = self.packs();
         let sum =
             |of: fn(&super::super::index::PackRow) -> u32| packs.rows.values().map(|row| u64::from(of(row))).sum();
-        (sum(|row| row.live_chunks), sum(|row| row.bad))
+        (sum(|row| row.live_chunks), self.quarantine.records(sum(|row| row.bad)))
     }
 
     pub(super) fn key(&self, number: PackNumber) -> PackKey {

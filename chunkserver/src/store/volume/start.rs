@@ -110,7 +110,7 @@ impl Volume {
             rows: found.rows.clone(),
             file_bytes: found.file_bytes,
             damaged: found.damaged,
-            quarantine: Quarantine::new(found.rows.values().any(|row| row.bad > 0), admission.stamp),
+            quarantine: Quarantine::load(&*index, &found.rows, admission.stamp),
         };
         let (clock, failed) = (Arc::clone(&seams.clock), Arc::clone(&seams.failed));
         let shared = Shared::new(folder, identity, settings, pack_bytes, index, (clock, failed), beginning);

@@ -29,7 +29,9 @@ async fn with_a_rotten_replica(owner: u32) -> (World, Arc<Volume>, VerifiedChunk
 async fn left_after_a_round(world: &World, volume: &Volume, horizon: u64) -> usize {
     world.state().horizon = Stamp(horizon);
     world.round(1).await;
-    volume.quarantined().unwrap().len()
+    let left = volume.quarantined().unwrap().len();
+    assert_eq!(volume.report().chunks, left as u64, "a draining disk without chunks is retired");
+    left
 }
 
 #[tokio::test]

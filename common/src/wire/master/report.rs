@@ -1,7 +1,7 @@
 //! The extensible successors of the heartbeat and the status. What a node or an administrator is to learn in future is a field here.
 
 use super::{Status, Survival, Usage};
-use crate::ids::{NodeId, Stamp};
+use crate::ids::{NodeId, Stamp, VolumeId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -24,6 +24,9 @@ pub struct NodeReport {
     /// Disks of its list that it started without, and that its heartbeats cannot name.
     #[serde(default)]
     pub unidentified_disks: Vec<UnidentifiedDisk>,
+    /// Its draining disks, each with how many of its replicas are quarantined.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub quarantined: Vec<(VolumeId, u64)>,
     /// Whether two of its disks in service are on one file system.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shares_file_system: bool,
@@ -69,6 +72,7 @@ impl NodeReport {
             clock_ms: None,
             master_disk: None,
             unidentified_disks: Vec::new(),
+            quarantined: Vec::new(),
             shares_file_system: false,
             outages: Vec::new(),
             traffic: None,

@@ -126,7 +126,7 @@ pub struct VolumeReport {
     pub used_bytes: u64,
     /// What it can still take, in bytes.
     pub free_bytes: u64,
-    /// Chunks it holds.
+    /// Chunks it holds. While it drains, also those in quarantine: one of them may be a last replica.
     pub chunks: u64,
     /// Damaged records it found since it started.
     pub damaged: u64,

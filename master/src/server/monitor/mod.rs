@@ -220,6 +220,7 @@ impl MasterServer {
         let (lost, left_silent) = (self.read(query::lost)?, self.read(query::left_silent)?);
         let replaced: Vec<NodeId> = self.read(query::replaced_nodes)?.into_iter().map(|(old, _)| old).collect();
         let (now, widest_code) = (self.clock.monotonic(), self.widest_code());
+        let quarantined = self.reports.quarantined();
         let ring_seen_ms = self.watch.ring_seen_ms(self.members()?.membership.epoch(), self.clock.wall_ms());
         let since = self.leading_since(now);
         let heartbeats = self.heartbeats.lock().unwrap_or_else(PoisonError::into_inner);
@@ -234,6 +235,7 @@ impl MasterServer {
             lost: &lost,
             left_silent: &left_silent,
             replaced: &replaced,
+            quarantined,
             widest_code,
         }))
     }

@@ -360,6 +360,8 @@ fn a_record_without_a_header_hides_nothing_behind_it() {
     assert_eq!((read(&volume, &chunks[0]), read(&volume, &chunks[1])), (Read::Absent, Read::Right));
     assert_eq!(volume.report().damaged, 1);
     assert_eq!(sim.index().packs().unwrap()[0].1.bad, 1, "the pack stays");
+    volume.set_draining(true);
+    assert_eq!(volume.report().chunks, 1, "no drain waits for what has no name");
 }
 
 #[test]

@@ -153,6 +153,9 @@ fn what_was_set_aside_without_reason_is_taken_back() {
     sim.damage(positions[3], HEADER_BYTES as u32 + 10);
     let volume = sim.start();
     assert_eq!(volume.quarantined().unwrap().len(), 4);
+    volume.set_draining(true);
+    assert_eq!(volume.report().chunks, 4);
+    volume.set_draining(false);
     // By a read, by a verification, and by another put.
     assert_eq!(read(&volume, &chunks[0]), Read::Right);
     assert!(volume.verify(&chunks[1].address()).unwrap().is_some());

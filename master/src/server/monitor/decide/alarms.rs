@@ -56,7 +56,7 @@ pub(super) fn alarms(
                 upkeep.unreferenced.chunks, upkeep.unreferenced.bytes
             ));
         }
-        alarms.extend(heartbeat.volumes.iter().filter_map(|report| disk(node, report)));
+        alarms.extend(heartbeat.volumes.iter().filter_map(|report| disk(node, report, facts)));
     }
 }
 
@@ -72,7 +72,8 @@ fn has_absent_disk(membership: &Membership, facts: &ClusterFacts<'_>) -> bool {
 }
 
 /// The alarm about a disk, if any.
-fn disk(node: &Node, report: &VolumeReport) -> Option<String> {
+fn disk(node: &Node, report: &VolumeReport, facts: &ClusterFacts<'_>) -> Option<String> {
+    let quarantined = facts.quarantined.get(&report.volume).copied().unwrap_or(0);
     let (label, name) = (&report.label, &node.name);
     let state = node.volumes.get(&report.volume)?.state;
     match &report.fault {
@@ -88,6 +89,12 @@ fn disk(node: &Node, report: &VolumeReport) -> Option<String> {
         None if state == VolumeState::Draining && !report.draining => {
             Some(format!("disk {label} of {name} begins draining"))
         }
+        None if state == VolumeState::Draining && (1..=quarantined).contains(&report.chunks) => Some(format!(
+            "disk {label} of {name} is draining: {} chunks to go, all in quarantine. Each goes when it is restored elsewhere or collected, \
+             which may take some minutes. If they stay, heal the files of `cairn admin damaged`, and see whether nodes are silent, disks \
+             are full, or moves or collection are paused. Keep the disk: they may become readable again",
+            report.chunks
+        )),
         None if state == VolumeState::Draining => Some(format!(
             "disk {label} of {name} is draining: {} chunks to go. If that does not fall, the node's other disks are full, or have the other fragments of \
                  their stripes: add a disk, or keep this one with `cairn admin disk drain {} {} --undo`",

@@ -49,6 +49,8 @@ pub(super) struct ClusterFacts<'a> {
     pub(super) left_silent: &'a [NodeId],
     /// Nodes that another one has replaced.
     pub(super) replaced: &'a [NodeId],
+    /// Quarantined replicas on draining disks.
+    pub(super) quarantined: BTreeMap<VolumeId, u64>,
     /// The widest code that has stripes or is written.
     pub(super) widest_code: Option<Code>,
 }

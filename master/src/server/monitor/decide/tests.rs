@@ -98,6 +98,7 @@ impl Scene {
             lost: &self.lost,
             left_silent: &self.left_silent,
             replaced: &self.replaced,
+            quarantined: BTreeMap::new(),
             widest_code: None,
         }
     }
@@ -322,6 +323,11 @@ fn a_disk_that_is_to_be_taken_out_is_retired_when_its_node_says_that_it_is_empty
     report(&mut scene, 3, true);
     assert_eq!(scene.decide().emptied, []);
     assert!(scene.alarm().contains("disk disk-1 of node-2 is draining: 3 chunks to go"), "{}", scene.alarm());
+    for quarantined in [2, 3] {
+        let facts = ClusterFacts { quarantined: [(VolumeId(7), quarantined)].into(), ..scene.facts() };
+        let alarms = decide(&scene.membership, &facts, &mut FinishedMoves::default(), LIMITS).alarms;
+        assert_eq!(alarms.concat().contains("all in quarantine"), quarantined == 3);
+    }
     report(&mut scene, 0, true);
     assert_eq!(scene.decide().emptied, [(NodeId(2), VolumeId(7))]);
 }
