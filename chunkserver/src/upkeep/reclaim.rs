@@ -48,7 +48,7 @@ impl Context {
                 tracing::debug!(volume = %volume.id(), %error, "the reserve was not made again");
             }
             let free = free_percent(&volume);
-            let mut sparse = volume.packs();
+            let mut sparse = volume.compactable_packs();
             sparse.retain(|(_, written, live)| is_sparse(*written, *live, free));
             sparse.sort_by_key(|(_, written, live)| live.saturating_mul(1000) / written.max(&1));
             for (pack, _, live) in sparse.into_iter().take_while(|_| volume.is_serving()) {

@@ -4,7 +4,7 @@
 //! be the last trace of a chunk. The pack is deleted only after its copies are durable, the index points at them, and the
 //! index itself is durable; a crash at any point leaves a copy too many, never one too few.
 
-use super::super::index::QuarantinedRow;
+use super::super::index::{PackRow, QuarantinedRow};
 use super::super::pack::{HEADER_BYTES, PackNumber, Position, RecordHeader, RecordKind, SECTOR_BYTES};
 use super::Volume;
 use super::job::{Answer, AppendError, VolumeOp};
@@ -45,10 +45,22 @@ impl From<io::Error> for CompactError {
     }
 }
 
+fn is_compactable(pack: &PackRow) -> bool {
+    pack.sealed && pack.bad == 0
+}
+
+impl Volume {
+    /// Those of [`Volume::packs`] that are neither being appended to nor pinned by a bad record.
+    pub(crate) fn compactable_packs(&self) -> Vec<(PackNumber, u64, u64)> {
+        let rows = self.shared.pack_rows().into_iter().filter(|(_, row)| is_compactable(row));
+        rows.map(|(number, row)| (number, u64::from(row.covered), row.live_bytes)).collect()
+    }
+}
+
 /// Moves the live records of `number` elsewhere and deletes the pack. Blocks on the disk.
 pub(super) fn compact(volume: &Volume, number: PackNumber) -> Result<Compaction, CompactError> {
     let rows = volume.shared.pack_rows();
-    let Some(row) = rows.get(&number).filter(|row| row.sealed && row.bad == 0) else { return Ok(Compaction::Kept) };
+    let Some(row) = rows.get(&number).filter(|row| is_compactable(row)) else { return Ok(Compaction::Kept) };
     // Of all files, also those that the index does not know, and those whose removal may not last yet.
     let files = volume.shared.folder.packs()?;
     let oldest = files.iter().chain(rows.keys()).min() == Some(&number);

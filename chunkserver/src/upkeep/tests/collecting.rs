@@ -4,6 +4,7 @@ use super::world::{World, chunks};
 use crate::testing::chunk;
 use cairn_common::ids::{NodeId, Stamp};
 use cairn_common::wire::repair::{LeaderDirectives, ReferencedChunk};
+use futures::FutureExt as _;
 use std::sync::Arc;
 
 #[tokio::test]
@@ -144,4 +145,17 @@ async fn pieces_of_an_unfinished_backup_wait_for_nobody_unless_other_chunks_do()
     world.put(1, &chunk(100, 900_000), 1).await;
     world.round(1).await;
     assert!(world.has(1, &piece(2)).await && world.upkeep(1).fused > Stamp::ZERO, "the state may be an old one");
+}
+
+#[tokio::test]
+async fn a_sparse_pack_that_cannot_be_compacted_spends_none_of_the_rate() {
+    let world = World::new(1, &[1]).await;
+    let (node, removed) = (world.context(NodeId(1)), chunk(100, 2 << 20));
+    world.furnish(1).await;
+    world.put(1, &removed, 5).await;
+    node.store.remove(removed.address(), || Box::new(|_| true)).await.unwrap();
+    let rates = [&node.copying, &node.fetching];
+    rates.iter().for_each(|rate| rate.set(1));
+    node.reclaim().await;
+    assert!(rates.iter().all(|rate| rate.spend(0).now_or_never().is_some()));
 }
