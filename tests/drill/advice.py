@@ -37,6 +37,13 @@ class NoBackupLeft(Exception):
     """The masters were lost together with more disks than the cluster said it survives."""
 
 
+def comes_to_serve(machine):
+    deadline = time.monotonic() + START_MAX
+    while not machine.is_ready() and time.monotonic() < deadline:
+        time.sleep(0.2)
+    return machine.is_ready()
+
+
 class Operator:
     def __init__(self, room, files):
         self.room, self.files = room, files
@@ -220,13 +227,14 @@ class Operator:
             if "touch " in part:
                 self.room.type(printed(part, "touch "))
 
+    def help_to_start(self, machine, text):
+        """The log counts only if the node does not come to serve: else the status has to name the disk."""
+        return not comes_to_serve(machine) and self.declare_new_disk(machine, text)
+
     def take_disks_in(self, machine, text):
         """Without a restart, if the node comes to serve and none of its disks is in another machine."""
-        deadline = time.monotonic() + START_MAX
-        while not machine.is_ready() and time.monotonic() < deadline:
-            time.sleep(0.2)
         is_swapped = any(place in other.disks for place in machine.elsewhere.values() for other in self.room.machines)
-        if is_swapped or not machine.is_ready():
+        if is_swapped or not comes_to_serve(machine):
             self.declare_new_disk(machine, text)
             return
         for disk in machine.disks:
@@ -337,7 +345,7 @@ IN_LOGS = [
     (r"put it back there|--require-data says that it must", Operator.put_disks_back),
     (r"put a copy of cluster\.key into it", Operator.give_cluster_key),
     (r"put another disk or directory in its place", Operator.replace_disk),
-    (r"If this is a new disk", Operator.take_disks_in),
+    (r"If this is a new disk", Operator.help_to_start),
     (r"--join-token FILE is needed", Operator.give_token),
     (r"cairn admin master remove", Operator.replace_master),
 ]
