@@ -207,7 +207,7 @@ impl Assignment<'_> {
 
     /// Moves places from members with a surplus to those that lack some, where `may` says so of (place, from, to).
     fn level(&mut self, may: impl Fn(usize, usize, usize) -> bool) {
-        while self.pass(|table, at, from, to| table.missing[from] < 0 && may(at, from, to)) {}
+        while self.pass(Self::has_surplus, |_, at, from, to| may(at, from, to)) {}
     }
 
     /// The same where it puts no more of a row together. Else the next member might lower the cap, and need more moves than its share.
@@ -216,19 +216,24 @@ impl Assignment<'_> {
             table.places[at - at % table.width..][..table.width].iter().filter(|other| **other == Some(member)).count()
         };
         for gap in [2, 1] {
-            while self.pass(|table, at, from, to| {
-                table.missing[from] < 0 && in_row(table, at, from) >= in_row(table, at, to) + gap
-            }) {}
+            while self
+                .pass(Self::has_surplus, |table, at, from, to| in_row(table, at, from) >= in_row(table, at, to) + gap)
+            {
+            }
         }
     }
 
-    /// Moves at most one place of each row to a member that lacks some. Returns whether any was moved.
-    fn pass(&mut self, may: impl Fn(&Self, usize, usize, usize) -> bool) -> bool {
+    fn has_surplus(&self, member: usize) -> bool {
+        self.missing[member] < 0
+    }
+
+    /// Moves at most one place of each row from a member that `gives` to one that lacks some. Returns whether any was moved.
+    fn pass(&mut self, gives: impl Fn(&Self, usize) -> bool, may: impl Fn(&Self, usize, usize, usize) -> bool) -> bool {
         let short: Vec<usize> = (0..self.targets.len()).filter(|member| self.missing[*member] > 0).collect();
         let mut has_moved = false;
         for mut row in self.rows() {
             let moved = row.find_map(|at| {
-                let from = self.places[at]?;
+                let from = self.places[at].filter(|from| gives(self, *from))?;
                 let takers = short.iter().copied().filter(|to| self.missing[*to] > 0 && may(self, at, from, *to));
                 Some((at, self.neediest(at, takers)?))
             });
@@ -255,7 +260,7 @@ impl Assignment<'_> {
             return None;
         }
         let mut other = self.clone();
-        other.pass(|_, _, from, to| self.missing[from] == 0 && (is_off[to] || has_surplus_off));
+        other.pass(|_, from| self.missing[from] == 0, |_, _, _, to| is_off[to] || has_surplus_off);
         other.level(|_, _, _| true);
         (lacking(&other) < lacking(self)).then_some(other)
     }

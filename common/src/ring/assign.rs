@@ -9,12 +9,13 @@
 //! Top down, because zones constrain the largest set most, and smaller ones are chosen from it with room to spare. Bottom up the
 //! first replica moves as little as can be, and leaves the third where its zone or its owner has too many already.
 //!
-//! Bounded in time: each member below its goal looks at every slot a few times, and chains of exchanges are few.
+//! The masters apply no other command meanwhile, so a member looks only at the slots that it may get, and draws only for those.
 
 use super::draw::{self, Candidates};
 use super::goals::{Goals, Spread};
 use super::{List, NOBODY, PLACES, SLOTS};
 use crate::ids::Slot;
+use std::collections::BTreeSet;
 
 /// The first places of all lists. `old`: those that they follow, slot after slot, with [`NOBODY`] for members that are gone; none
 /// for a first ring.
@@ -36,7 +37,7 @@ pub(super) struct SlotAssignment<'a> {
     old: &'a [List],
     /// How many owners there are to be now, and how many there were at first.
     pub(super) copies: usize,
-    most: usize,
+    pub(super) most: usize,
     /// The goals at each replica count.
     goals: Vec<Goals>,
     /// The first `copies` of each are its owners. Below the most, the one after them is the only other that may become one.
@@ -45,8 +46,8 @@ pub(super) struct SlotAssignment<'a> {
     pub(super) over: Vec<i32>,
     /// How many slots each may lose before it is below its goal at one replica more than the index.
     spare: Vec<[i32; PLACES]>,
-    /// Slots by each member's draw; made when first asked for.
-    orders: Vec<Vec<u16>>,
+    /// Below the most: for each member, the slots in which it comes right after the owners.
+    runner_up: Vec<BTreeSet<usize>>,
 }
 
 impl<'a> SlotAssignment<'a> {
@@ -61,7 +62,7 @@ impl<'a> SlotAssignment<'a> {
             }
         }
         let over = goals[copies].slots.iter().map(|slots| -slots).collect();
-        let orders = vec![Vec::new(); field.members.len()];
+        let runner_up = vec![BTreeSet::new(); field.members.len()];
         SlotAssignment {
             field,
             old,
@@ -71,7 +72,7 @@ impl<'a> SlotAssignment<'a> {
             lists: vec![[NOBODY; PLACES]; SLOTS],
             over,
             spare,
-            orders,
+            runner_up,
         }
     }
 
@@ -97,17 +98,15 @@ impl<'a> SlotAssignment<'a> {
         let inverses = self.field.inverses();
         for slot in 0..SLOTS {
             let mut list = Vec::with_capacity(self.copies);
-            let kept = self.old_owners(slot).iter().filter(|owner| **owner != NOBODY);
-            kept.for_each(|owner| self.join(&mut list, *owner));
-            if list.len() < self.copies {
-                let drawn = |index: &u16| {
-                    let member = usize::from(*index);
-                    let draw = draw::cost(self.field.members[member].node, Slot(slot as u16));
-                    (u128::from(draw) * u128::from(inverses[member]), *index)
-                };
-                let mut others: Vec<u16> = (0..self.field.members.len() as u16).collect();
-                others.sort_by_cached_key(drawn);
-                others.into_iter().for_each(|index| self.join(&mut list, index));
+            for owner in self.old_owners(slot).iter().filter(|owner| **owner != NOBODY) {
+                if self.may_join(&list, *owner) {
+                    list.push(*owner);
+                }
+            }
+            while list.len() < self.copies
+                && let Some(drawn) = self.field.cheapest(Slot(slot as u16), &inverses, |it| self.may_join(&list, it))
+            {
+                list.push(drawn);
             }
             for (place, owner) in list.into_iter().enumerate() {
                 self.lists[slot][place] = owner;
@@ -116,12 +115,15 @@ impl<'a> SlotAssignment<'a> {
         }
     }
 
-    fn join(&self, list: &mut Vec<u16>, index: u16) {
+    fn may_join(&self, list: &[u16], index: u16) -> bool {
         let weighted = self.field.members[usize::from(index)].weight > 0;
         let joined = list.iter().copied().chain([index]);
-        if weighted && !list.contains(&index) && self.spread().allows(self.field.zones, joined, self.copies) {
-            list.push(index);
-        }
+        weighted && !list.contains(&index) && self.spread().allows(self.field.zones, joined, self.copies)
+    }
+
+    /// The slots in which a member may become an owner, in their order.
+    pub(super) fn open_to(&self, index: usize) -> Vec<usize> {
+        if self.copies < self.most { self.runner_up[index].iter().copied().collect() } else { (0..SLOTS).collect() }
     }
 
     /// Lets members above their goals give to those below.
@@ -130,21 +132,37 @@ impl<'a> SlotAssignment<'a> {
             if self.over[index] >= 0 {
                 continue;
             }
-            let order = self.order(index);
-            for cost in -1..=1 {
+            let mut open = self.open_to(index);
+            open.retain(|slot| self.owners(*slot).iter().any(|owner| self.over[usize::from(*owner)] > 0));
+            // Where the owners are those of before, any other one costs a move.
+            let changed = Vec::from_iter(open.iter().copied().filter(|it| self.owners(*it) != self.old_owners(*it)));
+            for (cost, slots) in [(-1, &changed), (0, &changed), (1, &open)] {
                 for eased in [true, false] {
-                    order.iter().for_each(|slot| self.give(usize::from(*slot), index, cost, eased));
+                    self.take(index, slots, cost, eased);
                 }
             }
-            self.orders[index] = order;
         }
     }
 
-    /// Gives a slot to a member below its goal, if one above can spare it at that cost.
-    fn give(&mut self, slot: usize, index: usize, cost: i32, eased: bool) {
+    /// Gives a member those of `slots` that others can spare at that cost, by its draws, until it has met its goal.
+    fn take(&mut self, index: usize, slots: &[usize], cost: i32, eased: bool) {
         if self.over[index] >= 0 {
             return;
         }
+        // Giving one slot never makes another one spare.
+        let spare = slots.iter().copied().filter(|slot| self.spare_place(*slot, index, cost, eased).is_some());
+        let mut drawn = draw::cheapest_first(self.field.members[index].node, spare.collect());
+        while self.over[index] < 0
+            && let Some(slot) = drawn.next()
+        {
+            if let Some(place) = self.spare_place(slot, index, cost, eased) {
+                self.replace(slot, place, index);
+            }
+        }
+    }
+
+    /// The place in a slot that an owner above its goal can give to a member at that cost.
+    fn spare_place(&self, slot: usize, index: usize, cost: i32, eased: bool) -> Option<usize> {
         let over = |place: &usize| self.over[usize::from(self.lists[slot][*place])];
         let gives = |place: &usize| {
             over(place) > 0
@@ -152,19 +170,7 @@ impl<'a> SlotAssignment<'a> {
                 && (!eased || self.eases(slot, *place))
                 && self.may_replace(slot, *place, index)
         };
-        if let Some(place) = (0..self.copies).filter(gives).max_by_key(over) {
-            self.replace(slot, place, index);
-        }
-    }
-
-    fn order(&mut self, index: usize) -> Vec<u16> {
-        let mut order = std::mem::take(&mut self.orders[index]);
-        if order.is_empty() {
-            let node = self.field.members[index].node;
-            order.extend(0..SLOTS as u16);
-            order.sort_by_cached_key(|slot| draw::cost(node, Slot(*slot)));
-        }
-        order
+        (0..self.copies).filter(gives).max_by_key(over)
     }
 
     /// Whether a member may have the place of an owner.
@@ -205,6 +211,8 @@ impl<'a> SlotAssignment<'a> {
         self.note(slot, index as u16, 1);
         if self.copies < self.most {
             self.lists[slot][self.copies] = out;
+            self.runner_up[index].remove(&slot);
+            self.runner_up[usize::from(out)].insert(slot);
         }
         self.over[usize::from(out)] -= 1;
         self.over[index] += 1;
@@ -213,6 +221,7 @@ impl<'a> SlotAssignment<'a> {
     /// One replica less: of each slot's owners the one goes behind that has been there last, or never was.
     fn descend(&mut self) {
         self.copies -= 1;
+        self.runner_up.iter_mut().for_each(BTreeSet::clear);
         self.over = self.goals[self.copies].slots.iter().map(|slots| -slots).collect();
         for slot in 0..SLOTS {
             let all = &self.lists[slot][..=self.copies];
@@ -225,6 +234,7 @@ impl<'a> SlotAssignment<'a> {
             let last = (0..all.len()).filter(may_go).max_by_key(|place| (was(*place), *place)).unwrap_or(self.copies);
             self.note(slot, self.lists[slot][last], -1);
             self.lists[slot][last..=self.copies].rotate_left(1);
+            self.runner_up[usize::from(self.lists[slot][self.copies])].insert(slot);
             for place in 0..self.copies {
                 self.over[usize::from(self.lists[slot][place])] += 1;
             }

@@ -1,9 +1,8 @@
 //! Chains of exchanges: if no member above its goal may give to one below, because of zones, others take from the one and give
 //! to the other. A search for the shortest chain, breadth first, as for augmenting paths in a flow (Edmonds and Karp 1972).
 
-use super::SLOTS;
 use super::assign::SlotAssignment;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 /// Chains that are looked for at each replica count. What is still off then is off by little.
 const CHAINS_MAX: usize = 128;
@@ -54,36 +53,47 @@ impl SlotAssignment<'_> {
 
     /// The shortest chain from a member above its goal, first step first.
     fn chain_to(&self, below: usize) -> Option<Vec<PathStep>> {
-        let mut held = vec![Vec::new(); self.over.len()];
-        for slot in 0..SLOTS {
-            for (place, owner) in self.owners(slot).iter().enumerate() {
-                held[usize::from(*owner)].push((slot, place));
-            }
-        }
         let mut gives_to: Vec<Option<usize>> = vec![None; self.over.len()];
         let mut queue = VecDeque::from([below]);
+        // At the most replicas, members of one zone may take the same places, except in slots that they own. So after the first of a zone,
+        // only its slots can lead to more givers.
+        let mut unsearched: BTreeMap<u16, Vec<usize>> = BTreeMap::new();
         while let Some(to) = queue.pop_front() {
-            for from in (0..held.len()).filter(|from| *from != below) {
-                let may = |(slot, place): &(usize, usize)| self.may_replace(*slot, *place, to);
-                if gives_to[from].is_some() || !held[from].iter().any(may) {
-                    continue;
+            let zone = self.field.zones[to];
+            let mut slots = unsearched.remove(&zone).unwrap_or_else(|| self.open_to(to));
+            let mut givers = Vec::new();
+            for (from, slot, place) in self.places(&slots) {
+                if from != below && gives_to[from].is_none() && self.may_replace(slot, place, to) {
+                    gives_to[from] = Some(to);
+                    givers.push(from);
                 }
-                gives_to[from] = Some(to);
-                if self.over[from] > 0 {
-                    let pairs = std::iter::successors(Some(from), |from| gives_to[*from]);
-                    let givers = pairs.filter_map(|from| gives_to[from].map(|to| (from, to)));
-                    return Some(givers.map(|(from, to)| self.step(from, to, &held[from])).collect());
-                }
-                queue.push_back(from);
+            }
+            givers.sort_unstable();
+            if let Some(above) = givers.iter().find(|from| self.over[**from] > 0) {
+                let chain = std::iter::successors(Some(*above), |from| gives_to[*from]);
+                return Some(chain.filter_map(|from| Some(self.step(from, gives_to[from]?))).collect());
+            }
+            queue.extend(givers);
+            if self.copies == self.most {
+                slots.retain(|slot| self.owners(*slot).contains(&(to as u16)));
+                unsearched.insert(zone, slots);
             }
         }
         None
     }
 
-    fn step(&self, from: usize, to: usize, held: &[(usize, usize)]) -> PathStep {
-        let may = |(slot, place): &&(usize, usize)| self.may_replace(*slot, *place, to);
-        let mut open: Vec<(usize, usize)> = held.iter().filter(may).copied().collect();
+    fn step(&self, from: usize, to: usize) -> PathStep {
+        let slots = self.open_to(to);
+        let held = self.places(&slots).filter(|(owner, ..)| *owner == from).map(|(_, slot, place)| (slot, place));
+        let mut open = Vec::from_iter(held.filter(|(slot, place)| self.may_replace(*slot, *place, to)));
         open.sort_by_key(|(slot, place)| self.cost(*slot, *place, to));
         PathStep { from, to, open }
+    }
+
+    /// Each owner of `slots`, with its slot and place.
+    fn places(&self, slots: &[usize]) -> impl Iterator<Item = (usize, usize, usize)> {
+        slots.iter().flat_map(|&slot| {
+            self.owners(slot).iter().enumerate().map(move |(place, owner)| (usize::from(*owner), slot, place))
+        })
     }
 }

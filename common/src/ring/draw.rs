@@ -2,11 +2,28 @@
 
 use super::{KEPT_PLACES, Member};
 use crate::ids::{NodeId, Slot};
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
 
 /// What `node` pays for a place in the list of `slot` before its weight counts: -log2 of a uniform draw from (0, 1], in units of
 /// 2⁻³². Divided by a weight, the smallest of such numbers falls to each node in proportion to its weight.
 pub(super) fn cost(node: NodeId, slot: Slot) -> u64 {
     neg_log2(uniform(node, slot))
+}
+
+/// `slots` by what `node` pays for them, and then by their numbers. It takes the logarithm only of draws that may be next.
+pub(super) fn cheapest_first(node: NodeId, slots: Vec<usize>) -> impl Iterator<Item = usize> {
+    let bounded = |slot: usize| Reverse((neg_log2_lower_bound(uniform(node, Slot(slot as u16))), slot as u16, false));
+    let mut heap = BinaryHeap::from_iter(slots.into_iter().map(bounded));
+    std::iter::from_fn(move || {
+        loop {
+            let Reverse((_, slot, is_exact)) = heap.pop()?;
+            if is_exact {
+                return Some(usize::from(slot));
+            }
+            heap.push(Reverse((cost(node, Slot(slot)), slot, true)));
+        }
+    })
 }
 
 fn uniform(node: NodeId, slot: Slot) -> u64 {
@@ -110,6 +127,17 @@ impl Candidates<'_> {
             list.push(winner);
         }
         list
+    }
+
+    /// Of the members that are `allowed`, the one with the smallest draw by weight; among equals the first.
+    pub(super) fn cheapest(&self, slot: Slot, inverses: &[u64], allowed: impl Fn(u16) -> bool) -> Option<u16> {
+        let mut best = (u128::MAX, None);
+        for index in 0..self.members.len() as u16 {
+            if self.price(index, slot, inverses, neg_log2_lower_bound) < best.0 && allowed(index) {
+                best = best.min((self.price(index, slot, inverses, neg_log2), Some(index)));
+            }
+        }
+        best.1
     }
 
     /// A member's draw by its weight.

@@ -30,6 +30,8 @@ impl Goals {
 pub(super) struct Spread {
     least: Vec<u8>,
     most: Vec<u8>,
+    /// The sum of `least`.
+    certain: usize,
 }
 
 impl Spread {
@@ -46,7 +48,7 @@ impl Spread {
             if open.is_empty() || left < open.len() {
                 let mut most = least.clone();
                 open.into_iter().filter(|_| left > 0).for_each(|zone| most[zone] += 1);
-                return Spread { least, most };
+                return Spread { least, most, certain: copies - left };
             }
             left -= open.len();
             open.into_iter().for_each(|zone| least[zone] += 1);
@@ -65,8 +67,7 @@ impl Spread {
             needed += usize::from(before < usize::from(self.least[zone(owner)]));
             count += 1;
         }
-        let least: usize = self.least.iter().map(|least| usize::from(*least)).sum();
-        least - needed + count <= copies
+        self.certain - needed + count <= copies
     }
 }
 

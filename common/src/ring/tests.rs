@@ -142,6 +142,31 @@ fn placement_is_pinned() {
 const PINNED: [[u32; 7]; 4] =
     [[5, 7, 6, 3, 4, 2, 1], [4, 3, 5, 2, 1, 6, 7], [7, 6, 5, 4, 3, 2, 1], [5, 1, 6, 4, 3, 2, 7]];
 
+/// Masters of different releases apply the same commands. The digests are those of the assignment of 0.2.0.
+#[test]
+fn changes_of_members_are_pinned() {
+    let changes: [fn(&mut Vec<Member>); 3] = [
+        |members| drop(members.remove(1)),
+        |members| members[2].weight += 20,
+        |members| members[3].zone = "new".to_owned(),
+    ];
+    for (count, zones, pinned) in [
+        (7, 2, 0xc3bf_6c73_969d_5a87),
+        (24, 5, 0x7d0d_9fa4_6c63_26e2),
+        (150, 3, 0xad34_3072_e25f_61a6),
+        (150, 150, 0xf8a4_4cda_59ae_72c5),
+    ] {
+        let mut members = members(&Vec::from_iter((0..count).map(|index| (mix(index) % 9) as u32)), zones);
+        let mut rings = vec![RingSpec::new(Epoch(1), members.clone())];
+        for change in changes {
+            change(&mut members);
+            rings.push(rings.last().unwrap().followed_by(Epoch(2), members.clone()));
+        }
+        let places = rings.iter().flat_map(|ring| &ring.lists).flatten();
+        assert_eq!(places.fold(0, |digest, index| mix(digest ^ u64::from(*index))), pinned, "{count} in {zones} zones");
+    }
+}
+
 fn bytes(text: &str) -> Vec<u8> {
     hex::decode(text.replace(' ', "")).unwrap()
 }

@@ -31,6 +31,8 @@ const TOLERATED: f64 = 1.2;
 /// The one kind that looks at every node, once for a slot and ring; and its most instructions. Ordering all of 1,000 nodes takes 2.5 million.
 const DRAW: &str = "drawing eleven places";
 const DRAW_MAX: f64 = 1e6;
+/// What stops the masters' writes, once for each change of members.
+const NEXT_RING: &str = "the ring without one node";
 
 /// Mean instructions, by the kind of request.
 type Costs = BTreeMap<String, f64>;
@@ -53,13 +55,14 @@ struct Counter {
 impl Counter {
     /// `request` gets its number. The first is not counted: it opens a session and fetches tokens.
     fn count(&mut self, kind: &str, request: impl AsyncFn(u16)) {
+        let requests = if kind == NEXT_RING { 1 } else { REQUESTS };
         self.runtime.block_on(request(0));
-        with_counting(&mut || (1..=REQUESTS).for_each(|number| self.runtime.block_on(request(number))));
+        with_counting(&mut || (1..=requests).for_each(|number| self.runtime.block_on(request(number))));
         let dump = std::fs::read_to_string(self.folder.join(format!("counts.{}", self.costs.len() + 1))).unwrap();
         let total: f64 = dump.lines().find_map(|line| line.strip_prefix("totals: ")).unwrap().parse().unwrap();
         assert!(total > 0.0, "nothing was counted");
         assert!(!kind.starts_with("PUT") || dump.contains("StoreMachine"), "applying was not counted");
-        self.costs.insert(kind.to_owned(), total / f64::from(REQUESTS));
+        self.costs.insert(kind.to_owned(), total / f64::from(requests));
     }
 }
 
@@ -96,6 +99,8 @@ fn count_requests(server: &Arc<MasterServer>, folder: &Path) -> Costs {
     for (kind, count) in [("three owners", 3), (DRAW, KEPT_PLACES)] {
         counter.count(kind, async |number| drop(black_box(Vec::from_iter(ring.owners(Slot(number), count)))));
     }
+    let ring = ring.spec();
+    counter.count(NEXT_RING, async |_| drop(black_box(ring.followed_by(ring.epoch, ring.members[1..].to_vec()))));
     counter.costs
 }
 
