@@ -136,6 +136,12 @@ impl Changes {
         Ok(is_there)
     }
 
+    /// Whether a record of the chunk is quarantined, or was before these changes.
+    pub(super) fn has_quarantined(&self, address: &ChunkAddress) -> Result<bool, IndexError> {
+        let is_changed = self.bad.keys().any(|(of, _)| of == address);
+        Ok(is_changed || (self.any_bad && !self.index.bad(Some(address))?.is_empty()))
+    }
+
     fn is_quarantined(&self, address: &ChunkAddress, position: Position) -> Result<bool, IndexError> {
         match self.bad.get(&(*address, position)) {
             Some(known) => Ok(known.is_some()),

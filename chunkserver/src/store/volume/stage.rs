@@ -93,7 +93,8 @@ pub(super) fn stage(shared: &Shared, group: &mut CommitGroup, job: VolumeOp) -> 
             None => group.tell(answer, ()),
         },
         VolumeOp::KeepTombstone { address, answer } => {
-            if row.is_none() {
+            // A later record, also one in quarantine, would lose to the copy when the packs are read again.
+            if row.is_none() && !group.changes.has_quarantined(&address)? {
                 group.append_tombstone(address);
                 group.promise(answer, ());
             } else {

@@ -3,6 +3,7 @@
 use super::super::super::index::ChunkIndex;
 use super::super::super::pack::PackNumber;
 use super::super::{AppendError, CompactError, Compaction, RemoveOutcome, VolumeHealth};
+use super::shortages::condemn;
 use super::{MIB, Read, Rig, Sim, Volume, check_counts, chunk, on_both, put, put_touched, read, remove};
 use cairn_common::ids::Stamp;
 use cairn_common::seam::Disk;
@@ -129,6 +130,21 @@ fn a_chunk_that_was_written_again_does_not_lose_to_its_old_tombstone() {
     put(&volume, &chunk(0, MIB)).unwrap();
     (10..15).for_each(|number| assert!(put(&volume, &chunk(number, MIB)).is_ok()));
     assert!(matches!(volume.compact(PackNumber(2)).unwrap(), Compaction::Dropped { .. }));
+    drop(volume);
+    sim.lose_index();
+    assert_eq!(reads(&sim.start(), [0]), [Read::Right]);
+}
+
+#[test]
+fn a_chunk_in_quarantine_does_not_lose_to_its_old_tombstone() {
+    let mut sim = Sim::new();
+    let volume = two_packs(&mut sim.rig);
+    remove(&volume, chunk(0, MIB).address()).unwrap();
+    (10..15).for_each(|number| assert!(put(&volume, &chunk(number, MIB)).is_ok()));
+    put(&volume, &chunk(0, MIB)).unwrap();
+    condemn(&volume, &chunk(0, MIB));
+    assert!(matches!(volume.compact(PackNumber(2)).unwrap(), Compaction::Dropped { .. }));
+    assert_eq!(reads(&volume, [0]), [Read::Right]);
     drop(volume);
     sim.lose_index();
     assert_eq!(reads(&sim.start(), [0]), [Read::Right]);

@@ -37,7 +37,7 @@ fn all_right(volume: &Volume, chunks: &[VerifiedChunk]) {
 }
 
 /// Quarantines a chunk's record, whatever its state, as an earlier release did with those that it could not open.
-fn condemn(volume: &Volume, chunk: &VerifiedChunk) -> Position {
+pub(super) fn condemn(volume: &Volume, chunk: &VerifiedChunk) -> Position {
     let (address, row) = (chunk.address(), volume.find(&chunk.address()).unwrap().unwrap());
     let (position, bad) = (row.position, QuarantinedRow { length: row.length, why: QuarantineReason::Unreadable });
     volume.ask_blocking(|answer| VolumeOp::Quarantine { address, position, bad, answer }).unwrap();
