@@ -171,6 +171,11 @@ impl Changes {
         self.packs.insert(number, None);
     }
 
+    /// A quarantined record is gone with its pack.
+    pub(super) fn forget_bad(&mut self, address: ChunkAddress, position: Position) {
+        self.bad.insert((address, position), None);
+    }
+
     /// Ends the collecting: what is to be written.
     pub(super) fn finish(self) -> Written {
         let batch = IndexBatch {

@@ -5,7 +5,7 @@
 //! normal replica again. Wrong bytes are read once per run. A record that could not be read at all is tried again after a pause, which
 //! doubles each time: a disk that was gone for a moment soon serves again, and one that is dying is not kept busy with its bad sectors.
 
-use super::super::index::{ChunkIndex, ChunkRow, IndexBatch, IndexError, QuarantineReason, QuarantinedRow};
+use super::super::index::{ChunkRow, IndexBatch, IndexError, QuarantineReason, QuarantinedRow};
 use super::super::lru::Lru;
 use super::super::pack::Position;
 use super::Volume;
@@ -48,11 +48,9 @@ pub(super) struct Quarantine {
 }
 
 impl Quarantine {
-    /// `started`: the stamp of the volume's admission. Blocks on the index.
-    pub(super) fn load(index: &dyn ChunkIndex, packs: &PackRows, started: Stamp) -> Quarantine {
+    /// `named`: how many records the index has. `started`: the stamp of the volume's admission.
+    pub(super) fn new(packs: &PackRows, named: u64, started: Stamp) -> Quarantine {
         let pins: u64 = packs.values().map(|row| u64::from(row.bad)).sum();
-        // An index that fails is found out by its next use, which has it made anew.
-        let named = if pins == 0 { 0 } else { count_records(index, packs).unwrap_or(pins) };
         Quarantine {
             any: AtomicBool::new(named > 0),
             touched: AtomicU64::new(if named > 0 { started.0 } else { 0 }),
@@ -107,17 +105,6 @@ impl Quarantine {
             Some(Retry::From { at, .. }) => now < at,
             None => false,
         }
-    }
-}
-
-/// Without those whose pack is gone.
-fn count_records(index: &dyn ChunkIndex, packs: &PackRows) -> Result<u64, IndexError> {
-    let (mut count, mut after) = (0, None);
-    loop {
-        let records = index.scan_bad(after, PLACEMENT_MAX)?;
-        let Some((last, position, _)) = records.last() else { return Ok(count) };
-        after = Some((*last, *position));
-        count += records.iter().filter(|(_, position, _)| packs.contains_key(&position.pack)).count() as u64;
     }
 }
 

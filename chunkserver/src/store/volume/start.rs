@@ -110,7 +110,7 @@ impl Volume {
             rows: found.rows.clone(),
             file_bytes: found.file_bytes,
             damaged: found.damaged,
-            quarantine: Quarantine::load(&*index, &found.rows, admission.stamp),
+            quarantine: Quarantine::new(&found.rows, found.quarantined, admission.stamp),
         };
         let (clock, failed) = (Arc::clone(&seams.clock), Arc::clone(&seams.failed));
         let shared = Shared::new(folder, identity, settings, pack_bytes, index, (clock, failed), beginning);

@@ -96,6 +96,8 @@ pub(super) struct RecoveredPacks {
     pub(super) findings: Vec<(PackNumber, PackFinding)>,
     /// Acknowledged records that are not what they were, or gone.
     pub(super) damaged: u64,
+    /// Records in quarantine, also from earlier runs.
+    pub(super) quarantined: u64,
 }
 
 /// Reads what must be read and brings the index, which has these `rows` of packs, up to date.
@@ -115,6 +117,7 @@ pub(super) fn recover(
         next_number: PackNumber(highest.checked_add(1).ok_or_else(|| io::Error::from(io::ErrorKind::StorageFull))?),
         findings: Vec::new(),
         damaged: 0,
+        quarantined: 0,
     };
     let mut recovery = Recovery { folder, identity, index, found, lost_from: BTreeMap::new() };
     for number in numbers {

@@ -35,6 +35,25 @@ impl Recovery<'_> {
                 changes.forget_pack(*number);
             }
         }
-        self.commit(changes)
+        self.commit(changes)?;
+        self.sweep_quarantine()
+    }
+
+    /// Takes out the quarantined records of packs that are gone, and counts the others.
+    fn sweep_quarantine(&mut self) -> Result<(), RecoverError> {
+        let mut after = None;
+        loop {
+            let page = self.index.scan_bad(after, BATCH_ROWS)?;
+            let Some((last, position, _)) = page.last() else { return Ok(()) };
+            after = Some((*last, *position));
+            let mut changes = self.changes();
+            for (address, position, _) in page {
+                match self.found.rows.contains_key(&position.pack) {
+                    true => self.found.quarantined += 1,
+                    false => changes.forget_bad(address, position),
+                }
+            }
+            self.commit(changes)?;
+        }
     }
 }

@@ -196,3 +196,13 @@ fn a_chunk_that_is_removed_while_it_is_moved_stays_removed() {
     check_counts(&sim.index());
     assert!(sim.index().packs().unwrap().iter().all(|(_, row)| row.bad == 0));
 }
+
+#[test]
+fn a_quarantined_record_goes_with_its_pack() {
+    let mut sim = Sim::new();
+    let volume = two_packs(&mut sim.rig);
+    condemn(&volume, &chunk(0, MIB));
+    drop(volume);
+    sim.disk.remove(&sim.rig.pack_path(1)).unwrap();
+    assert_eq!(sim.start().quarantined().unwrap(), []);
+}
