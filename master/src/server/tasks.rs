@@ -90,7 +90,9 @@ fn needs_newer_stamp(server: &MasterServer, now: Stamp) -> Result<bool, MasterEr
 
 fn is_any_disk_draining(membership: &Membership) -> bool {
     let in_service = membership.nodes.values().filter(|node| node.state != NodeState::Removed);
-    in_service.flat_map(|node| node.volumes.values()).any(|volume| volume.state == VolumeState::Draining)
+    // One that its node has started without stays draining for good.
+    let mut present = in_service.flat_map(|node| node.volumes.values().filter(|volume| volume.served == node.boot));
+    present.any(|volume| volume.state == VolumeState::Draining)
 }
 
 /// Brings the members of the group to what the membership asks for, one change at a time.
