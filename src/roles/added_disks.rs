@@ -111,7 +111,8 @@ pub(super) fn for_journal(adder: &Arc<DiskAdder>) -> JournalDisks {
 pub(super) struct DiskFrames(Arc<NodeDisks>);
 
 struct NodeDisks {
-    adder: Weak<DiskAdder>,
+    /// `None`: the node has started without a usable disk.
+    adder: Option<Weak<DiskAdder>>,
     port: Weak<NodePort>,
     identity: Identity,
     data: PathBuf,
@@ -122,14 +123,15 @@ struct NodeDisks {
 }
 
 impl DiskFrames {
+    /// Without an `adder`, it tells why it takes none.
     pub(super) fn new(
         settings: &RoleSettings,
         identity: &Identity,
-        adder: &Arc<DiskAdder>,
+        adder: Option<&Arc<DiskAdder>>,
         port: &Arc<NodePort>,
     ) -> DiskFrames {
         DiskFrames(Arc::new(NodeDisks {
-            adder: Arc::downgrade(adder),
+            adder: adder.map(Arc::downgrade),
             port: Arc::downgrade(port),
             identity: identity.clone(),
             data: settings.data.clone(),
@@ -148,7 +150,14 @@ impl DiskFrames {
 impl NodeDisks {
     async fn take(&self, order: TakeDisk) -> anyhow::Result<AddedDisk> {
         let mut known = self.known.try_lock().map_err(|_| AddDiskError::Busy)?;
-        let adder = self.adder.upgrade().context("the chunkserver has stopped")?;
+        let Some(adder) = &self.adder else {
+            bail!(
+                "no disk was usable at the start, so the chunkserver does not run and takes none. Mount the disk, name it in the node's \
+                 settings, and start the node again. If it replaces a lost one, first type there: touch {}",
+                shell_path(&Path::new(&order.disk.path).join("new-disk"))
+            );
+        };
+        let adder = adder.upgrade().context("the chunkserver has stopped")?;
         let (given, others) = (PathBuf::from(&order.disk.path), known.clone());
         let path = self.pool.run(move || directory(&given, &others)).await?;
         let config = DiskConfig { path: path.clone(), capacity_bytes: self.capacity_bytes, may_be_new: true };

@@ -256,8 +256,10 @@ async fn run(
         chunkserver.set_keys(&identity.key, identity.next_key.as_ref());
         chunk_routes.set(chunkserver.router());
         node_port.set_chunkserver(RoleHandler { handler: chunkserver.frames(), verifier: chunkserver.verifier() });
-        node_port.set_disks(DiskFrames::new(&shared.settings, identity, chunkserver.adder(), &node_port));
+        node_port.set_disks(DiskFrames::new(&shared.settings, identity, Some(chunkserver.adder()), &node_port));
         own.iter().for_each(|own| own.set_journal_disks(added_disks::for_journal(chunkserver.adder())));
+    } else if !unfit.is_empty() {
+        node_port.set_disks(DiskFrames::new(&shared.settings, identity, None, &node_port));
     }
     if let (Some(own), Some(pause)) = (&own, shared.settings.backup_pause) {
         let keeper = BackupTask {

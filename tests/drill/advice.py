@@ -243,7 +243,12 @@ class Operator:
                     machine.set_aside(disk)
                     place.rename(disk)
                 # All disks of a drill are on one file system.
-                self.room.type(f"{printed(text, 'cairn admin disk add')} {machine.name} {quoted(disk)} --force")
+                added = self.room.type(f"{printed(text, 'cairn admin disk add')} {machine.name} {quoted(disk)} --force")
+                if "start the node again" in added.stderr:
+                    machine.stop(signal.SIGTERM)
+                    if not place:
+                        self.room.type(printed(added.stderr.splitlines()[0], "touch "))
+                    return
 
     def replace_disk(self, machine, text):
         machine.stop(signal.SIGTERM)

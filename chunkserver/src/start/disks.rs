@@ -115,8 +115,8 @@ pub(super) fn set_apart<'a>(
         let path = disk.config.path;
         let reason = format!(
             "it is empty, and the disk {name} of this node is missing: nothing is stored here. If the disk is not mounted, mount it and \
-             start this node again. If this is a new disk, type: {} and start this node again. In both cases \
-             `cairn admin disk add` with the node's name and this directory does it without a restart",
+             start this node again. If this is a new disk, type: {} and start this node again. While another of its disks serves, \
+             `cairn admin disk add` with the node's name and this directory does either without a restart",
             to_declare_new(&path)
         );
         faults.push(FailedDisk { path, volume, reason, retire: false });

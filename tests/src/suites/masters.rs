@@ -430,6 +430,9 @@ pub fn two_of_three_start_without_disks() -> Result<()> {
         let are_named =
             async || Ok(client.status().await?.alarms.iter().filter(|alarm| alarm.contains("mount it")).count() == 2);
         ensure!(eventually(Duration::from_secs(60), are_named).await?, "{:?}", client.status().await?.alarms);
+        let refused = cluster.cli(&["admin", "disk", "add", "node-2", "/mnt/disk"])?;
+        let told = String::from_utf8_lossy(&refused.stderr);
+        ensure!(refused.status.code() == Some(2) && told.contains("start the node again"), "{told}");
         client.close().await;
         cluster.wipe()
     })
