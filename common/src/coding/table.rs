@@ -110,9 +110,16 @@ impl CodeTable {
         self.places.chunks_exact(usize::from(self.code.width()))
     }
 
-    /// The most fragments of one stripe that a node owns: it needs so many disks.
-    pub fn most_on(&self, node: NodeId) -> u8 {
-        self.rows().map(|row| row.iter().filter(|owner| **owner == node).count()).max().unwrap_or(0) as u8
+    /// The most fragments of one stripe that each owner has: it needs so many disks. Reads the whole table.
+    pub fn disks_needed(&self) -> BTreeMap<NodeId, u8> {
+        let mut needed: BTreeMap<NodeId, u8> = BTreeMap::new();
+        for row in self.rows() {
+            for owner in row.iter().filter(|owner| **owner != NOBODY) {
+                let most = needed.entry(*owner).or_default();
+                *most = (*most).max(row.iter().filter(|other| *other == owner).count() as u8);
+            }
+        }
+        needed
     }
 
     /// Each owner's share of all fragments, in 0.0 ..= 1.0.

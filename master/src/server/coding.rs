@@ -12,6 +12,7 @@ use cairn_common::membership::NodeState;
 use cairn_common::stripe::Code;
 use cairn_common::wire::coding::{CodeStatus, SetCode};
 use cairn_common::wire::master::{MasterError, Survival, VolumeReport};
+use std::cell::LazyCell;
 use std::collections::VecDeque;
 use std::sync::PoisonError;
 use std::time::Duration;
@@ -192,11 +193,13 @@ impl MasterServer {
         code: Code,
         usable: fn(&VolumeReport) -> bool,
     ) -> Option<(NodeId, usize, u8)> {
+        let table = coding.table(code)?;
+        let needed = LazyCell::new(|| table.disks_needed());
         let heartbeats = self.heartbeats.lock().unwrap_or_else(PoisonError::into_inner);
         let short = coding.members.iter().filter_map(|member| {
             let volumes = heartbeats.get(&member.node)?.1.volumes.iter();
             let disks = volumes.filter(|volume| volume.fault.is_none() && usable(volume)).count();
-            let needed = (disks < member.disks.into()).then(|| coding.table(code))??.most_on(member.node);
+            let needed = *(disks < member.disks.into()).then(|| needed.get(&member.node))??;
             (disks < needed.into()).then_some((member.node, disks, needed))
         });
         short.max_by_key(|(_, disks, needed)| usize::from(*needed) - disks)
@@ -245,11 +248,14 @@ impl MasterServer {
         let coding = self.members().ok().and_then(|members| members.coding.clone()).unwrap_or_default();
         let Some(table) = coding.written_table().filter(|table| table.is_complete()) else { return Vec::new() };
         let heartbeats = self.heartbeats.lock().unwrap_or_else(PoisonError::into_inner);
+        let needed = LazyCell::new(|| table.disks_needed());
         let is_full = |node: &NodeId| {
             heartbeats.get(node).is_some_and(|(_, heard)| {
                 let serving = || heard.volumes.iter().filter(|volume| volume.fault.is_none());
                 let roomy = serving().filter(|volume| volume.free_bytes >= CHUNK_MAX_BYTES.into()).count();
-                heard.upkeep.missing.chunks > 0 && roomy < serving().count() && roomy < table.most_on(*node).into()
+                heard.upkeep.missing.chunks > 0
+                    && roomy < serving().count()
+                    && needed.get(node).is_some_and(|needed| roomy < usize::from(*needed))
             })
         };
         let full: Vec<NodeId> = coding.members.iter().map(|member| member.node).filter(is_full).collect();

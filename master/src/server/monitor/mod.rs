@@ -21,7 +21,7 @@ use cairn_common::wire::master::{Heartbeat, MasterError};
 use cairn_common::wire::repair::LeaderDirectives;
 use decide::{ClusterFacts, Decision, DiskRoom, DrainSpace, FinishedMoves, NodeReport, SilenceLimits, decide};
 pub use room::RoomPolicy;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
@@ -84,14 +84,13 @@ impl ChunkserverMonitor {
 
     /// Replaces the alarms; those that begin and end are logged.
     fn set_alarms(&self, alarms: Vec<String>) {
-        let mut seen = self.seen();
-        for new in alarms.iter().filter(|alarm| !is_among(alarm, &seen.alarms)) {
+        let before = std::mem::replace(&mut self.seen().alarms, alarms.clone());
+        for new in not_among(&alarms, &before) {
             tracing::warn!(alarm = new, "needs attention");
         }
-        for over in seen.alarms.iter().filter(|alarm| !is_among(alarm, &alarms)) {
+        for over in not_among(&before, &alarms) {
             tracing::info!(alarm = over, "is over");
         }
-        seen.alarms = alarms;
     }
 
     /// When the newest ring was first seen; now, if that is `epoch` and new.
@@ -115,12 +114,13 @@ impl ChunkserverMonitor {
     }
 }
 
-/// Whether one of `alarms` says the same, ignoring numbers.
-fn is_among(alarm: &str, alarms: &[String]) -> bool {
-    fn words(alarm: &str) -> impl Iterator<Item = &str> {
-        alarm.split([' ', '(']).filter(|word| word.parse::<u64>().is_err())
+/// The `alarms` that none of `others` says too, ignoring numbers.
+fn not_among<'a>(alarms: &'a [String], others: &[String]) -> Vec<&'a String> {
+    fn words(alarm: &str) -> Vec<&str> {
+        alarm.split([' ', '(']).filter(|word| word.parse::<u64>().is_err()).collect()
     }
-    alarms.iter().any(|other| words(other).eq(words(alarm)))
+    let others = BTreeSet::from_iter(others.iter().map(|other| words(other)));
+    alarms.iter().filter(|alarm| !others.contains(&words(alarm))).collect()
 }
 
 /// Runs until the master stops.
@@ -327,6 +327,7 @@ mod tests {
     #[test]
     fn an_alarm_whose_figure_changes_is_not_a_new_one() {
         let alarms = ["node node-1 is draining: 20 chunks to go (4096 bytes)".to_owned()];
+        let is_among = |alarm: &str, others| not_among(&[alarm.to_owned()], others).is_empty();
         assert!(is_among("node node-1 is draining: 7 chunks to go (512 bytes)", &alarms));
         assert!(!is_among("node node-2 is draining: 20 chunks to go (4096 bytes)", &alarms));
     }

@@ -9,6 +9,7 @@ use crate::wrap::wrapped;
 use cairn_admin::cluster::Cluster;
 use cairn_admin::nodes::NodeRecord;
 use serde::Serialize;
+use std::collections::BTreeMap;
 
 /// A node in a few columns.
 #[derive(Serialize)]
@@ -60,11 +61,12 @@ pub(super) fn sentences(session: &CommandContext, status: &Cluster) -> Result<()
 
 /// Prints the nodes that are not removed.
 pub(super) fn nodes(session: &CommandContext, status: &Cluster) -> Result<(), Failure> {
-    let rows = status.nodes.iter().filter(|node| node.state != "removed").map(|node| {
-        let reported = || status.disks.iter().filter(|disk| disk.node == node.name && disk.chunks.is_some());
-        let serving = reported().filter(|disk| disk.fault.is_none() && disk.state != "retired").count();
-        NodeRow { node, disks: reported().next().map(|_| serving) }
-    });
+    let mut serving: BTreeMap<&str, usize> = BTreeMap::new();
+    for disk in status.disks.iter().filter(|disk| disk.chunks.is_some()) {
+        *serving.entry(&disk.node).or_default() += usize::from(disk.fault.is_none() && disk.state != "retired");
+    }
+    let nodes = status.nodes.iter().filter(|node| node.state != "removed");
+    let rows = nodes.map(|node| NodeRow { node, disks: serving.get(node.name.as_str()).copied() });
     list(session, rows).map(drop)
 }
 

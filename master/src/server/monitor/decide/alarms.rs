@@ -7,6 +7,7 @@ use cairn_common::membership::{Membership, Node, NodeState, VolumeState};
 use cairn_common::seam::seeded_bug;
 use cairn_common::text::shell_word;
 use cairn_common::wire::master::VolumeReport;
+use std::cell::LazyCell;
 
 /// A disk with less than this share free, in percent, is nearly full.
 const NEARLY_FULL_PERCENT: u64 = 5;
@@ -20,6 +21,7 @@ pub(super) fn alarms(
 ) {
     alarms.extend(shared_zones(membership).into_iter().chain(too_few_nodes(membership)));
     let is_absent = |node: &Node| may_hold_chunks(node) && facts.silence(node.id) >= limits.down_after;
+    let has_absent_disk = LazyCell::new(|| has_absent_disk(membership, facts));
     let has_absent_node = membership.nodes.values().any(is_absent);
     for node in membership.nodes.values().filter(|node| may_hold_chunks(node)) {
         let name = &node.name;
@@ -35,7 +37,7 @@ pub(super) fn alarms(
         if let Some(first) = upkeep.lost.first() {
             let count = upkeep.lost.len();
             let count = if count < LOST_NAMED_MAX { count.to_string() } else { format!("{count} or more") };
-            let first_disks = match has_absent_disk(membership, facts) {
+            let first_disks = match *has_absent_disk {
                 true => {
                     "They may be on disks that are out of service: bring those back first, and keep them as they are. "
                 }

@@ -4,7 +4,6 @@ use super::{ClusterFacts, SilenceLimits, in_ring};
 use cairn_common::chunk::ChunkAddress;
 use cairn_common::limits::LOST_KNOWN_MAX;
 use cairn_common::membership::Membership;
-use std::collections::BTreeSet;
 
 /// What the masters should keep in mind, if it is not what they do. A chunk is forgotten only when every owner that is up has been
 /// through all of its chunks and names it no more: a new leader knows nothing at first, and neither does a node that has just started.
@@ -13,14 +12,17 @@ pub(super) fn lost(
     facts: &ClusterFacts<'_>,
     limits: SilenceLimits,
 ) -> Option<Vec<ChunkAddress>> {
-    let mut lost = BTreeSet::new();
+    let (mut lost, mut is_unsure) = (Vec::<ChunkAddress>::new(), false);
     for node in membership.nodes.values().filter(|node| in_ring(node)) {
         match facts.heard.get(&node.id).map(|heard| &heard.heartbeat.upkeep).filter(|upkeep| upkeep.round_ms > 0) {
             Some(upkeep) => lost.extend(&upkeep.lost),
             None if facts.silence(node.id) >= limits.down_after => {}
-            None => lost.extend(facts.lost),
+            None => is_unsure = true,
         }
     }
-    let lost: Vec<ChunkAddress> = lost.into_iter().take(LOST_KNOWN_MAX).collect();
+    lost.extend(facts.lost.iter().filter(|_| is_unsure));
+    lost.sort_unstable();
+    lost.dedup();
+    lost.truncate(LOST_KNOWN_MAX);
     (lost != facts.lost).then_some(lost)
 }
