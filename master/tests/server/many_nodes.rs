@@ -102,6 +102,11 @@ impl Imitation {
 
     /// Sends a heartbeat and follows the membership. Returns the bytes of that.
     async fn beat(&mut self, server: &MasterServer) -> usize {
+        self.beat_with(server, |_| ()).await
+    }
+
+    /// The same with a heartbeat that `change` has made of a healthy one.
+    pub(super) async fn beat_with(&mut self, server: &MasterServer, change: impl FnOnce(&mut Heartbeat)) -> usize {
         let report = |volume: &VolumeId| VolumeReport {
             volume: *volume,
             label: "disk".to_owned(),
@@ -118,6 +123,7 @@ impl Imitation {
         let mut heartbeat =
             Heartbeat { volumes: self.volumes.iter().map(report).collect(), ..Heartbeat::diskless(self.boot) };
         (heartbeat.upkeep.complete, heartbeat.upkeep.emptied) = (self.epoch, self.epoch);
+        change(&mut heartbeat);
         let answer = self.ask(server, MasterRequest::Heartbeat(heartbeat), |_| ()).await;
         let MasterReply::HeartbeatAck { revision, .. } = answer else { panic!("{answer:?}") };
         if revision == self.revision {

@@ -11,6 +11,8 @@ use std::cell::LazyCell;
 
 /// A disk with less than this share free, in percent, is nearly full.
 const NEARLY_FULL_PERCENT: u64 = 5;
+/// Disks with an alarm of their own. Those of a cluster fill together, and all alarms travel in one frame.
+const DISKS_NAMED_MAX: usize = 100;
 
 /// Alarms for operators, one line each.
 pub(super) fn alarms(
@@ -58,8 +60,23 @@ pub(super) fn alarms(
                 upkeep.unreferenced.chunks, upkeep.unreferenced.bytes
             ));
         }
-        alarms.extend(heartbeat.volumes.iter().filter_map(|report| disk(node, report, facts)));
     }
+    alarms.extend(disks(membership, facts));
+}
+
+/// Alarms about disks: failed ones first, then draining and slow ones, then full ones.
+fn disks(membership: &Membership, facts: &ClusterFacts<'_>) -> Vec<String> {
+    let mut ranked = Vec::new();
+    for node in membership.nodes.values().filter(|node| may_hold_chunks(node)) {
+        for report in facts.heard.get(&node.id).into_iter().flat_map(|heard| &heard.heartbeat.volumes) {
+            let rank = (report.fault.is_none(), !report.draining, !report.slow);
+            ranked.extend(disk(node, report, facts).map(|alarm| (rank, alarm)));
+        }
+    }
+    ranked.sort_by_key(|(rank, _)| *rank);
+    let more = ranked.len().saturating_sub(DISKS_NAMED_MAX);
+    let rest = (more > 0).then(|| format!("{more} more disks need attention: `cairn admin status -v` lists all disks"));
+    ranked.into_iter().take(DISKS_NAMED_MAX).map(|(_, alarm)| alarm).chain(rest).collect()
 }
 
 /// Whether a disk is out of service that may come back with its chunks.
