@@ -124,6 +124,10 @@ impl NodeMetrics {
             }
             Err(error) if error.kind().is_retryable() && kept.is_some() => Ok(None),
             Err(error) if error.kind().is_retryable() => Err(NO_MASTER),
+            Err(MasterError::Bug(problem)) => {
+                tracing::warn!(problem, "the masters give no metrics");
+                if kept.is_some() { Ok(None) } else { Err(NO_MASTER) }
+            }
             Err(_) => {
                 self.good().remove(&hash);
                 Err(DENIED)
@@ -137,6 +141,7 @@ impl NodeMetrics {
         let masters = masters.asked_by(credential, self.own.clone());
         let mut context = CallContext::default();
         context.options.empty_metrics = checks_only;
+        context.options.compressed_metrics = !checks_only;
         let question = MasterCall { actor: Some(Actor::Context(context)), request: call::Metrics.into() };
         let asked = async {
             match masters.call(&Caller::Anonymous, question).await.and_then(call::Metrics::reply) {

@@ -1,12 +1,15 @@
 //! A thousand imitated chunkservers, whose disks are all full and which have all lost chunks. The short list has forty.
 
 use super::many_nodes::{grow, with_first_chunk};
-use super::{admin, start};
+use super::{admin, ask, start};
 use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::{NodeId, TenantId};
 use cairn_common::limits::LOST_NAMED_MAX;
 use cairn_common::seam::{Clock as _, SystemClock};
-use cairn_common::wire::master::{Call as _, Heartbeat, call};
+use cairn_common::wire::encode;
+use cairn_common::wire::master::{
+    Actor, Call as _, CallContext, Heartbeat, Master as _, MasterCall, MasterReply, call,
+};
 use std::time::Duration;
 
 fn add_trouble(heartbeat: &mut Heartbeat, node: NodeId, has_failed_disk: bool) {
@@ -44,5 +47,16 @@ async fn the_leader_stays_informative_when_every_node_is_in_trouble() {
     let of_disks = Vec::from_iter(alarms.iter().filter(|alarm| alarm.starts_with("disk ")));
     assert_eq!(of_disks.len(), 100);
     assert!(of_disks[0].contains("it gives errors"), "{}", of_disks[0]);
+
+    let mut context = CallContext::default();
+    context.options.compressed_metrics = true;
+    let scrape = MasterCall { actor: Some(Actor::Context(context)), request: call::Metrics.into() };
+    let reply = server.call(&admin(), scrape).await.unwrap();
+    let (sent, text) = (encode(&reply).len(), call::Metrics::reply(reply).unwrap());
+    println!("the metrics have {} bytes, and travel as {sent}", text.len());
+    assert_eq!(text.matches("\ncairn_disk_up{").count(), disks);
+    assert!(sent < text.len() / 5);
+    let plain = ask(&server, &admin(), call::Metrics.into()).await;
+    assert!(matches!(plain, Ok(MasterReply::Metrics(text)) if text.contains("cairn_disk_up")), "for 0.2.0");
     server.stop().await;
 }

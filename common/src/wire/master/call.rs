@@ -502,7 +502,7 @@ requests! {
     } -> CommandOutput { R::Done(output) => output }
 
     /// The metrics of the cluster. Masters of 0.1.0 refuse it as one that they cannot read.
-    Metrics -> String { R::Metrics(text) => text }
+    Metrics -> String { reply => super::metrics::text_of(reply)? }
 
     /// As [`MasterRequest::Changes`], and which of them took others back.
     UndoHistory {

@@ -88,6 +88,9 @@ pub struct CallOptions {
     /// Metrics are answered with an empty text: the caller only wants to know whether it may read them.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub empty_metrics: bool,
+    /// The caller takes [`MasterReply::CompressedMetrics`](super::MasterReply::CompressedMetrics).
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub compressed_metrics: bool,
 }
 
 impl CallContext {

@@ -53,6 +53,7 @@ impl CallContext {
             membership_changes: _,
             listed_metadata: _,
             empty_metrics: _,
+            compressed_metrics: _,
         } = self.options;
         let context = |served: &ServedRequest| {
             let mut context = served.context.clone();

@@ -9,6 +9,7 @@ mod earlier_context;
 mod error;
 mod listing_details;
 mod membership;
+mod metrics;
 mod notes;
 mod reply;
 mod report;
@@ -33,6 +34,7 @@ pub use context::{CallContext, CallOptions, ServedRequest, Subject};
 pub use error::MasterError;
 pub use listing_details::{EntryDetails, ListingDetails, ListingPage};
 pub use membership::{MembershipChanges, newer_membership};
+pub use metrics::compress_metrics;
 pub use notes::{ListedMetadata, NotedReply, ReplyNotes};
 pub use reply::{
     BackupPage, BucketAccess, BucketInfo, BucketsPage, ChangesPage, ChunkLocation, ChunkLocationsPage, EventsPage,

@@ -223,6 +223,8 @@ pub enum MasterReply {
     AuditLog(Extensible<crate::audit_log::AuditLogPage>),
     /// To `Membership`, with [`CallOptions::membership_changes`](super::CallOptions::membership_changes).
     MembershipChanges(Extensible<super::MembershipChanges>),
+    /// To `Metrics`, with [`CallOptions::compressed_metrics`](super::CallOptions::compressed_metrics): the text as a zstd frame.
+    CompressedMetrics(Bytes),
 }
 
 /// How far the history of a bucket goes back.

@@ -95,6 +95,7 @@ impl MasterReply {
             | MasterReply::CertificateNames(_)
             | MasterReply::ClusterKey(_)
             | MasterReply::Metrics(_)
+            | MasterReply::CompressedMetrics(_)
             | MasterReply::UndoHistory(_)
             | MasterReply::BucketAccess(_)
             | MasterReply::Logging { .. }

@@ -5,8 +5,9 @@ use crate::server::MasterServer;
 use crate::server::cluster_metrics::{BUCKETS_NAMED, ClusterFacts, render};
 use crate::store::MetaView;
 use crate::store::key::TotalsKey;
+use bytes::Bytes;
 use cairn_common::wire::level::LEVEL_OF_0_2_0;
-use cairn_common::wire::master::{MasterError, MasterReply};
+use cairn_common::wire::master::{Call as _, MasterError, MasterReply, call, compress_metrics};
 use std::sync::PoisonError;
 use std::time::Duration;
 use tokio::sync::Mutex;
@@ -16,28 +17,29 @@ const KEPT: Duration = Duration::from_secs(5);
 /// Making them takes at most one part in so many of the time: with very many buckets they are older.
 const TIME_SHARE: u32 = 50;
 
-/// The metrics that were made last, and until when they will do, on the monotonic clock.
+/// The metrics that were made last, compressed, and until when they will do, on the monotonic clock.
 #[derive(Debug, Default)]
-pub(crate) struct KeptMetrics(Mutex<Option<(Duration, String)>>);
+pub(crate) struct KeptMetrics(Mutex<Option<(Duration, Bytes)>>);
 
 impl MasterServer {
     /// What is known from heartbeats is known to the leader, so it alone answers.
-    pub(super) async fn metrics(&self) -> Result<MasterReply, MasterError> {
+    pub(super) async fn metrics(&self, takes_compressed: bool) -> Result<MasterReply, MasterError> {
         self.check_leading()?;
         // Concurrent requests wait while they are computed.
         let mut kept = self.metrics.0.lock().await;
         let begun = self.clock.monotonic();
-        let text = match &*kept {
-            Some((until, text)) if begun < *until => text.clone(),
+        let compressed = match &*kept {
+            Some((until, compressed)) if begun < *until => compressed.clone(),
             _ => {
-                let text = self.make_metrics().await?;
+                let compressed = compress_metrics(&self.make_metrics().await?)?;
                 let now = self.clock.monotonic();
                 let took = now.saturating_sub(begun);
-                *kept = Some((now + KEPT.max(took * TIME_SHARE), text.clone()));
-                text
+                *kept = Some((now + KEPT.max(took * TIME_SHARE), compressed.clone()));
+                compressed
             }
         };
-        Ok(MasterReply::Metrics(text))
+        let reply = MasterReply::CompressedMetrics(compressed);
+        if takes_compressed { Ok(reply) } else { call::Metrics::reply(reply).map(MasterReply::Metrics) }
     }
 
     async fn make_metrics(&self) -> Result<String, MasterError> {

@@ -357,7 +357,7 @@ impl MasterServer {
             MasterRequest::NodeKeys { next } => self.keys_of_node(request, next).await,
             MasterRequest::Masters => self.masters(),
             MasterRequest::Metrics if request.call.options.empty_metrics => Ok(MasterReply::Metrics(String::new())),
-            MasterRequest::Metrics => self.metrics().await,
+            MasterRequest::Metrics => self.metrics(request.call.options.compressed_metrics).await,
             MasterRequest::TransferLeader { to } => self.hand_over(request, to),
             MasterRequest::Unattested(asked) => self.unattested_chunks(request, asked.0).await,
             MasterRequest::CodeStatus(get) => {

@@ -116,6 +116,7 @@ fn version_in(reply: &mut MasterReply) -> Option<(&mut FileInfo, Option<&mut Opt
         | MasterReply::ClusterKey(_)
         | MasterReply::NodeKeys(_)
         | MasterReply::Metrics(_)
+        | MasterReply::CompressedMetrics(_)
         | MasterReply::UndoHistory(_)
         | MasterReply::BucketAccess(_)
         | MasterReply::Logging { .. }
