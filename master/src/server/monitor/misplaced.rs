@@ -14,7 +14,7 @@ use cairn_common::wire::chunk::{ChunkService as _, ConfirmChunk};
 use cairn_common::wire::command::Command;
 use cairn_common::wire::master::MasterError;
 use futures::StreamExt as _;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -49,16 +49,19 @@ impl Sweep {
         let (_, placed) = server
             .read_on_pool(move |view| query::place_chunks(view, &looked_up, &asked, query::Search::Likely))
             .await?;
+        // The monitor waits for this page, and would do so for seconds at each node that is down.
+        let down = BTreeSet::from_iter(server.orders()?.down);
         self.links = members
             .membership
             .nodes
             .values()
-            .filter(|node| super::decide::may_hold_chunks(node))
+            .filter(|node| super::decide::may_hold_chunks(node) && !down.contains(&node.id))
             .map(|node| (node.id, self.link(server, node.id, &node.address)))
             .collect();
         let links = &self.links;
         let home = futures::stream::iter(chunks.into_iter().zip(placed)).map(|(address, owned)| async move {
-            let ChunkOwners { owners, .. } = owned?;
+            let ChunkOwners { owners, .. } =
+                owned.filter(|it| it.owners.iter().all(|owner| links.contains_key(owner)))?;
             let (stamp, expires_ms) = (Stamp::ZERO, server.clock.wall_ms() + READ_TOKEN_TTL_MS);
             for owner in owners {
                 let token = server.keyring.confirm_token(owner, &address, stamp, expires_ms);
