@@ -464,6 +464,8 @@ pub const MASTER_ANSWER_MS: u64 = 4_000;
 
 /// Pause between two reports of a node to the leader.
 pub const REPORT_MS: u64 = 2_000;
+/// How long a page of damaged files may take: it may ask every node for every fragment of a stripe, and wait for some that hang.
+pub const DAMAGE_ANSWER_MS: u64 = 30_000;
 /// How long a page of an audit may take.
 pub const AUDIT_ANSWER_MS: u64 = 10 * 60_000;
 /// The same for the first page, which recomputes counters from all rows.

@@ -19,7 +19,7 @@ mod survival;
 mod upgrade;
 
 use crate::ids::{NodeId, Stamp, TenantId};
-use crate::limits::{AUDIT_ANSWER_MS, AUDIT_RECOUNT_MS, MASTER_ANSWER_MS};
+use crate::limits::{AUDIT_ANSWER_MS, AUDIT_RECOUNT_MS, DAMAGE_ANSWER_MS, MASTER_ANSWER_MS};
 use crate::name::BucketName;
 use crate::policy::{Action, ConditionKey};
 use crate::version::VersionId;
@@ -263,6 +263,7 @@ impl MasterRequest {
         match self {
             MasterRequest::Audit { from, .. } if from.is_start() => AUDIT_RECOUNT_MS,
             MasterRequest::Audit { .. } => AUDIT_ANSWER_MS,
+            MasterRequest::Damage(_) => DAMAGE_ANSWER_MS,
             _ => MASTER_ANSWER_MS,
         }
     }
