@@ -9,10 +9,11 @@
 use super::super::index::IndexError;
 use super::super::pack::{PackNumber, Position};
 use super::active::{ActivePack, Synced};
-use super::changes::{Changes, PackRows, Written, apply_to};
+use super::changes::{Changes, Written};
 use super::group::CommitGroup;
 use super::identity::CleanMark;
 use super::job::{Answer, AppendError, VolumeOp};
+use super::pack_rows::PackRows;
 use super::shared::{Shared, VolumeHealth};
 use super::stage::{Staged, stage};
 use super::{reserve, stage::Purpose};
@@ -202,7 +203,7 @@ impl Appender {
     pub(super) fn index(&mut self, written: Written) -> Result<(), AppendError> {
         match self.shared.digests.write(&*self.shared.index, &written.batch) {
             Ok(()) => {
-                apply_to(Arc::make_mut(&mut self.rows), &written.batch);
+                Arc::make_mut(&mut self.rows).apply(&written.batch);
                 self.shared.publish(&written.batch, &written.moved);
                 Ok(())
             }

@@ -6,13 +6,11 @@
 
 use super::super::index::{ChunkIndex, ChunkRow, IndexBatch, IndexError, PackRow, QuarantinedRow};
 use super::super::pack::{PackNumber, Position, RecordHeader};
+use super::pack_rows::PackRows;
 use cairn_common::chunk::ChunkAddress;
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-
-/// Rows of all packs of a volume, as the index has them.
-pub(super) type PackRows = BTreeMap<PackNumber, PackRow>;
 
 /// Changes on top of an index, not written yet.
 pub(super) struct Changes {
@@ -39,7 +37,7 @@ pub(super) struct Written {
 impl Changes {
     pub(super) fn new(index: Arc<dyn ChunkIndex>, packs_before: Arc<PackRows>) -> Changes {
         let (rows, packs, bad) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-        let any_bad = packs_before.values().any(|pack| pack.bad > 0);
+        let any_bad = packs_before.bad() > 0;
         Changes { index, packs_before, any_bad, looked_up: Cell::new(None), rows, packs, bad, moved: Vec::new() }
     }
 
@@ -217,16 +215,6 @@ impl Changes {
     }
 }
 
-/// Applies written changes to what is known of the packs in memory.
-pub(super) fn apply_to(packs: &mut PackRows, batch: &IndexBatch) {
-    for (number, row) in &batch.packs {
-        match row {
-            Some(row) => packs.insert(*number, *row),
-            None => packs.remove(number),
-        };
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::super::super::index::{MemoryIndex, QuarantineReason};
@@ -251,13 +239,13 @@ mod tests {
         change(&mut changes);
         let written = changes.finish();
         index.write(&written.batch).unwrap();
-        apply_to(packs, &written.batch);
+        packs.apply(&written.batch);
         written
     }
 
     #[test]
     fn a_newer_record_takes_the_place_of_an_older_one_and_never_the_other_way_round() {
-        let (index, mut packs) = (MemoryIndex::default(), PackRows::new());
+        let (index, mut packs) = (MemoryIndex::default(), PackRows::default());
         apply(&index, &mut packs, |changes| changes.found(address(b"a"), row(at(1, 4096), 5)).unwrap());
         let written = apply(&index, &mut packs, |changes| changes.found(address(b"a"), row(at(2, 4096), 3)).unwrap());
         assert_eq!(written.moved, [address(b"a")]);
@@ -269,7 +257,7 @@ mod tests {
 
     #[test]
     fn the_same_record_twice_counts_once_and_keeps_the_later_touch() {
-        let (index, mut packs) = (MemoryIndex::default(), PackRows::new());
+        let (index, mut packs) = (MemoryIndex::default(), PackRows::default());
         for touched in [5, 9, 3] {
             apply(&index, &mut packs, |changes| changes.found(address(b"a"), row(at(1, 4096), touched)).unwrap());
         }
@@ -279,7 +267,7 @@ mod tests {
 
     #[test]
     fn a_removal_reaches_only_what_is_older() {
-        let (index, mut packs) = (MemoryIndex::default(), PackRows::new());
+        let (index, mut packs) = (MemoryIndex::default(), PackRows::default());
         apply(&index, &mut packs, |changes| changes.found(address(b"a"), row(at(2, 4096), 5)).unwrap());
         apply(&index, &mut packs, |changes| assert_eq!(changes.removed(address(b"a"), at(1, 8192)), Ok(None)));
         assert!(index.get(&address(b"a")).unwrap().is_some());
@@ -295,7 +283,7 @@ mod tests {
         let again: Settle = |changes| changes.found(address(b"a"), row(at(2, 0), 5)).unwrap();
         let gone: Settle = |changes| assert_eq!(changes.removed(address(b"a"), at(2, 0)), Ok(None));
         for settle in [again, gone] {
-            let (index, mut packs) = (MemoryIndex::default(), PackRows::new());
+            let (index, mut packs) = (MemoryIndex::default(), PackRows::default());
             apply(&index, &mut packs, |changes| changes.found(address(b"a"), row(at(1, 0), 5)).unwrap());
             for _ in 0..2 {
                 apply(&index, &mut packs, |changes| assert!(changes.quarantine(address(b"a"), at(1, 0), bad).unwrap()));
@@ -311,7 +299,7 @@ mod tests {
 
     #[test]
     fn a_damaged_record_that_is_dead_already_is_of_no_interest() {
-        let (index, mut packs) = (MemoryIndex::default(), PackRows::new());
+        let (index, mut packs) = (MemoryIndex::default(), PackRows::default());
         apply(&index, &mut packs, |changes| changes.found(address(b"a"), row(at(2, 0), 5)).unwrap());
         let bad = QuarantinedRow { length: 100, why: QuarantineReason::Damaged };
         apply(&index, &mut packs, |changes| assert!(!changes.quarantine(address(b"a"), at(1, 0), bad).unwrap()));
@@ -321,7 +309,7 @@ mod tests {
 
     #[test]
     fn changes_see_each_other_before_they_are_written() {
-        let (index, packs) = (MemoryIndex::default(), PackRows::new());
+        let (index, packs) = (MemoryIndex::default(), PackRows::default());
         let mut changes = Changes::new(Arc::new(index), Arc::new(packs));
         changes.found(address(b"a"), row(at(1, 0), 5)).unwrap();
         changes

@@ -52,8 +52,9 @@ fn is_compactable(pack: &PackRow) -> bool {
 impl Volume {
     /// Those of [`Volume::packs`] that are neither being appended to nor pinned by a bad record.
     pub(crate) fn compactable_packs(&self) -> Vec<(PackNumber, u64, u64)> {
-        let rows = self.shared.pack_rows().into_iter().filter(|(_, row)| is_compactable(row));
-        rows.map(|(number, row)| (number, u64::from(row.covered), row.live_bytes)).collect()
+        let rows = self.shared.pack_rows();
+        let compactable = rows.iter().filter(|(_, row)| is_compactable(row));
+        compactable.map(|(number, row)| (*number, u64::from(row.covered), row.live_bytes)).collect()
     }
 }
 

@@ -22,6 +22,7 @@ mod inflight;
 mod job;
 mod overcommit;
 mod pack_rotation;
+mod pack_rows;
 mod quarantine;
 mod read;
 mod recover;

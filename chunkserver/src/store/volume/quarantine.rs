@@ -9,8 +9,8 @@ use super::super::index::{ChunkRow, IndexBatch, IndexError, QuarantineReason, Qu
 use super::super::lru::Lru;
 use super::super::pack::Position;
 use super::Volume;
-use super::changes::PackRows;
 use super::job::VolumeOp;
+use super::pack_rows::PackRows;
 use super::read::{self, ReadError};
 use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::Stamp;
@@ -50,11 +50,10 @@ pub(super) struct Quarantine {
 impl Quarantine {
     /// `named`: how many records the index has. `started`: the stamp of the volume's admission.
     pub(super) fn new(packs: &PackRows, named: u64, started: Stamp) -> Quarantine {
-        let pins: u64 = packs.values().map(|row| u64::from(row.bad)).sum();
         Quarantine {
             any: AtomicBool::new(named > 0),
             touched: AtomicU64::new(if named > 0 { started.0 } else { 0 }),
-            nameless: pins.saturating_sub(named),
+            nameless: packs.bad().saturating_sub(named),
             bad: Mutex::new(Lru::new(QUARANTINED_KNOWN_MAX)),
         }
     }

@@ -3,11 +3,11 @@
 use super::super::index::{ChunkIndex, IndexBatch, IndexError, KeptDigests};
 use super::super::lru::Lru;
 use super::super::pack::{PackKey, PackNumber, Position};
-use super::changes::{PackRows, apply_to};
 use super::folder::VolumeFolder;
 use super::identity::VolumeIdentity;
 use super::inflight::InflightWrites;
 use super::overcommit::OvercommitDetector;
+use super::pack_rows::PackRows;
 use super::quarantine::Quarantine;
 use super::read::Locations;
 use super::scrub_state::SlotScrubTimes;
@@ -81,6 +81,8 @@ struct Packs {
     rows: PackRows,
     /// Allocated length of each file.
     file_bytes: BTreeMap<PackNumber, u64>,
+    /// Their sum.
+    allocated_bytes: u64,
     /// Unwritten bytes of the pack that is being appended to.
     room_bytes: u64,
     reserve_bytes: u64,
@@ -134,7 +136,12 @@ impl Shared {
             last_space: Mutex::new(None),
             scrubbed: Mutex::new(scrubbed),
             health: Mutex::new(VolumeHealth::Serving),
-            packs: Mutex::new(Packs { rows, file_bytes, ..Packs::default() }),
+            packs: Mutex::new(Packs {
+                rows,
+                allocated_bytes: file_bytes.values().sum(),
+                file_bytes,
+                ..Packs::default()
+            }),
             // Each may be open a second time, for direct reads.
             files: Mutex::new(Lru::new(share_of_open_files(64, PACK_FILES_OPEN_MAX))),
         }
@@ -187,7 +194,7 @@ impl Shared {
 
     /// Makes written changes known to readers.
     pub(super) fn publish(&self, batch: &IndexBatch, moved: &[cairn_common::chunk::ChunkAddress]) {
-        apply_to(&mut self.packs().rows, batch);
+        self.packs().rows.apply(batch);
         self.quarantine.note(batch);
         self.locations.forget(moved);
     }
@@ -198,10 +205,11 @@ impl Shared {
 
     pub(super) fn set_file(&self, number: PackNumber, bytes: Option<u64>) {
         let mut packs = self.packs();
-        match bytes {
+        let old = match bytes {
             Some(bytes) => packs.file_bytes.insert(number, bytes),
             None => packs.file_bytes.remove(&number),
         };
+        packs.allocated_bytes = packs.allocated_bytes + bytes.unwrap_or(0) - old.unwrap_or(0);
     }
 
     pub(super) fn set_room(&self, bytes: u64) {
@@ -230,7 +238,7 @@ impl Shared {
         let facts = SpaceFacts {
             configured_bytes: self.settings.capacity_bytes,
             disk_free_bytes: if self.dry.is_full(self.clock.monotonic()) { 0 } else { disk.usable_bytes() },
-            packs_bytes: packs.file_bytes.values().sum(),
+            packs_bytes: packs.allocated_bytes,
             room_bytes: packs.room_bytes,
             reserve_bytes: packs.reserve_bytes,
             index_room_bytes: packs.index_room_bytes,
@@ -255,9 +263,7 @@ impl Shared {
     /// Live chunks and quarantined records, at one moment.
     pub(super) fn counts(&self) -> (u64, u64) {
         let packs = self.packs();
-        let sum =
-            |of: fn(&super::super::index::PackRow) -> u32| packs.rows.values().map(|row| u64::from(of(row))).sum();
-        (sum(|row| row.live_chunks), self.quarantine.records(sum(|row| row.bad)))
+        (packs.rows.live_chunks(), self.quarantine.records(packs.rows.bad()))
     }
 
     pub(super) fn key(&self, number: PackNumber) -> PackKey {

@@ -3,9 +3,9 @@
 use super::super::index::{ChunkIndex, Indexes};
 use super::super::pack::Position;
 use super::append::Appender;
-use super::changes::PackRows;
 use super::folder::{FolderError, FolderState, VolumeFolder};
 use super::identity::VolumeIdentity;
+use super::pack_rows::PackRows;
 use super::quarantine::Quarantine;
 use super::recover::{self, RecoverError, RecoveredPacks};
 use super::shared::{InitialState, Shared, VolumeSettings};

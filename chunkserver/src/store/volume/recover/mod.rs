@@ -37,9 +37,10 @@ mod sweep;
 use super::super::index::{ChunkIndex, IndexError};
 use super::super::pack::PackNumber;
 use super::active::ActivePack;
-use super::changes::{Changes, PackRows, apply_to};
+use super::changes::Changes;
 use super::folder::VolumeFolder;
 use super::identity::VolumeIdentity;
+use super::pack_rows::PackRows;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
@@ -150,7 +151,7 @@ impl Recovery<'_> {
     fn commit(&mut self, changes: Changes) -> Result<(), RecoverError> {
         let written = changes.finish();
         self.index.write(&written.batch)?;
-        apply_to(&mut self.found.rows, &written.batch);
+        self.found.rows.apply(&written.batch);
         Ok(())
     }
 }
