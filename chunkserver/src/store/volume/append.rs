@@ -7,7 +7,7 @@
 //! A write or sync error is final (P6): it fails the whole group and seals the pack permanently; EIO retires the volume.
 
 use super::super::index::IndexError;
-use super::super::pack::{PackNumber, Position};
+use super::super::pack::{PAGE_BYTES, PackNumber, Position, SECTOR_BYTES};
 use super::active::{ActivePack, Synced};
 use super::changes::{Changes, Written};
 use super::group::CommitGroup;
@@ -164,7 +164,7 @@ impl Appender {
         if group.is_empty() {
             return;
         }
-        let bytes = group.bytes();
+        let (bytes, kept_tombstones) = (group.bytes(), group.kept_tombstones);
         self.shared.stalls.begin(self.shared.clock.monotonic());
         let durable = group.make_durable(self.active.as_mut());
         self.shared.stalls.end(self.shared.clock.monotonic());
@@ -180,6 +180,11 @@ impl Appender {
         };
         if let Some(active) = self.active.as_ref().filter(|_| bytes > 0) {
             changes.pack(active.number()).covered = active.end().offset;
+            if kept_tombstones > 0 {
+                // With the padding of their group, which a copy would have too.
+                let padded = (kept_tombstones * u64::from(SECTOR_BYTES)).next_multiple_of(PAGE_BYTES.into());
+                self.shared.add_kept_tombstones(active.number(), padded);
+            }
             self.shared.set_appended(active.end());
             self.show_room();
         }

@@ -50,11 +50,16 @@ fn is_compactable(pack: &PackRow) -> bool {
 }
 
 impl Volume {
-    /// Those of [`Volume::packs`] that are neither being appended to nor pinned by a bad record.
+    /// Those of [`Volume::packs`] that are neither being appended to nor pinned by a bad record. Tombstones count as live once a
+    /// compaction had to keep them.
     pub(crate) fn compactable_packs(&self) -> Vec<(PackNumber, u64, u64)> {
-        let rows = self.shared.pack_rows();
+        let (rows, tombstones) = (self.shared.pack_rows(), self.shared.kept_tombstones());
         let compactable = rows.iter().filter(|(_, row)| is_compactable(row));
-        compactable.map(|(number, row)| (*number, u64::from(row.covered), row.live_bytes)).collect()
+        compactable
+            .map(|(number, row)| {
+                (*number, u64::from(row.covered), row.live_bytes + tombstones.get(number).unwrap_or(&0))
+            })
+            .collect()
     }
 }
 

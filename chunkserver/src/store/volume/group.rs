@@ -35,6 +35,8 @@ pub(super) struct CommitGroup {
     /// Its chunks that are not expected to be read soon.
     cold: ColdRuns,
     pub(super) changes: Changes,
+    /// How many of its tombstones compaction has copied.
+    pub(super) kept_tombstones: u64,
     acknowledge: Vec<Acknowledge>,
     /// Whether an answer promises durability.
     promises: bool,
@@ -59,6 +61,7 @@ impl CommitGroup {
             pieces: Vec::new(),
             cold: ColdRuns::default(),
             changes,
+            kept_tombstones: 0,
             acknowledge: Vec::new(),
             promises: false,
             arrivals: Vec::new(),

@@ -83,6 +83,8 @@ struct Packs {
     file_bytes: BTreeMap<PackNumber, u64>,
     /// Their sum.
     allocated_bytes: u64,
+    /// Bytes of the tombstones that compaction has copied into each pack, in this run.
+    kept_tombstones: BTreeMap<PackNumber, u64>,
     /// Unwritten bytes of the pack that is being appended to.
     room_bytes: u64,
     reserve_bytes: u64,
@@ -210,6 +212,20 @@ impl Shared {
             None => packs.file_bytes.remove(&number),
         };
         packs.allocated_bytes = packs.allocated_bytes + bytes.unwrap_or(0) - old.unwrap_or(0);
+        if bytes.is_none() {
+            packs.kept_tombstones.remove(&number);
+        }
+    }
+
+    pub(super) fn add_kept_tombstones(&self, number: PackNumber, bytes: u64) {
+        *self.packs().kept_tombstones.entry(number).or_default() += bytes;
+    }
+
+    /// By pack, the bytes of tombstones that another compaction would only copy again. Those of the oldest pack it would drop.
+    pub(super) fn kept_tombstones(&self) -> BTreeMap<PackNumber, u64> {
+        let packs = self.packs();
+        let oldest = packs.file_bytes.keys().next();
+        packs.kept_tombstones.iter().filter(|(number, _)| Some(*number) != oldest).map(|(at, it)| (*at, *it)).collect()
     }
 
     pub(super) fn set_room(&self, bytes: u64) {

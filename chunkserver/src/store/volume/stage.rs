@@ -96,6 +96,7 @@ pub(super) fn stage(shared: &Shared, group: &mut CommitGroup, job: VolumeOp) -> 
             // A later record, also one in quarantine, would lose to the copy when the packs are read again.
             if row.is_none() && !group.changes.has_quarantined(&address)? {
                 group.append_tombstone(address);
+                group.kept_tombstones += 1;
                 group.promise(answer, ());
             } else {
                 group.tell(answer, ());

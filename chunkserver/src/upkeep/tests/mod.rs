@@ -2,6 +2,7 @@
 
 mod collecting;
 mod fetching;
+mod large_disks;
 mod masters;
 mod near;
 mod quarantine;
