@@ -1,4 +1,4 @@
-//! Draining disks: their chunks move to the node's other disks, at the scrub's rate.
+//! Draining disks: their chunks move to the node's other disks, at the rate of repair.
 
 use super::Context;
 use super::round::RoundError;
@@ -23,6 +23,7 @@ impl Context {
     }
 
     async fn empty(&self, volume: &Arc<Volume>) -> Result<(), RoundError> {
+        self.set_fetch_rate();
         let mut after = ScanStart::SlotStart(Slot(0));
         loop {
             let chunks = self.store.chunks_of(volume, after).await?;
@@ -33,7 +34,7 @@ impl Context {
                 if !volume.is_draining() || !volume.is_serving() {
                     return Ok(());
                 }
-                self.copying.spend(u64::from(length)).await;
+                self.fetching.spend(u64::from(length)).await;
                 if let Err(error) = self.store.move_off(volume, address, horizon).await {
                     tracing::debug!(%address, %error, "a chunk stays on a disk that is to be taken out");
                 }

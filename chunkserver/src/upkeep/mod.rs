@@ -11,7 +11,7 @@
 //! - [`duplicates`]: of a chunk stored on two disks of this node, one replica is removed.
 //! - [`drain_disks`]: chunks leave a draining disk for the node's other disks.
 //! - [`level_disks`]: fragments move to disks that are emptier than the others.
-//! - [`reclaim`]: compacts packs with little live data.
+//! - [`reclaim`]: compacts packs with little live data, beside the rounds.
 //!
 //! Nothing else removes a replica automatically. All of it can be interrupted anywhere: what is to be done follows from what is
 //! held and what is referenced, and is found again.
@@ -54,6 +54,7 @@ use rate_limit::RateLimiter;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use tokio::sync::Notify;
 
 /// Nothing waits for longer than this to be compared again.
 const REST_MAX: Duration = Duration::from_secs(60 * 60);
@@ -100,8 +101,10 @@ pub(crate) struct Context {
     computing: Pool,
     settings: UpkeepSettings,
     fetching: RateLimiter,
-    /// For compaction and drains, which work on one disk at a time.
+    /// For compaction, which works on one pack at a time.
     copying: RateLimiter,
+    /// Wakes compaction.
+    removed: Notify,
     /// When the last whole round began: what was released before that, it has seen.
     settled: Mutex<Stamp>,
     /// Whether a disk may have two fragments of a stripe. Only then are the indexes read for that.
@@ -120,8 +123,7 @@ impl Context {
     ) -> Context {
         let fetching =
             RateLimiter::new(Arc::clone(&clock), settings.fetch_bytes_per_second.unwrap_or(FETCH_BYTES_PER_SECOND));
-        let copying =
-            RateLimiter::new(Arc::clone(&clock), settings.scrub_bytes_per_second.unwrap_or(SCRUB_BYTES_PER_SECOND));
+        let copying = RateLimiter::new(Arc::clone(&clock), SCRUB_BYTES_PER_SECOND);
         Context {
             store,
             view,
@@ -132,6 +134,7 @@ impl Context {
             settings,
             fetching,
             copying,
+            removed: Notify::new(),
             settled: Mutex::default(),
             may_share_disks: AtomicBool::new(true),
         }
@@ -159,6 +162,7 @@ impl Context {
             () = signals.stopped() => {}
             () = signals.fenced() => {}
             () = self.rounds() => {}
+            () = self.keep_reclaiming() => {}
             () = self.scrub(self.settings.scrub_pause) => {}
         }
     }
@@ -179,7 +183,7 @@ impl Context {
                         let pause = self.level_disks().await.unwrap_or_default();
                         next_levelling = self.clock.monotonic() + pause;
                     }
-                    self.reclaim().await;
+                    self.removed.notify_one();
                     let pause = match round.left_something() {
                         true => self.retry(),
                         false if round.found_lost() => self.settings.pause.min(LOST_PAUSE),

@@ -14,6 +14,8 @@ const SPARSE_WHEN_FULL_PERCENT: u64 = 90;
 const NEARLY_FULL_PERCENT: u64 = 10;
 /// Bytes below which a pack is left alone: it is still being filled, or hardly anything.
 const SMALLEST_BYTES: u64 = 1 << 20;
+/// Packs of one disk that are compacted before the next disk has its turn.
+const TURN_PACKS: usize = 16;
 
 /// Whether a pack is worth compacting: `written` bytes, of which `live` are of use.
 fn is_sparse(written: u64, live: u64, free_percent: u64) -> bool {
@@ -41,31 +43,51 @@ impl Context {
         self.store.volumes().iter().any(|volume| volume.is_serving() && is_short(free_percent(volume)))
     }
 
-    /// Compacts what is worth it, one pack after the other: first those that free most for what they cost.
+    /// Compacts after each round, and never ends. That may take days, and changes nothing that a round compares, so none waits for it.
+    pub(super) async fn keep_reclaiming(&self) {
+        loop {
+            self.removed.notified().await;
+            self.reclaim().await;
+        }
+    }
+
+    /// Compacts what is worth it, one pack after the other, on the disks in turn.
     pub(super) async fn reclaim(&self) {
-        for volume in self.store.each_volume() {
-            if let Err(error) = volume.restore_reserve().await {
-                tracing::debug!(volume = %volume.id(), %error, "the reserve was not made again");
-            }
-            let free = free_percent(&volume);
-            let mut sparse = volume.compactable_packs();
-            sparse.retain(|(_, written, live)| is_sparse(*written, *live, free));
-            sparse.sort_by_key(|(_, written, live)| live.saturating_mul(1000) / written.max(&1));
-            for (pack, _, live) in sparse.into_iter().take_while(|_| volume.is_serving()) {
-                // What is copied is read and written once each: in the background, or at the repair rate.
-                let rate = if is_short(free) { &self.fetching } else { &self.copying };
-                rate.spend(live).await;
-                let compacted: Arc<Volume> = Arc::clone(&volume);
-                match self.store.run(move || compacted.compact(pack)).await {
-                    Ok(Compaction::Dropped { freed_bytes }) => {
-                        tracing::info!(volume = %volume.id(), %pack, freed_bytes, "a pack was compacted");
-                        self.progress.change(|upkeep| upkeep.compacted_bytes += freed_bytes);
-                    }
-                    Ok(Compaction::Kept) => {}
-                    Err(error) => tracing::warn!(volume = %volume.id(), %pack, %error, "a pack was not compacted"),
-                }
+        let mut has_more = true;
+        while std::mem::take(&mut has_more) {
+            for volume in self.store.each_volume() {
+                has_more |= self.compact_some(&volume).await;
             }
         }
+    }
+
+    /// Begins with the packs that free most for what they cost. Returns whether the disk needs another turn.
+    async fn compact_some(&self, volume: &Arc<Volume>) -> bool {
+        if let Err(error) = volume.restore_reserve().await {
+            tracing::debug!(volume = %volume.id(), %error, "the reserve was not made again");
+        }
+        let (free, mut sparse, mut dropped) = (free_percent(volume), volume.compactable_packs(), 0);
+        sparse.retain(|(_, written, live)| is_sparse(*written, *live, free));
+        sparse.sort_by_key(|(_, written, live)| live.saturating_mul(1000) / written.max(&1));
+        // What is copied is read and written once each: in the background, or at the repair rate.
+        self.copying.set(if is_short(free) { self.set_fetch_rate() } else { self.scrub_rate(1) });
+        for (pack, _, live) in sparse.into_iter().take_while(|_| volume.is_serving()) {
+            self.copying.spend(live).await;
+            let compacted: Arc<Volume> = Arc::clone(volume);
+            match self.store.run(move || compacted.compact(pack)).await {
+                Ok(Compaction::Dropped { freed_bytes }) => {
+                    tracing::info!(volume = %volume.id(), %pack, freed_bytes, "a pack was compacted");
+                    self.progress.change(|upkeep| upkeep.compacted_bytes += freed_bytes);
+                    dropped += 1;
+                }
+                Ok(Compaction::Kept) => {}
+                Err(error) => tracing::warn!(volume = %volume.id(), %pack, %error, "a pack was not compacted"),
+            }
+            if dropped == TURN_PACKS {
+                return true;
+            }
+        }
+        false
     }
 }
 

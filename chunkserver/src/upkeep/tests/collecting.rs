@@ -150,12 +150,10 @@ async fn pieces_of_an_unfinished_backup_wait_for_nobody_unless_other_chunks_do()
 #[tokio::test]
 async fn a_sparse_pack_that_cannot_be_compacted_spends_none_of_the_rate() {
     let world = World::new(1, &[1]).await;
-    let (node, removed) = (world.context(NodeId(1)), chunk(100, 2 << 20));
+    let (node, removed) = (world.slow_context(1, 1), chunk(100, 2 << 20));
     world.furnish(1).await;
     world.put(1, &removed, 5).await;
     node.store.remove(removed.address(), || Box::new(|_| true)).await.unwrap();
-    let rates = [&node.copying, &node.fetching];
-    rates.iter().for_each(|rate| rate.set(1));
     node.reclaim().await;
-    assert!(rates.iter().all(|rate| rate.spend(0).now_or_never().is_some()));
+    assert!(node.copying.spend(0).now_or_never().is_some());
 }

@@ -2,8 +2,10 @@
 
 use super::world::World;
 use crate::testing::chunk;
+use crate::upkeep::Context;
 use cairn_common::chunk::VerifiedChunk;
 use cairn_common::ids::NodeId;
+use cairn_common::seam::PoolMode;
 use futures::future::join_all;
 
 const MIB: usize = 1 << 20;
@@ -37,4 +39,53 @@ async fn tombstones_rest_behind_an_old_pack_and_go_after_it() {
     assert!(packs_at_rest().await > 3);
     join_all(old.iter().map(|chunk| remove(&world, chunk))).await;
     assert!(packs_at_rest().await <= 2);
+}
+
+/// Two nodes with two disks, whose work is done as soon as it is asked for.
+async fn without_threads() -> World {
+    World::with_disks(2, &[1, 2], PoolMode::Inline, &["/disk-1", "/disk-2"]).await
+}
+
+async fn let_pass(world: &World, seconds: u64) {
+    for _ in 0..seconds {
+        world.nodes[&NodeId(1)].2.clock.advance(1_000);
+        for _ in 0..200 {
+            tokio::task::yield_now().await;
+        }
+    }
+}
+
+/// A chunk goes missing while `node` is busy, and must be back within two minutes.
+async fn is_repaired_meanwhile(world: &World, node: &Context) -> bool {
+    let missing = chunk(9_999, 100);
+    let watch = async {
+        let_pass(world, 20).await;
+        world.put(2, &missing, 5).await;
+        world.refer(&missing, 2);
+        node.view.kick();
+        let_pass(world, 120).await;
+    };
+    tokio::select! {
+        biased;
+        () = watch => {}
+        () = node.rounds() => {}
+        () = node.keep_reclaiming() => {}
+    }
+    world.has(1, &missing).await
+}
+
+#[tokio::test]
+async fn repair_does_not_wait_for_compaction() {
+    let world = without_threads().await;
+    for number in 0..10 {
+        let (kept, removed) = (chunk(number, 300_000), chunk(100 + number, 4 * MIB));
+        world.put(1, &kept, 5).await;
+        world.refer(&kept, 2);
+        world.put(1, &removed, 5).await;
+        remove(&world, &removed).await;
+    }
+    let node = world.slow_context(1, 1_000);
+    assert!(is_repaired_meanwhile(&world, &node).await);
+    assert!(node.progress.now().compacted_bytes > 0);
+    assert!(node.store.each_volume().any(|volume| volume.compactable_packs().len() > 1), "it is not over");
 }

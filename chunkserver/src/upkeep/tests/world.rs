@@ -110,6 +110,13 @@ impl World {
         Context::new(store, view, peers, Arc::default(), clock, computing.clone(), *settings)
     }
 
+    /// The same with all rates at so many bytes a second.
+    pub(super) fn slow_context(&self, node: u32, rate: u64) -> Context {
+        let mut context = self.another_context(node);
+        (context.settings.fetch_bytes_per_second, context.settings.scrub_bytes_per_second) = (Some(rate), Some(rate));
+        context
+    }
+
     pub(super) fn context(&self, node: NodeId) -> &Context {
         &self.nodes[&node].1
     }
