@@ -2,13 +2,12 @@
 
 use super::Context;
 use super::round::RoundError;
-use crate::store::index::ScanStart;
+use super::walk::{Purpose, SLICE};
 use crate::store::volume::Volume;
-use cairn_common::ids::Slot;
 use std::sync::Arc;
 
 impl Context {
-    /// Makes one pass over each of them. What stays is retried by the next pass.
+    /// Goes on with each of them for a slice of time. What stays is retried by the next pass.
     pub(super) async fn drain_disks(&self) {
         for volume in self.store.each_volume().filter(|volume| volume.is_serving() && volume.is_draining()) {
             if let Err(error) = self.empty(&volume).await {
@@ -24,21 +23,17 @@ impl Context {
 
     async fn empty(&self, volume: &Arc<Volume>) -> Result<(), RoundError> {
         self.set_fetch_rate();
-        let mut after = ScanStart::SlotStart(Slot(0));
-        loop {
-            let chunks = self.store.chunks_of(volume, after).await?;
-            let Some((last, _)) = chunks.last() else { return Ok(()) };
-            after = ScanStart::Chunk(last.slot(), *last);
-            let horizon = self.peers.placement(Vec::new()).await?.horizon;
-            for (address, length) in chunks {
-                if !volume.is_draining() || !volume.is_serving() {
-                    return Ok(());
-                }
-                self.fetching.spend(u64::from(length)).await;
-                if let Err(error) = self.store.move_off(volume, address, horizon).await {
-                    tracing::debug!(%address, %error, "a chunk stays on a disk that is to be taken out");
-                }
+        let mut walk = self.walk(Purpose::Drain, volume, self.clock.monotonic() + SLICE);
+        while volume.is_draining()
+            && volume.is_serving()
+            && let Some((address, length)) = walk.next().await?
+        {
+            let horizon = walk.horizon().await?;
+            self.fetching.spend(u64::from(length)).await;
+            if let Err(error) = self.store.move_off(volume, address, horizon).await {
+                tracing::debug!(%address, %error, "a chunk stays on a disk that is to be taken out");
             }
         }
+        Ok(())
     }
 }

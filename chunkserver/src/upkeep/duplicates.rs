@@ -5,27 +5,27 @@
 
 use super::Context;
 use super::round::RoundError;
+use super::walk::SLICE;
 use crate::store::index::ScanStart;
 use cairn_common::ids::Slot;
-use std::time::Duration;
-
-/// Time after which a pass ends early: what is missing comes first.
-const PASS_MAX: Duration = Duration::from_secs(60);
 
 impl Context {
-    /// Makes one pass over all chunks, or as far as time allows. Returns whether no duplicates are left.
-    pub(super) async fn leave_one_of_each(&self) -> Result<bool, RoundError> {
-        let begun = self.clock.monotonic();
-        let (mut after, mut single) = (ScanStart::SlotStart(Slot(0)), true);
-        loop {
+    /// Goes on with a pass for a slice of time, if there may be duplicates.
+    pub(super) async fn remove_duplicates(&self) {
+        if self.store.set_may_have_duplicates(false) && !matches!(self.leave_one_of_each().await, Ok(true)) {
+            self.store.set_may_have_duplicates(true);
+        }
+    }
+
+    /// Returns whether the pass is finished, and has left none. A round finds those that appear behind it.
+    async fn leave_one_of_each(&self) -> Result<bool, RoundError> {
+        let end = self.clock.monotonic() + SLICE;
+        let (mut after, mut single) = self.cursors().duplicates.unwrap_or((ScanStart::SlotStart(Slot(0)), true));
+        'slice: while self.clock.monotonic() < end {
             let doubles = self.store.doubles(after).await?;
             if !doubles.chunks.is_empty() {
                 let horizon = self.peers.placement(Vec::new()).await?.horizon;
                 for address in doubles.chunks {
-                    // A disk that is back may hold millions. Removed replicas are not found again by the next pass.
-                    if self.clock.monotonic().saturating_sub(begun) >= PASS_MAX {
-                        return Ok(false);
-                    }
                     // One that is not looked at now is looked at again.
                     match self.store.remove_duplicates(address, horizon).await {
                         Ok(alone) => single &= alone,
@@ -34,12 +34,20 @@ impl Context {
                             single = false;
                         }
                     }
+                    // A disk that is back may hold millions.
+                    if self.clock.monotonic() >= end {
+                        after = ScanStart::Chunk(address.slot(), address);
+                        break 'slice;
+                    }
                 }
             }
-            match doubles.next {
-                Some(next) => after = next,
-                None => return Ok(single),
-            }
+            let Some(next) = doubles.next else {
+                self.cursors().duplicates = None;
+                return Ok(single);
+            };
+            after = next;
         }
+        self.cursors().duplicates = Some((after, single));
+        Ok(false)
     }
 }

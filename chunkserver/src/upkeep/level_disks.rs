@@ -8,10 +8,9 @@
 
 use super::Context;
 use super::round::RoundError;
-use crate::store::index::ScanStart;
+use super::walk::{Purpose, SLICE};
 use crate::store::volume::Volume;
 use cairn_common::chunk::ChunkAddress;
-use cairn_common::ids::Slot;
 use cairn_common::stripe::StripeId;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -19,8 +18,6 @@ use std::time::Duration;
 
 /// Disks whose fill differs by less, in parts of a thousand, are level enough.
 const UNEVEN_PERMILLE: u64 = 50;
-/// Time after which a pass ends early: what is missing comes first.
-const PASS_MAX: Duration = Duration::from_secs(60);
 /// Pauses between rounds that follow a pass in which nothing could move, as where the emptiest disk has every stripe already.
 const FRUITLESS_PAUSES: u32 = 10;
 
@@ -49,12 +46,8 @@ impl Context {
             return Ok(Duration::ZERO);
         }
         self.set_fetch_rate();
-        if self.may_share_disks.swap(false, Ordering::SeqCst) {
-            self.separate_fragments(&volumes)
-                .await
-                .inspect_err(|_| self.may_share_disks.store(true, Ordering::SeqCst))?;
-        }
-        let (end, mut tried, mut has_moved) = (self.clock.monotonic() + PASS_MAX, Vec::new(), false);
+        self.separate_fragments(&volumes).await?;
+        let (end, mut tried, mut has_moved) = (self.clock.monotonic() + SLICE, Vec::new(), false);
         while self.clock.monotonic() < end
             && volumes.iter().all(|volume| volume.is_serving())
             && let Some((from, to, bytes)) =
@@ -68,20 +61,26 @@ impl Context {
 
     /// Gives each fragment that follows another of its stripe on a disk to one that has none, if there is one.
     async fn separate_fragments(&self, volumes: &[Arc<Volume>]) -> Result<(), RoundError> {
-        for from in volumes {
-            let (mut after, mut previous) = (ScanStart::SlotStart(Slot(0)), None);
-            loop {
-                let chunks = self.store.chunks_of(from, after).await?;
-                let Some((last, _)) = chunks.last() else { break };
-                after = ScanStart::Chunk(last.slot(), *last);
-                for (address, length) in chunks {
-                    let stripe = StripeId::of(&address);
-                    if std::mem::replace(&mut previous, stripe) == stripe && stripe.is_some() {
-                        // The next pass shows whether it has moved.
-                        self.may_share_disks.store(true, Ordering::SeqCst);
-                        self.move_apart((address, length), from, volumes).await?;
-                    }
+        let mut left = self.cursors().unseparated.clone();
+        left.retain(|id| volumes.iter().any(|volume| volume.id() == *id));
+        if left.is_empty() && self.may_share_disks.swap(false, Ordering::SeqCst) {
+            left = volumes.iter().map(|volume| volume.id()).collect();
+            self.cursors().unseparated.clone_from(&left);
+        }
+        let end = self.clock.monotonic() + SLICE;
+        for from in volumes.iter().filter(|volume| left.contains(&volume.id())) {
+            let mut walk = self.walk(Purpose::Separate, from, end);
+            let mut previous = walk.last.as_ref().and_then(StripeId::of);
+            while let Some((address, length)) = walk.next().await? {
+                let stripe = StripeId::of(&address);
+                if std::mem::replace(&mut previous, stripe) == stripe && stripe.is_some() {
+                    // The next pass shows whether it has moved.
+                    self.may_share_disks.store(true, Ordering::SeqCst);
+                    self.move_apart((address, length), from, volumes).await?;
                 }
+            }
+            if walk.is_finished {
+                self.cursors().unseparated.retain(|id| *id != from.id());
             }
         }
         Ok(())
@@ -116,28 +115,26 @@ impl Context {
         bytes: u64,
         end: Duration,
     ) -> Result<u64, RoundError> {
-        let (mut after, mut moved) = (ScanStart::SlotStart(Slot(0)), 0);
-        loop {
-            let chunks = self.store.chunks_of(from, after).await?;
-            let Some((last, _)) = chunks.last() else { return Ok(moved) };
-            after = ScanStart::Chunk(last.slot(), *last);
-            let horizon = self.peers.placement(Vec::new()).await?.horizon;
-            for (address, length) in chunks.into_iter().filter(|(address, _)| address.is_fragment()) {
-                if moved >= bytes || self.clock.monotonic() >= end {
-                    return Ok(moved);
+        let (mut walk, mut moved) = (self.walk(Purpose::Level, from, end), 0);
+        while moved < bytes
+            && let Some((address, length)) = walk.next().await?
+        {
+            if !address.is_fragment() {
+                continue;
+            }
+            let horizon = walk.horizon().await?;
+            match self.store.move_fragment((from, to.id()), address, horizon).await {
+                Ok(false) => {}
+                Ok(true) => {
+                    moved += u64::from(length);
+                    self.fetching.spend(u64::from(length)).await;
                 }
-                match self.store.move_fragment((from, to.id()), address, horizon).await {
-                    Ok(false) => {}
-                    Ok(true) => {
-                        moved += u64::from(length);
-                        self.fetching.spend(u64::from(length)).await;
-                    }
-                    Err(error) => {
-                        tracing::debug!(%address, %error, "a fragment stays on a disk that is fuller than another")
-                    }
+                Err(error) => {
+                    tracing::debug!(%address, %error, "a fragment stays on a disk that is fuller than another")
                 }
             }
         }
+        Ok(moved)
     }
 }
 

@@ -39,6 +39,7 @@ mod settle;
 #[cfg(test)]
 mod tests;
 mod view;
+mod walk;
 
 pub(crate) use peers::{ChunkserverConnector, Peers, RemoteChunkservers};
 pub(crate) use progress::UpkeepProgress;
@@ -109,6 +110,7 @@ pub(crate) struct Context {
     settled: Mutex<Stamp>,
     /// Whether a disk may have two fragments of a stripe. Only then are the indexes read for that.
     may_share_disks: AtomicBool,
+    cursors: Mutex<walk::Cursors>,
 }
 
 impl Context {
@@ -137,6 +139,7 @@ impl Context {
             removed: Notify::new(),
             settled: Mutex::default(),
             may_share_disks: AtomicBool::new(true),
+            cursors: Mutex::default(),
         }
     }
 
@@ -174,10 +177,7 @@ impl Context {
             let is_done = round.as_ref().is_ok_and(|round| !round.left_something() && !round.found_lost());
             let (compared, pause, parts) = match round {
                 Ok(round) => {
-                    if self.store.set_may_have_duplicates(false) && !matches!(self.leave_one_of_each().await, Ok(true))
-                    {
-                        self.store.set_may_have_duplicates(true);
-                    }
+                    self.remove_duplicates().await;
                     self.drain_disks().await;
                     if self.clock.monotonic() >= next_levelling {
                         let pause = self.level_disks().await.unwrap_or_default();
@@ -213,7 +213,7 @@ impl Context {
     }
 
     /// Waits for so long, or until the cluster has changed. Draining disks do not wait: what still had to stay on them at the last
-    /// pass may move soon after, and an operator is waiting to pull the disk.
+    /// pass may move soon after, and an operator is waiting to pull the disk. Nor does an interrupted search for duplicates.
     async fn rest(&self, time: Duration, needs_others: bool) {
         let end = self.clock.monotonic() + time;
         loop {
@@ -225,6 +225,9 @@ impl Context {
             }
             if left <= DRAIN_PAUSE {
                 return;
+            }
+            if self.cursors().duplicates.is_some() {
+                self.remove_duplicates().await;
             }
             self.drain_disks().await;
         }

@@ -1,6 +1,6 @@
 //! Work that takes days on large and old disks comes to an end, and repair does not wait for it.
 
-use super::world::World;
+use super::world::{World, chunks};
 use crate::testing::chunk;
 use crate::upkeep::Context;
 use cairn_common::chunk::VerifiedChunk;
@@ -88,4 +88,28 @@ async fn repair_does_not_wait_for_compaction() {
     assert!(is_repaired_meanwhile(&world, &node).await);
     assert!(node.progress.now().compacted_bytes > 0);
     assert!(node.store.each_volume().any(|volume| volume.compactable_packs().len() > 1), "it is not over");
+}
+
+/// Puts chunks on one of the two disks of the first node, in the order of a walk.
+async fn fill_disk(world: &World, disk: usize, count: u32, touched: impl Fn(usize) -> u64) {
+    let (volumes, mut all) = (world.context(NodeId(1)).store.volumes(), chunks(count));
+    all.sort_by_key(|chunk| (chunk.address().slot(), chunk.address()));
+    volumes[1 - disk].set_draining(true);
+    for (at, chunk) in all.iter().enumerate() {
+        world.put(1, chunk, touched(at)).await;
+        world.refer(chunk, 2);
+    }
+    volumes[1 - disk].set_draining(false);
+}
+
+#[tokio::test]
+async fn repair_does_not_wait_for_a_drain_which_goes_on_behind_what_must_stay() {
+    let world = without_threads().await;
+    // An open window keeps more than one slice gets through.
+    fill_disk(&world, 0, 400, |at| if at < 70 { 950 } else { 5 }).await;
+    let node = world.slow_context(1, 1_200);
+    let disk = &node.store.volumes()[0];
+    disk.set_draining(true);
+    assert!(is_repaired_meanwhile(&world, &node).await);
+    assert!((200..400).contains(&disk.report().chunks), "{:?}", disk.report());
 }
