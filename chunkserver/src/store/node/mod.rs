@@ -534,16 +534,32 @@ fn held_on(volume: &Volume, address: ChunkAddress, row: ChunkRow) -> HeldChunk {
 }
 
 /// Rows of all volumes in service in one order, each chunk once.
-fn merged(volumes: &[Arc<Volume>], after: ScanStart, last: Slot, limit: usize) -> Result<Vec<HeldChunk>, IndexError> {
+fn merged(
+    volumes: &[Arc<Volume>],
+    mut after: ScanStart,
+    last: Slot,
+    limit: usize,
+) -> Result<Vec<HeldChunk>, IndexError> {
     let mut rows: BTreeMap<(Slot, ChunkAddress), HeldChunk> = BTreeMap::new();
-    for volume in volumes.iter().filter(|volume| volume.is_serving()) {
-        for (address, row) in volume.scan(after, last, limit)? {
-            let held = held_on(volume, address, row);
-            let known = rows.entry((address.slot(), address)).or_insert(held);
-            known.touched = known.touched.max(held.touched);
+    // Each has about its share of the next rows, so little is read in vain.
+    let share = (limit * 3 / 2).div_ceil(volumes.len().max(1)).min(limit);
+    while rows.len() < limit {
+        // Up to where every volume has listed all that it has.
+        let mut end: Option<(Slot, ChunkAddress)> = None;
+        for volume in volumes.iter().filter(|volume| volume.is_serving()) {
+            let page = volume.scan(after, last, share)?;
+            let cut = page.last().filter(|_| page.len() == share).map(|(address, _)| (address.slot(), *address));
+            end = end.into_iter().chain(cut).min();
+            for (address, row) in page {
+                let held = held_on(volume, address, row);
+                let known = rows.entry((address.slot(), address)).or_insert(held);
+                known.touched = known.touched.max(held.touched);
+            }
         }
+        let Some(end) = end else { break };
+        rows.retain(|key, _| *key <= end);
+        after = ScanStart::Chunk(end.0, end.1);
     }
-    // Each volume gave its first rows, so the first ones of all are complete.
     Ok(rows.into_values().take(limit).collect())
 }
 

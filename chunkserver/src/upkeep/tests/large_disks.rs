@@ -4,7 +4,7 @@ use super::world::{World, chunks};
 use crate::testing::chunk;
 use crate::upkeep::Context;
 use cairn_common::chunk::VerifiedChunk;
-use cairn_common::ids::NodeId;
+use cairn_common::ids::{NodeId, Slot};
 use cairn_common::seam::PoolMode;
 use futures::future::join_all;
 
@@ -112,4 +112,16 @@ async fn repair_does_not_wait_for_a_drain_which_goes_on_behind_what_must_stay() 
     disk.set_draining(true);
     assert!(is_repaired_meanwhile(&world, &node).await);
     assert!((200..400).contains(&disk.report().chunks), "{:?}", disk.report());
+}
+
+#[tokio::test]
+async fn digests_of_unequal_disks_count_each_chunk_once_over_many_pages() {
+    let world = World::with_disks(1, &[1], PoolMode::Dedicated, &["/disk-1", "/disk-2"]).await;
+    let store = &world.context(NodeId(1)).store;
+    for (disk, numbers) in [(0, 0..8_000), (1, 7_900..9_000)] {
+        store.volumes().iter().enumerate().for_each(|(at, volume)| volume.set_draining(at != disk));
+        join_all(Vec::from_iter(numbers.map(|number| chunk(number, 100))).iter().map(|it| world.put(1, it, 5))).await;
+    }
+    let digests = store.digests(Slot(0), u32::MAX).await.unwrap();
+    assert_eq!(digests.iter().map(|slot| slot.chunks as usize).sum::<usize>(), 9_000);
 }
