@@ -77,13 +77,16 @@ impl Context {
         let mut left = ChunkTotals::default();
         let of_files = unexplained.iter().filter(|(address, _)| address.domain != pieces::domain());
         of_files.for_each(|(_, length)| left.add(*length));
-        if within_collect_limit(left, live) {
+        // A pass has too few chunks ever to reach the limit of a large node. Those that it has no room for are taken to be like its own.
+        let seen = (released.len() + unexplained.len()) as u64;
+        let expected = ChunkTotals { bytes: left.bytes + left.bytes / seen * (amount.chunks - seen), ..left };
+        if within_collect_limit(expected, live) && (is_all || !released.is_empty()) {
             // With more to come it is not known yet whether all of that together is too much.
             if is_all {
                 self.collect_all(&unexplained).await?;
                 self.progress.change(|upkeep| upkeep.fused = Stamp::ZERO);
             }
-            return Ok(!is_all && !released.is_empty());
+            return Ok(!is_all);
         }
         if fused == Stamp::ZERO {
             let ChunkTotals { chunks, bytes } = left;

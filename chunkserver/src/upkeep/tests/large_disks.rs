@@ -3,8 +3,9 @@
 use super::world::{World, chunks};
 use crate::testing::chunk;
 use crate::upkeep::Context;
+use crate::upkeep::collect::Candidates;
 use cairn_common::chunk::VerifiedChunk;
-use cairn_common::ids::{NodeId, Slot};
+use cairn_common::ids::{NodeId, Slot, Stamp};
 use cairn_common::seam::PoolMode;
 use futures::future::join_all;
 
@@ -124,4 +125,20 @@ async fn digests_of_unequal_disks_count_each_chunk_once_over_many_pages() {
     }
     let digests = store.digests(Slot(0), u32::MAX).await.unwrap();
     assert_eq!(digests.iter().map(|slot| slot.chunks as usize).sum::<usize>(), 9_000);
+}
+
+#[tokio::test]
+async fn unexplained_chunks_trip_the_fuse_although_one_pass_has_few_of_them() {
+    for released in [0, 1] {
+        let world = World::new(1, &[1]).await;
+        let (node, all) = (world.context(NodeId(1)), world.furnish(1).await);
+        all.iter().for_each(|chunk| world.forget(chunk));
+        world.state().released = all[..released].iter().map(|chunk| chunk.address()).collect();
+        let (first, mut found) = (all[..2].iter().map(|chunk| chunk.address()).collect(), Candidates::default());
+        found.note(&node.store.held(first).await.unwrap(), Stamp(900));
+        all[2..].iter().for_each(|chunk| found.amount.add(chunk.length()));
+        node.collect(found, Stamp(1_000)).await.unwrap();
+        assert_eq!(world.upkeep(1).fused, Stamp(1_000));
+        assert_eq!([world.has(1, &all[0]).await, world.has(1, &all[1]).await], [released == 0, true]);
+    }
 }
