@@ -22,6 +22,10 @@ use cairn_common::seam::seeded_bug;
 use cairn_common::wire::chunk::HeldChunk;
 use cairn_common::wire::master::MasterError;
 use cairn_common::wire::repair::ChunkTotals;
+use futures::StreamExt as _;
+
+/// Removals at a time. Those on one disk share a sync, and the page that each would fill alone.
+const REMOVALS_MAX: usize = 64;
 
 /// What a round found that may be collected.
 #[derive(Debug, Default)]
@@ -126,22 +130,27 @@ impl Context {
     async fn collect_batch(&self, batch: &[(ChunkAddress, u32)]) -> Result<(), MasterError> {
         let placement = self.peers.placement(batch.iter().map(|(address, _)| *address).collect()).await?;
         let horizon = if seeded_bug("collect-without-horizon") { Stamp::MAX } else { placement.horizon };
-        for ((address, length), _) in batch.iter().zip(&placement.chunks).filter(|(_, place)| place.is_none()) {
-            let old_enough =
-                || Box::new(move |holding: ReplicaTimes| holding.touched < horizon) as crate::store::volume::RemoveIf;
-            match self.store.remove(*address, old_enough).await {
-                Ok(RemoveOutcome::Removed) => {
-                    self.progress.collected(*length);
-                    self.progress.change(|upkeep| {
-                        upkeep.unreferenced.chunks = upkeep.unreferenced.chunks.saturating_sub(1);
-                        upkeep.unreferenced.bytes = upkeep.unreferenced.bytes.saturating_sub(u64::from(*length));
-                    });
-                }
-                Ok(RemoveOutcome::Absent | RemoveOutcome::Kept) => {}
-                Err(error) => tracing::warn!(%address, %error, "a chunk that nothing refers to was not removed"),
-            }
-        }
+        let unreferenced = batch.iter().zip(&placement.chunks).filter(|(_, place)| place.is_none());
+        let removals =
+            Vec::from_iter(unreferenced.map(|((address, length), _)| self.collect_one(*address, *length, horizon)));
+        futures::stream::iter(removals).buffer_unordered(REMOVALS_MAX).collect::<()>().await;
         Ok(())
+    }
+
+    async fn collect_one(&self, address: ChunkAddress, length: u32, horizon: Stamp) {
+        let old_enough =
+            || Box::new(move |holding: ReplicaTimes| holding.touched < horizon) as crate::store::volume::RemoveIf;
+        match self.store.remove(address, old_enough).await {
+            Ok(RemoveOutcome::Removed) => {
+                self.progress.collected(length);
+                self.progress.change(|upkeep| {
+                    upkeep.unreferenced.chunks = upkeep.unreferenced.chunks.saturating_sub(1);
+                    upkeep.unreferenced.bytes = upkeep.unreferenced.bytes.saturating_sub(u64::from(length));
+                });
+            }
+            Ok(RemoveOutcome::Absent | RemoveOutcome::Kept) => {}
+            Err(error) => tracing::warn!(%address, %error, "a chunk that nothing refers to was not removed"),
+        }
     }
 
     /// Bytes of live chunks' records, on all volumes.
