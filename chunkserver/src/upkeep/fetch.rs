@@ -8,6 +8,7 @@ use super::Context;
 use crate::store::{PutError, StoredCopy};
 use bytes::Bytes;
 use cairn_common::auth::ReadToken;
+use cairn_common::backup::pieces;
 use cairn_common::chunk::{ChunkAddress, VerifiedChunk};
 use cairn_common::ids::{NodeId, Stamp};
 use cairn_common::wire::chunk::{ChunkError, GetChunk, StatChunk};
@@ -43,10 +44,16 @@ impl Context {
         if chunk.address.is_fragment() {
             return self.restore_fragment(chunk, nodes).await;
         }
+        // Backups may use space that other chunks do not get.
+        let has_room = chunk.address.domain == pieces::domain() || self.store.has_room_for(chunk.length).await;
         let (mut lost, mut is_paid) = (true, false);
         for (node, token) in nodes {
             if self.view.has_left(node) {
                 continue;
+            }
+            // It is worth knowing that the chunk is not lost, but not worth its bytes.
+            if !has_room && self.is_held_by(node, StatChunk { address: chunk.address, token: token.clone() }).await {
+                return FetchOutcome::NotStored;
             }
             if !is_paid {
                 self.fetching.spend(u64::from(chunk.length)).await;
@@ -64,6 +71,11 @@ impl Context {
             }
         }
         if lost { FetchOutcome::Lost } else { FetchOutcome::Deferred }
+    }
+
+    async fn is_held_by(&self, node: NodeId, question: StatChunk) -> bool {
+        let Some(peer) = self.peers.chunkserver(&self.view, node) else { return false };
+        peer.stat(question).await.is_ok()
     }
 
     async fn fetch_from(

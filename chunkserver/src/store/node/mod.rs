@@ -174,6 +174,13 @@ impl Store {
         self.volumes().iter().filter(|volume| volume.is_serving() && !volume.is_draining()).count().max(1)
     }
 
+    /// Whether one of them has `length` bytes free, or cannot say. Waits for the disks.
+    pub(crate) async fn has_room_for(&self, length: u32) -> bool {
+        let volumes = self.volumes();
+        let is_full = move |volume: &Volume| volume.space().is_ok_and(|space| space.free_bytes < u64::from(length));
+        self.pool.run(move || volumes.iter().any(|it| it.is_serving() && !it.is_draining() && !is_full(it))).await
+    }
+
     /// Makes a chunk durable on one volume. `touched`: start of the upload window that wrote it. An existing replica is read from
     /// the disk and hashed first, and replaced if it is bad. Dropping the future leaves it open whether the chunk is stored.
     pub async fn put(&self, chunk: VerifiedChunk, touched: Stamp) -> Result<StoredCopy, PutError> {

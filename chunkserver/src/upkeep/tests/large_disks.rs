@@ -7,6 +7,7 @@ use crate::upkeep::collect::Candidates;
 use cairn_common::chunk::VerifiedChunk;
 use cairn_common::ids::{NodeId, Slot, Stamp};
 use cairn_common::seam::PoolMode;
+use futures::FutureExt as _;
 use futures::future::join_all;
 
 const MIB: usize = 1 << 20;
@@ -141,4 +142,19 @@ async fn unexplained_chunks_trip_the_fuse_although_one_pass_has_few_of_them() {
         assert_eq!(world.upkeep(1).fused, Stamp(1_000));
         assert_eq!([world.has(1, &all[0]).await, world.has(1, &all[1]).await], [released == 0, true]);
     }
+}
+
+#[tokio::test]
+async fn a_node_without_room_fetches_no_bytes_and_still_tells_what_is_lost() {
+    let (world, all) = (World::new(2, &[1, 2]).await, chunks(2));
+    let node = world.slow_context(1, 1);
+    node.store.volumes()[0].set_draining(true);
+    world.put(2, &all[0], 5).await;
+    world.refer(&all[0], 2);
+    node.round().await.unwrap();
+    assert_eq!(node.progress.now().missing.chunks, 1);
+    assert!(node.fetching.spend(0).now_or_never().is_some());
+    world.refer(&all[1], 2);
+    node.round().await.unwrap();
+    assert_eq!(node.progress.now().lost, [all[1].address()]);
 }
