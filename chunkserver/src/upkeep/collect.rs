@@ -8,6 +8,7 @@
 //! Where it is more than a part of the node (the fuse, P7), the masters are first asked which of it was released, because files were deleted or
 //! their writer gave up. That is removed, however much it is. The rest waits for an operator if it alone is too much: references may have been lost.
 //! Pieces of backups do not count for that, since every backup that is cut off leaves some; but they wait with the rest.
+//! An operator is also asked if the rest, pieces included, nearly fills a pass and so hides what comes behind it.
 //!
 //! Nothing else deletes for want of a reference. No write waits for it: a write that comes in between touches the chunk first
 //! and keeps it, or comes after and writes it again.
@@ -26,6 +27,9 @@ use futures::StreamExt as _;
 
 /// Removals at a time. Those on one disk share a sync, and the page that each would fill alone.
 const REMOVALS_MAX: usize = 64;
+
+/// A full pass makes no headway with more unexplained chunks than this for each released one.
+const CLOGGED_RATIO: usize = 9;
 
 /// What a round found that may be collected.
 #[derive(Debug, Default)]
@@ -62,6 +66,10 @@ impl Context {
         let Candidates { amount, chunks } = candidates;
         let orders = self.view.orders();
         self.progress.change(|upkeep| upkeep.unreferenced = amount);
+        if chunks.is_empty() {
+            // Or an approval would count for whatever comes next.
+            self.progress.change(|upkeep| upkeep.fused = Stamp::ZERO);
+        }
         if orders.collect_paused || chunks.is_empty() {
             return Ok(false);
         }
@@ -81,10 +89,9 @@ impl Context {
         let mut left = ChunkTotals::default();
         let of_files = unexplained.iter().filter(|(address, _)| address.domain != pieces::domain());
         of_files.for_each(|(_, length)| left.add(*length));
-        // A pass has too few chunks ever to reach the limit of a large node. Those that it has no room for are taken to be like its own.
-        let seen = (released.len() + unexplained.len()) as u64;
-        let expected = ChunkTotals { bytes: left.bytes + left.bytes / seen * (amount.chunks - seen), ..left };
-        if within_collect_limit(expected, live) && (is_all || !released.is_empty()) {
+        // A pass has too few chunks ever to reach the limit of a large node. Unexplained ones stay, until they fill it.
+        let is_clogged = !is_all && released.len() * CLOGGED_RATIO < unexplained.len();
+        if within_collect_limit(left, live) && !is_clogged {
             // With more to come it is not known yet whether all of that together is too much.
             if is_all {
                 self.collect_all(&unexplained).await?;

@@ -139,8 +139,10 @@ async fn unexplained_chunks_trip_the_fuse_although_one_pass_has_few_of_them() {
         found.note(&node.store.held(first).await.unwrap(), Stamp(900));
         all[2..].iter().for_each(|chunk| found.amount.add(chunk.length()));
         node.collect(found, Stamp(1_000)).await.unwrap();
-        assert_eq!(world.upkeep(1).fused, Stamp(1_000));
+        assert_eq!(world.upkeep(1).fused > Stamp::ZERO, released == 0, "else the next pass gets further");
         assert_eq!([world.has(1, &all[0]).await, world.has(1, &all[1]).await], [released == 0, true]);
+        node.collect(Candidates::default(), Stamp(2_000)).await.unwrap();
+        assert_eq!(world.upkeep(1).fused, Stamp::ZERO);
     }
 }
 
