@@ -30,7 +30,9 @@ impl Context {
         {
             let horizon = walk.horizon().await?;
             self.fetching.spend(u64::from(length)).await;
-            if let Err(error) = self.store.move_off(volume, address, horizon).await {
+            if self.store.has_room_for(address, length).await
+                && let Err(error) = self.store.move_off(volume, address, horizon).await
+            {
                 tracing::debug!(%address, %error, "a chunk stays on a disk that is to be taken out");
             }
         }

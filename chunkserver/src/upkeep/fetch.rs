@@ -8,7 +8,6 @@ use super::Context;
 use crate::store::{PutError, StoredCopy};
 use bytes::Bytes;
 use cairn_common::auth::ReadToken;
-use cairn_common::backup::pieces;
 use cairn_common::chunk::{ChunkAddress, VerifiedChunk};
 use cairn_common::ids::{NodeId, Stamp};
 use cairn_common::wire::chunk::{ChunkError, GetChunk, StatChunk};
@@ -44,8 +43,7 @@ impl Context {
         if chunk.address.is_fragment() {
             return self.restore_fragment(chunk, nodes).await;
         }
-        // Backups may use space that other chunks do not get.
-        let has_room = chunk.address.domain == pieces::domain() || self.store.has_room_for(chunk.length).await;
+        let has_room = self.store.has_room_for(chunk.address, chunk.length).await;
         let (mut lost, mut is_paid) = (true, false);
         for (node, token) in nodes {
             if self.view.has_left(node) {

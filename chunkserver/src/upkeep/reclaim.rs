@@ -67,7 +67,9 @@ impl Context {
             tracing::debug!(volume = %volume.id(), %error, "the reserve was not made again");
         }
         let (free, mut sparse, mut dropped) = (free_percent(volume), volume.compactable_packs(), 0);
-        sparse.retain(|(_, written, live)| is_sparse(*written, *live, free));
+        // A drain thins all packs alike, and takes what is left in them anyway.
+        let may_copy = !volume.is_draining() || !volume.has_reserve();
+        sparse.retain(|(_, written, live)| is_sparse(*written, *live, free) && (may_copy || *live == 0));
         sparse.sort_by_key(|(_, written, live)| live.saturating_mul(1000) / written.max(&1));
         // What is copied is read and written once each: in the background, or at the repair rate.
         self.copying.set(if is_short(free) { self.set_fetch_rate() } else { self.scrub_rate(1) });

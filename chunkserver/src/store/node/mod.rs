@@ -15,6 +15,7 @@ use self::unsettled::UnsettledChunks;
 use super::index::{ChunkRow, IndexError, ScanStart};
 use super::volume::{AppendError, ChunkReader, Prepared, ReadError, RemoveIf, RemoveOutcome, ScrubCursor, Volume};
 use bytes::Bytes;
+use cairn_common::backup::pieces;
 use cairn_common::chunk::{ChunkAddress, VerifiedChunk};
 use cairn_common::ids::{Slot, Stamp, VolumeId};
 use cairn_common::limits::{INVENTORY_PAGE_MAX, REPORTED_CHECKS_MAX};
@@ -174,8 +175,15 @@ impl Store {
         self.volumes().iter().filter(|volume| volume.is_serving() && !volume.is_draining()).count().max(1)
     }
 
-    /// Whether one of them has `length` bytes free, or cannot say. Waits for the disks.
-    pub(crate) async fn has_room_for(&self, length: u32) -> bool {
+    /// Whether one of them may take a chunk of `length` bytes. Waits for the disks.
+    pub(crate) async fn has_room_for(&self, address: ChunkAddress, length: u32) -> bool {
+        // Backups may use space that other chunks do not get.
+        if address.domain == pieces::domain() {
+            return true;
+        }
+        if address.is_fragment() {
+            return self.has_disk_for(address, length, DiskChoice::default()).await;
+        }
         let volumes = self.volumes();
         let is_full = move |volume: &Volume| volume.space().is_ok_and(|space| space.free_bytes < u64::from(length));
         self.pool.run(move || volumes.iter().any(|it| it.is_serving() && !it.is_draining() && !is_full(it))).await

@@ -50,6 +50,11 @@ fn is_compactable(pack: &PackRow) -> bool {
 }
 
 impl Volume {
+    /// Whether it has the whole pack in reserve that removals and compaction can always use.
+    pub(crate) fn has_reserve(&self) -> bool {
+        self.shared.reserve_bytes() >= u64::from(self.shared.pack_bytes)
+    }
+
     /// Those of [`Volume::packs`] that are neither being appended to nor pinned by a bad record. Tombstones count as live once a
     /// compaction had to keep them.
     pub(crate) fn compactable_packs(&self) -> Vec<(PackNumber, u64, u64)> {

@@ -160,3 +160,18 @@ async fn a_node_without_room_fetches_no_bytes_and_still_tells_what_is_lost() {
     node.round().await.unwrap();
     assert_eq!(node.progress.now().lost, [all[1].address()]);
 }
+
+#[tokio::test]
+async fn a_draining_disk_is_not_copied_onto_itself() {
+    let world = World::new(1, &[1]).await;
+    let (node, removed) = (world.context(NodeId(1)), chunk(2, 4 * MIB));
+    for chunk in [&chunk(1, 1_000), &removed, &chunk(3, 4 * MIB)] {
+        world.put(1, chunk, 5).await;
+    }
+    remove(&world, &removed).await;
+    for is_draining in [true, false] {
+        node.store.volumes()[0].set_draining(is_draining);
+        node.reclaim().await;
+        assert_eq!(world.upkeep(1).compacted_bytes == 0, is_draining);
+    }
+}
