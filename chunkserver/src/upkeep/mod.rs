@@ -104,6 +104,8 @@ pub(crate) struct Context {
     fetching: RateLimiter,
     /// For compaction, which works on one pack at a time.
     copying: RateLimiter,
+    /// Held for the turn of a disk.
+    compacting: tokio::sync::Mutex<()>,
     /// Wakes compaction.
     removed: Notify,
     /// When the last whole round began: what was released before that, it has seen.
@@ -136,6 +138,7 @@ impl Context {
             settings,
             fetching,
             copying,
+            compacting: tokio::sync::Mutex::default(),
             removed: Notify::new(),
             settled: Mutex::default(),
             may_share_disks: AtomicBool::new(true),
@@ -183,7 +186,7 @@ impl Context {
                         let pause = self.level_disks().await.unwrap_or_default();
                         next_levelling = self.clock.monotonic() + pause;
                     }
-                    self.removed.notify_one();
+                    self.begin_reclaiming().await;
                     let pause = match round.left_something() {
                         true => self.retry(),
                         false if round.found_lost() => self.settings.pause.min(LOST_PAUSE),

@@ -43,12 +43,21 @@ impl Context {
         self.store.volumes().iter().any(|volume| volume.is_serving() && is_short(free_percent(volume)))
     }
 
-    /// Compacts after each round, and never ends. That may take days, and changes nothing that a round compares, so none waits for it.
+    /// Compacts after each round, and never ends. That may take days, and moves nothing to another disk, so no round waits for it.
     pub(super) async fn keep_reclaiming(&self) {
         loop {
             self.removed.notified().await;
             self.reclaim().await;
         }
+    }
+
+    /// Has the space of what was removed reclaimed. Waits for one turn of each disk that lives on its reserve: the tombstones of more
+    /// rounds could use up what compaction needs.
+    pub(super) async fn begin_reclaiming(&self) {
+        for volume in self.store.each_volume().filter(|volume| volume.is_serving() && !volume.has_reserve()) {
+            self.compact_some(&volume).await;
+        }
+        self.removed.notify_one();
     }
 
     /// Compacts what is worth it, one pack after the other, on the disks in turn.
@@ -63,6 +72,7 @@ impl Context {
 
     /// Begins with the packs that free most for what they cost. Returns whether the disk needs another turn.
     async fn compact_some(&self, volume: &Arc<Volume>) -> bool {
+        let _turn = self.compacting.lock().await;
         if let Err(error) = volume.restore_reserve().await {
             tracing::debug!(volume = %volume.id(), %error, "the reserve was not made again");
         }
@@ -73,19 +83,22 @@ impl Context {
         sparse.sort_by_key(|(_, written, live)| live.saturating_mul(1000) / written.max(&1));
         // What is copied is read and written once each: in the background, or at the repair rate.
         self.copying.set(if is_short(free) { self.set_fetch_rate() } else { self.scrub_rate(1) });
-        for (pack, _, live) in sparse.into_iter().take_while(|_| volume.is_serving()) {
-            self.copying.spend(live).await;
+        let mut unpaid = 0;
+        for (pack, written, live) in sparse.into_iter().take_while(|_| volume.is_serving()) {
+            self.copying.spend(live + std::mem::take(&mut unpaid)).await;
             let compacted: Arc<Volume> = Arc::clone(volume);
             match self.store.run(move || compacted.compact(pack)).await {
                 Ok(Compaction::Dropped { freed_bytes }) => {
                     tracing::info!(volume = %volume.id(), %pack, freed_bytes, "a pack was compacted");
                     self.progress.change(|upkeep| upkeep.compacted_bytes += freed_bytes);
+                    // Tombstones that were not known to be needed.
+                    unpaid = written.saturating_sub(freed_bytes + live);
                     dropped += 1;
                 }
                 Ok(Compaction::Kept) => {}
                 Err(error) => tracing::warn!(volume = %volume.id(), %pack, %error, "a pack was not compacted"),
             }
-            if dropped == TURN_PACKS {
+            if dropped == TURN_PACKS || (dropped > 0 && !is_short(free) && self.is_short_of_room()) {
                 return true;
             }
         }
