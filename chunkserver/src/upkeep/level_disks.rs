@@ -42,32 +42,38 @@ impl Context {
     pub(super) async fn level_disks(&self) -> Result<Duration, RoundError> {
         let takes = |volume: &&Arc<Volume>| volume.is_serving() && !volume.is_draining() && fill(volume).1 > 0;
         let volumes: Vec<Arc<Volume>> = self.store.volumes().iter().filter(takes).cloned().collect();
+        let levelled = self.cursors().levelled.take();
         if self.view.coding().is_none() || self.view.orders().rebalance.paused {
             return Ok(Duration::ZERO);
         }
         self.set_fetch_rate();
-        self.separate_fragments(&volumes).await?;
-        let (end, mut tried, mut has_moved) = (self.clock.monotonic() + SLICE, Vec::new(), false);
+        let end = self.clock.monotonic() + SLICE;
+        // Only with a new pass: two fragments that cannot be moved apart would keep the search going for ever.
+        if levelled.is_none() && self.may_share_disks.swap(false, Ordering::SeqCst) {
+            self.cursors().unseparated = volumes.iter().map(|volume| volume.id()).collect();
+        }
+        self.separate_fragments(&volumes, end).await?;
+        let levelled = levelled.unwrap_or_default();
+        let mut tried = Vec::from_iter((0..volumes.len()).filter(|disk| levelled.contains(&volumes[*disk].id())));
+        let mut has_moved = false;
         while self.clock.monotonic() < end
             && volumes.iter().all(|volume| volume.is_serving())
             && let Some((from, to, bytes)) =
                 next_move(&Vec::from_iter(volumes.iter().map(|volume| fill(volume))), &tried)
         {
             has_moved |= self.move_fragments((&volumes[from], &volumes[to]), bytes, end).await? > 0;
-            tried.push(from);
+            tried.extend((self.clock.monotonic() < end).then_some(from));
+        }
+        if self.clock.monotonic() >= end {
+            self.cursors().levelled = Some(tried.into_iter().map(|disk| volumes[disk].id()).collect());
+            return Ok(Duration::ZERO);
         }
         Ok(if tried.is_empty() || has_moved { Duration::ZERO } else { self.settings.pause * FRUITLESS_PAUSES })
     }
 
     /// Gives each fragment that follows another of its stripe on a disk to one that has none, if there is one.
-    async fn separate_fragments(&self, volumes: &[Arc<Volume>]) -> Result<(), RoundError> {
-        let mut left = self.cursors().unseparated.clone();
-        left.retain(|id| volumes.iter().any(|volume| volume.id() == *id));
-        if left.is_empty() && self.may_share_disks.swap(false, Ordering::SeqCst) {
-            left = volumes.iter().map(|volume| volume.id()).collect();
-            self.cursors().unseparated.clone_from(&left);
-        }
-        let end = self.clock.monotonic() + SLICE;
+    async fn separate_fragments(&self, volumes: &[Arc<Volume>], end: Duration) -> Result<(), RoundError> {
+        let left = self.cursors().unseparated.clone();
         for from in volumes.iter().filter(|volume| left.contains(&volume.id())) {
             let mut walk = self.walk(Purpose::Separate, from, end);
             let mut previous = walk.last.as_ref().and_then(StripeId::of);

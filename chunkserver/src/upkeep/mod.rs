@@ -216,7 +216,7 @@ impl Context {
     }
 
     /// Waits for so long, or until the cluster has changed. Draining disks do not wait: what still had to stay on them at the last
-    /// pass may move soon after, and an operator is waiting to pull the disk. Nor does an interrupted search for duplicates.
+    /// pass may move soon after, and an operator is waiting to pull the disk. Nor do other passes whose time ran out.
     async fn rest(&self, time: Duration, needs_others: bool) {
         let end = self.clock.monotonic() + time;
         loop {
@@ -231,6 +231,11 @@ impl Context {
             }
             if self.cursors().duplicates.is_some() {
                 self.remove_duplicates().await;
+            }
+            if self.cursors().levelled.is_some()
+                && let Err(error) = self.level_disks().await
+            {
+                tracing::debug!(%error, "levelling was interrupted");
             }
             self.drain_disks().await;
         }

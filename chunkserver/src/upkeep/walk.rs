@@ -31,6 +31,8 @@ pub(super) struct Cursors {
     walks: BTreeMap<(Purpose, VolumeId), ChunkAddress>,
     /// Disks that the search for fragments of one stripe has yet to finish.
     pub(super) unseparated: Vec<VolumeId>,
+    /// If levelling was interrupted: the disks that have given what they could.
+    pub(super) levelled: Option<Vec<VolumeId>>,
     /// The search for duplicates, and whether it has left none so far.
     pub(super) duplicates: Option<(ScanStart, bool)>,
 }
