@@ -111,7 +111,8 @@ fn disk(node: &Node, report: &VolumeReport, facts: &ClusterFacts<'_>) -> Option<
         None if state == VolumeState::Draining && (1..=quarantined).contains(&report.chunks) => Some(format!(
             "disk {label} of {name} is draining: {} chunks to go, all in quarantine. Each goes when it is restored elsewhere or collected, \
              which may take some minutes. If they stay, heal the files of `cairn admin damaged`, and see whether nodes are silent, disks \
-             are full, or moves or collection are paused. Keep the disk: they may become readable again",
+             are full, or moves or collection are paused. Those of removed files wait for the backups that `cairn admin collect status` \
+             lists. You may take the disk off the node's list now, but keep it: they may become readable again",
             report.chunks
         )),
         None if state == VolumeState::Draining => Some(format!(
