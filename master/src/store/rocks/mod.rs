@@ -10,7 +10,7 @@ mod compaction;
 mod folder;
 mod load;
 mod options;
-mod settings_cache;
+mod row_cache;
 mod sums_cache;
 mod view;
 
@@ -32,7 +32,7 @@ use rocksdb::{
     ColumnFamily, ColumnFamilyDescriptor, DB, DEFAULT_COLUMN_FAMILY_NAME, ErrorKind, FlushOptions, Options,
     ReadOptions, ReadTier, WriteOptions,
 };
-use settings_cache::SettingsCache;
+use row_cache::RowCache;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 use sums_cache::SumsCache;
@@ -51,7 +51,9 @@ pub struct RocksStore {
     load_options: [Options; Table::COUNT],
     unlogged: WriteOptions,
     read: ReadOptions,
-    settled: SettingsCache,
+    settled: RowCache,
+    /// For snapshots alone. The state machine reads a file's rows in order to change them.
+    files: RowCache,
     sums: SumsCache,
     is_compaction_paused: [AtomicBool; Table::COUNT],
     /// After `db`, which is closed first.
@@ -90,7 +92,8 @@ impl RocksStore {
             load_options: Table::ALL.map(|table| options::table_without_removals(table, memory)),
             unlogged,
             read: ReadOptions::default(),
-            settled: SettingsCache::default(),
+            settled: RowCache::of_settings(),
+            files: RowCache::of_files(memory.file_rows_bytes),
             sums: SumsCache::default(),
             is_compaction_paused: Table::ALL.map(|_| AtomicBool::new(is_compaction_paused)),
             folder,
@@ -104,6 +107,12 @@ impl RocksStore {
 
     fn family(&self, table: Table) -> &ColumnFamily {
         family(&self.db, table)
+    }
+
+    /// Writes `rows`, which are those of `batch`, and has the caches forget them.
+    fn write_rows(&self, batch: &WriteBatch, rows: rocksdb::WriteBatch) -> Result<(), StoreError> {
+        let write = || self.db.write_opt(rows, &self.unlogged).map_err(failed);
+        self.settled.change(batch, || self.files.change(batch, write))
     }
 
     fn position_by(&self, read: &ReadOptions) -> Result<Position, StoreError> {
@@ -162,13 +171,11 @@ impl MetaStore for RocksStore {
             }
         }
         if seeded_bug("position-outside-batch") {
-            self.settled.change(batch, || self.db.write_opt(rows, &self.unlogged)).map_err(failed)?;
+            self.write_rows(batch, rows)?;
             return self.db.put_opt(POSITION, wire::encode(position), &self.unlogged).map_err(failed);
         }
         rows.put(POSITION, wire::encode(position));
-        self.sums.change(self, batch, || {
-            self.settled.change(batch, || self.db.write_opt(rows, &self.unlogged)).map_err(failed)
-        })
+        self.sums.change(self, batch, || self.write_rows(batch, rows))
     }
 
     fn applied(&self) -> Result<Position, StoreError> {
@@ -190,7 +197,7 @@ impl MetaStore for RocksStore {
     }
 
     fn snapshot(&self) -> Result<Box<dyn MetaSnapshot + '_>, StoreError> {
-        Ok(Box::new(RocksSnapshot::new(&self.db, &self.settled)))
+        Ok(Box::new(RocksSnapshot::new(self)))
     }
 }
 

@@ -15,18 +15,22 @@ pub struct RocksMemory {
     /// For rows that are not on disk yet.
     pub buffers: WriteBufferManager,
     cache_bytes: usize,
+    /// The part of `cache_bytes` that is for rows of files, and not for `cache`.
+    pub(super) file_rows_bytes: usize,
 }
 
 impl RocksMemory {
     /// A budget of `cache_bytes` for reading and `buffer_bytes` for writing. The second is where a flush begins; while it runs,
     /// up to half as much again is used.
     pub fn new(cache_bytes: usize, buffer_bytes: usize) -> RocksMemory {
+        let file_rows_bytes = (cache_bytes / 16).min(FILE_ROWS_BYTES_MAX);
         // Writers do not stall when the budget is used up: it is shared, and one database must not wait for another
         // that has nothing to write. Each database bounds its own memtables instead.
         RocksMemory {
-            cache: Cache::new_hyper_clock_cache(cache_bytes, 0),
+            cache: Cache::new_hyper_clock_cache(cache_bytes - file_rows_bytes, 0),
             buffers: WriteBufferManager::new_write_buffer_manager(buffer_bytes, false),
             cache_bytes,
+            file_rows_bytes,
         }
     }
 }
@@ -38,6 +42,8 @@ impl std::fmt::Debug for RocksMemory {
     }
 }
 
+/// About 50,000 files. The request that finds this cache full frees all of it.
+const FILE_ROWS_BYTES_MAX: usize = 16 << 20;
 /// At this size a table file is ended.
 pub(super) const TABLE_FILE_BYTES: u64 = 32 << 20;
 /// An open table file pins the top of its index and of its filter in the cache, so their number follows its size.

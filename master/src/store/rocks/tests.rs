@@ -288,6 +288,75 @@ fn settled_rows_take_a_bounded_room() {
     assert!(store.settled.bytes() > 1 << 20);
 }
 
+const TABLES_OF_FILES: [Table; 3] = [Table::Current, Table::Attributes, Table::Manifests];
+
+#[test]
+fn rows_of_files_in_memory_are_those_of_the_reader_s_moment_and_table() {
+    let Temporary { store, _folder } = temporary();
+    let rows_of = |view: &dyn MetaView| {
+        TABLES_OF_FILES.map(|table| [b"a", b"b"].map(|key: &[u8; 1]| view.get(table, key).unwrap()))
+    };
+    let mut seen = Vec::new();
+    for round in 0..100u8 {
+        let (table, key) = (TABLES_OF_FILES[usize::from(round % 3)], [b'a' + round % 2]);
+        let mut batch = WriteBatch::new();
+        if round % 5 == 4 {
+            batch.delete(table, key)
+        } else {
+            batch.put(table, key, vec![round])
+        }
+        store.write(&batch, &at(u64::from(round))).unwrap();
+        seen.push((store.snapshot().unwrap(), rows_of(&store)));
+        // Older readers come both before and after the newest one.
+        for (snapshot, then) in seen.iter().chain(seen.iter().rev()) {
+            assert_eq!(&rows_of(&**snapshot), then);
+        }
+    }
+    assert!(store.files.bytes() > 0);
+}
+
+#[test]
+fn a_snapshot_never_has_a_file_of_two_moments_whoever_writes_meanwhile() {
+    let Temporary { store, _folder } = temporary();
+    let is_over = AtomicBool::new(false);
+    let is_of_one_moment = || {
+        let snapshot = store.snapshot().unwrap();
+        let read = |table| snapshot.get(table, b"a").unwrap();
+        // Inline bodies always come from the database.
+        [read(Table::Current), read(Table::Attributes)] == [read(Table::Inline), read(Table::Inline)]
+    };
+    std::thread::scope(|threads| {
+        for _ in 0..2 {
+            threads.spawn(|| {
+                while !is_over.load(Ordering::Relaxed) {
+                    assert!(is_of_one_moment());
+                }
+            });
+        }
+        let is_always = (0..10_000u64).all(|round| {
+            let mut batch = WriteBatch::new();
+            for table in [Table::Current, Table::Attributes, Table::Inline] {
+                batch.put(table, "a", round.to_be_bytes().to_vec());
+            }
+            store.write(&batch, &at(round)).is_ok() && is_of_one_moment()
+        });
+        is_over.store(true, Ordering::Relaxed);
+        assert!(is_always);
+    });
+}
+
+#[test]
+fn rows_of_files_take_a_sixteenth_of_the_cache_at_most() {
+    let Temporary { store, _folder } = temporary();
+    let snapshot = store.snapshot().unwrap();
+    let kept = (0..20_000u32).map(|number| {
+        snapshot.get(Table::Current, &number.to_be_bytes()).unwrap();
+        store.files.bytes()
+    });
+    let most = kept.max().unwrap();
+    assert!((500 << 10..=512 << 10).contains(&most), "{most}");
+}
+
 #[test]
 fn kept_sums_of_slots_follow_every_batch_while_they_are_asked_for() {
     use crate::store::key::{Record as _, ReferenceKey, ReferenceRow, RowKey as _};

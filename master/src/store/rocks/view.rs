@@ -1,7 +1,7 @@
 //! Reading from RocksDB: snapshots and cursors.
 
-use super::settings_cache::{CacheVersion, SettingsCache};
-use super::{POSITION, failed, family, position, value};
+use super::row_cache::CacheVersion;
+use super::{RocksStore, failed, value};
 use crate::store::{Cursor, KeyRange, MetaSnapshot, MetaView, Position, ScanDirection, StoreError, Table};
 use bytes::Bytes;
 use rocksdb::{DB, DBRawIteratorWithThreadMode, ReadOptions, Snapshot};
@@ -10,36 +10,38 @@ type RawIterator<'a> = DBRawIteratorWithThreadMode<'a, DB>;
 
 /// The rows at one point in time.
 pub(super) struct RocksSnapshot<'a> {
-    db: &'a DB,
+    store: &'a RocksStore,
     /// Reads at the snapshot, which must outlive it: fields are dropped in their order.
     read: ReadOptions,
     snapshot: Snapshot<'a>,
-    settled: &'a SettingsCache,
-    edition: CacheVersion,
+    settings_edition: CacheVersion,
+    files_edition: CacheVersion,
 }
 
 impl<'a> RocksSnapshot<'a> {
-    pub(super) fn new(db: &'a DB, settled: &'a SettingsCache) -> RocksSnapshot<'a> {
-        let (edition, snapshot) = settled.at(|| db.snapshot());
+    pub(super) fn new(store: &'a RocksStore) -> RocksSnapshot<'a> {
+        let (settings_edition, (files_edition, snapshot)) = store.settled.at(|| store.files.at(|| store.db.snapshot()));
         let mut read = ReadOptions::default();
         read.set_snapshot(&snapshot);
-        RocksSnapshot { db, read, snapshot, settled, edition }
+        RocksSnapshot { store, read, snapshot, settings_edition, files_edition }
     }
 }
 
 impl MetaView for RocksSnapshot<'_> {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        self.settled.get(|| self.edition, (table, key), || value(self.db, table, key, &self.read))
+        let RocksStore { db, settled, files, .. } = self.store;
+        let stored = || value(db, table, key, &self.read);
+        settled.get(|| self.settings_edition, (table, key), || files.get(|| self.files_edition, (table, key), stored))
     }
 
     fn scan(&self, table: Table, range: KeyRange, order: ScanDirection) -> Result<Box<dyn Cursor + '_>, StoreError> {
-        scan(table, range, order, |read| self.snapshot.raw_iterator_cf_opt(family(self.db, table), read))
+        scan(table, range, order, |read| self.snapshot.raw_iterator_cf_opt(self.store.family(table), read))
     }
 }
 
 impl MetaSnapshot for RocksSnapshot<'_> {
     fn position(&self) -> Result<Position, StoreError> {
-        position(self.db.get_pinned_opt(POSITION, &self.read).map_err(failed)?.as_deref())
+        self.store.position_by(&self.read)
     }
 }
 
