@@ -122,6 +122,9 @@ impl ReservedDisk {
         if let Err(error) = store.limit_compactions(free_bytes.saturating_sub(FLOOR_BYTES)) {
             tracing::warn!(%error, "cannot pause or resume the compactions of the state");
         }
+        if let Err(error) = store.set_short_of_space(room < SpaceLevel::Enough) {
+            tracing::warn!(%error, "cannot change how soon the state frees the space of removed rows");
+        }
         Ok(room)
     }
 

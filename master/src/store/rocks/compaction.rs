@@ -4,6 +4,7 @@
 //! whatever is free, and leaves nothing for the log. So a table is compacted only while its largest compaction fits. Small tables go on
 //! meanwhile: every flush adds files to them.
 
+use super::options::BOTTOMMOST_DELAY;
 use super::{RocksStore, failed};
 use crate::store::{StoreError, Table};
 use rocksdb::properties::{CUR_SIZE_ALL_MEM_TABLES, LIVE_SST_FILES_SIZE};
@@ -29,6 +30,18 @@ impl RocksStore {
             }
         }
         Ok(())
+    }
+
+    /// While space is short, removed rows that a snapshot has kept are dropped when it is released. Otherwise they may stay until their
+    /// table changes again, which it does not on a full disk. Blocks on the disk.
+    pub fn set_short_of_space(&self, is_short: bool) -> Result<(), StoreError> {
+        if self.is_short_of_space.swap(is_short, Ordering::Relaxed) == is_short {
+            return Ok(());
+        }
+        let option = [if is_short { (BOTTOMMOST_DELAY.0, "0") } else { BOTTOMMOST_DELAY }];
+        // For every table, even if the file of options cannot be written.
+        let results = Table::ALL.map(|table| self.db.set_options_cf(self.family(table), &option));
+        results.into_iter().try_for_each(|result| result.map_err(failed))
     }
 
     /// Bytes of all tables: about what a copy takes.
@@ -83,5 +96,51 @@ mod tests {
         assert_eq!(has_files(), [true, false]);
         store.limit_compactions(needed).unwrap();
         assert_eq!(has_files(), [false, false]);
+    }
+
+    #[test]
+    fn a_read_does_not_have_a_new_file_written_again() {
+        let folder = tempfile::tempdir().unwrap();
+        let store = RocksStore::open(folder.path(), &RocksMemory::new(1 << 20, 64 << 20)).unwrap();
+        let put = |key: &str| {
+            let mut batch = WriteBatch::new();
+            batch.put(Table::Inline, key, "body");
+            store.write(&batch, &Position::default()).unwrap();
+        };
+        let files = || {
+            store.db.wait_for_compact(&WaitForCompactOptions::default()).unwrap();
+            let inline = store.db.live_files().unwrap().into_iter().filter(|file| file.column_family_name == "inline");
+            Vec::from_iter(inline.map(|file| file.name))
+        };
+        put("first");
+        store.flush().unwrap();
+        let flushed = files();
+        assert_eq!(flushed.len(), 1);
+        put("second");
+        drop(store.snapshot().unwrap());
+        assert_eq!(files(), flushed);
+    }
+
+    #[test]
+    fn removed_rows_that_a_snapshot_has_kept_go_when_space_is_short() {
+        let folder = tempfile::tempdir().unwrap();
+        let store = RocksStore::open(folder.path(), &RocksMemory::new(1 << 20, 64 << 20)).unwrap();
+        let (mut put, mut delete) = (WriteBatch::new(), WriteBatch::new());
+        put.put(Table::Inline, "key", "body");
+        delete.delete(Table::Inline, "key");
+        store.write(&put, &Position::default()).unwrap();
+        let backup = store.snapshot().unwrap();
+        store.write(&delete, &Position::default()).unwrap();
+        store.flush().unwrap();
+        drop(backup);
+        let has_files_after_a_request = || {
+            store.write(&WriteBatch::new(), &Position::default()).unwrap();
+            drop(store.snapshot().unwrap());
+            store.db.wait_for_compact(&WaitForCompactOptions::default()).unwrap();
+            store.db.property_int_value_cf(store.family(Table::Inline), LIVE_SST_FILES_SIZE).unwrap() > Some(0)
+        };
+        assert!(has_files_after_a_request());
+        store.set_short_of_space(true).unwrap();
+        assert!(!has_files_after_a_request());
     }
 }

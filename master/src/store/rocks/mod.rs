@@ -56,6 +56,7 @@ pub struct RocksStore {
     files: RowCache,
     sums: SumsCache,
     is_compaction_paused: [AtomicBool; Table::COUNT],
+    is_short_of_space: AtomicBool,
     /// After `db`, which is closed first.
     folder: StoreFolder,
 }
@@ -96,6 +97,7 @@ impl RocksStore {
             files: RowCache::of_files(memory.file_rows_bytes),
             sums: SumsCache::default(),
             is_compaction_paused: Table::ALL.map(|_| AtomicBool::new(is_compaction_paused)),
+            is_short_of_space: AtomicBool::new(false),
             folder,
         })
     }

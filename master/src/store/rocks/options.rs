@@ -60,6 +60,10 @@ const MEMTABLE_FILTER_RATIO: f64 = 0.02;
 const TOMBSTONE_WINDOW: usize = 1024;
 /// … so many removed ones make RocksDB compact the file: a listing after a mass delete walks over all of them.
 const TOMBSTONES: usize = 512;
+/// When a snapshot is released, RocksDB rewrites each file that has none below it, to drop rows that only the snapshot needed. Every
+/// read takes one, and a file of new inline bodies never has another below it. At this age, in seconds, a file of a busy table has been
+/// merged anyway.
+pub(super) const BOTTOMMOST_DELAY: (&str, &str) = ("bottommost_file_compaction_delay", "600");
 
 /// Options of the database as a whole.
 pub(super) fn database(memory: &RocksMemory) -> Options {
@@ -122,7 +126,9 @@ pub(super) fn table_without_removals(table: Table, memory: &RocksMemory) -> Opti
     }
 
     let buffer_bytes = memory.buffers.get_buffer_size();
-    let mut options = Options::default();
+    // First, since what it returns does not keep the cache alive. The library has no setter for this.
+    let delay = format!("{}={}", BOTTOMMOST_DELAY.0, BOTTOMMOST_DELAY.1);
+    let mut options = Options::default().get_options_from_string(delay).expect("RocksDB has this option");
     options.set_block_based_table_factory(&blocks);
     // Nearly all rows are on the last level; on the way there they are rewritten repeatedly.
     options.set_compression_type(DBCompressionType::None);
