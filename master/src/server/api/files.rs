@@ -46,11 +46,12 @@ impl MasterServer {
             Described::new(view, (path, version), reply)
         };
         // Looking for lost chunks takes its time, and there are seldom any.
-        let found = if self.read(query::lost)?.is_empty() {
-            self.read(|view| stat(view, file))?
-        } else {
-            let (path, version) = (file.0.clone(), file.1);
-            self.read_on_pool(move |view| stat(view, (&path, version))).await?
+        let found = match self.read(|view| query::lost(view)?.is_empty().then(|| stat(view, file)).transpose())? {
+            Some(found) => found,
+            None => {
+                let (path, version) = (file.0.clone(), file.1);
+                Box::pin(self.read_on_pool(move |view| stat(view, (&path, version)))).await?
+            }
         };
         self.show(request, file, found)
     }

@@ -157,7 +157,14 @@ impl MasterServer {
         } else {
             self.prepare_events(request, &body).await;
         }
-        let answer = self.answer(request, body).await;
+        let answer = match body {
+            MasterRequest::Stat { path, version, condition } => self.stat(request, (&path, version), condition).await,
+            MasterRequest::Open { path, version, condition, range } => {
+                self.open(request, (&path, version), &condition, range)
+            }
+            // Its future is as large as that of the largest request, and reads would copy it for nothing.
+            body => Box::pin(self.answer(request, body)).await,
+        };
         if let Err(MasterError::Refused(refusal)) = &answer
             && let Some(path) = refusal.missing()
             && !self.may_list(request, path)?
@@ -238,10 +245,6 @@ impl MasterServer {
             }
             MasterRequest::BucketSetting(get) => self.bucket_setting(&get),
             MasterRequest::Buckets { after } => self.buckets(request, after.as_ref()),
-            MasterRequest::Stat { path, version, condition } => self.stat(request, (&path, version), condition).await,
-            MasterRequest::Open { path, version, condition, range } => {
-                self.open(request, (&path, version), &condition, range)
-            }
             MasterRequest::Page { ticket, offset, end } => self.page(request, &ticket, offset, end),
             MasterRequest::ReadTokens { ticket, offset } => self.read_tokens(request, &ticket, offset),
             MasterRequest::List(_)
@@ -403,8 +406,10 @@ impl MasterServer {
             MasterRequest::Damage(find) => Ok(MasterReply::Damage(Extensible(self.find_damage(find.0, shown).await?))),
             MasterRequest::BeginBackup => self.begin_backup().await,
             MasterRequest::BackupPage { id, page } => self.backup_page(id, page).await.map(MasterReply::BackupPage),
-            // It was unwrapped before it was authorized.
-            MasterRequest::DryRun(_) => Err(MasterError::Denied),
+            // A dry run was unwrapped before it was authorized, and `serve` answers the others.
+            MasterRequest::DryRun(_) | MasterRequest::Stat { .. } | MasterRequest::Open { .. } => {
+                Err(MasterError::Denied)
+            }
         }
     }
 }

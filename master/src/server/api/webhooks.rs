@@ -21,7 +21,7 @@ impl MasterServer {
             && self.leads()
         {
             self.webhooks.requests.expect(name);
-            if let Err(error) = self.finish_telling(name).await {
+            if let Err(error) = Box::pin(self.finish_telling(name)).await {
                 tracing::debug!(bucket = %name, %error, "new notifications may announce what happened before them");
             }
             return;
