@@ -133,7 +133,9 @@ impl ActivePack {
     }
 
     fn write_all(&self, pieces: &[Bytes], at: u64) -> io::Result<()> {
-        let mut out = Coalesced { file: &*self.file, at, bytes: Vec::new() };
+        let copied: usize = pieces.iter().map(Bytes::len).filter(|&bytes| bytes < COPIED_MAX).sum();
+        let bytes = Vec::with_capacity(copied.min(WRITE_BYTES + COPIED_MAX));
+        let mut out = Coalesced { file: &*self.file, at, bytes };
         for piece in pieces {
             if piece.len() < COPIED_MAX { out.small(piece)? } else { out.large(piece)? }
         }

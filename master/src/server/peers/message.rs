@@ -18,10 +18,17 @@ struct Messages<B> {
     messages: Vec<B>,
 }
 
+/// What the length before a message takes.
+const LENGTH_BYTES_MAX: usize = 5;
+/// The format byte, the run and the number of messages.
+const HEAD_BYTES_MAX: usize = 16;
+
 /// Encodes messages for one frame.
 pub(super) fn encode_messages(run: u64, messages: &[Message]) -> Bytes {
     let bytes = messages.iter().map(|message| message.write_to_bytes().expect("messages have all their fields"));
-    wire::encode(&Messages { run, messages: bytes.map(Bytes::from).collect() }).into()
+    let messages: Vec<Bytes> = bytes.map(Bytes::from).collect();
+    let room = messages.iter().map(|message| message.len() + LENGTH_BYTES_MAX).sum::<usize>() + HEAD_BYTES_MAX;
+    wire::encode_into(&Messages { run, messages }, Vec::with_capacity(room)).into()
 }
 
 /// Decodes what [`encode_messages`] made: the sender's run, and its messages.

@@ -22,6 +22,9 @@ const FILE_BYTES_MIN: u64 = 4 << 20;
 /// Above this many files, those that are no longer needed are purged. Half as many again are kept to be used again.
 const PURGE_FILES: u64 = 4;
 
+/// The buffer of a larger batch is not kept for the next one.
+const SPARE_BYTES_MAX: usize = 512 << 10;
+
 /// Size of one log file on a disk of this size.
 fn file_bytes(disk_bytes: u64) -> u64 {
     (disk_bytes / 128).clamp(FILE_BYTES_MIN, LOG_FILE_BYTES_MAX)
@@ -33,6 +36,8 @@ pub struct EngineLog {
     marker: Marker,
     /// Number of the last synced write.
     written: u64,
+    /// The last batch that was written, and is empty again. A new one would grow its buffer step by step.
+    spare: Option<LogBatch>,
 }
 
 /// There is one Raft group; more will be told apart by this number.
@@ -81,7 +86,7 @@ impl EngineLog {
         } else {
             engine
         };
-        Ok(EngineLog { engine, marker, written })
+        Ok(EngineLog { engine, marker, written, spare: None })
     }
 
     /// Writes a batch and syncs it.
@@ -89,8 +94,9 @@ impl EngineLog {
         let number = self.written + 1;
         batch.put(GROUP, WRITTEN.to_vec(), number.to_be_bytes().to_vec()).map_err(engine_error)?;
         let sync = !seeded_bug("skip-log-sync");
-        self.engine.write(&mut batch, sync).map_err(engine_error)?;
+        let bytes = self.engine.write(&mut batch, sync).map_err(engine_error)?;
         self.written = number;
+        self.spare = (bytes <= SPARE_BYTES_MAX).then_some(batch);
         self.marker.advance(number.max(self.marker.number() + 1))
     }
 }
@@ -182,7 +188,7 @@ impl LogStore for EngineLog {
     }
 
     fn append(&mut self, entries: &[Entry], hard_state: Option<&HardState>) -> Result<(), LogError> {
-        let mut batch = LogBatch::default();
+        let mut batch = self.spare.take().unwrap_or_default();
         batch.add_entries::<EntryExt>(GROUP, entries).map_err(engine_error)?;
         if let Some(hard_state) = hard_state {
             batch.put_message(GROUP, HARD_STATE.to_vec(), hard_state).map_err(engine_error)?;
