@@ -11,9 +11,8 @@ use cairn_common::limits::{AWAY_AFTER_MS, CHUNK_MAX_BYTES, FETCH_BYTES_PER_SECON
 use cairn_common::membership::NodeState;
 use cairn_common::stripe::Code;
 use cairn_common::wire::coding::{CodeStatus, SetCode};
-use cairn_common::wire::master::{MasterError, Survival, VolumeReport};
+use cairn_common::wire::master::{Caller, MasterError, Survival, VolumeReport};
 use std::cell::LazyCell;
-use std::collections::VecDeque;
 use std::sync::PoisonError;
 use std::time::Duration;
 
@@ -24,6 +23,8 @@ const FREE_PERCENT_MIN: u64 = 7;
 const SEARCH_PAUSE: Duration = Duration::from_secs(3);
 /// Pause of a search that cannot go on. To find that out takes a look at every disk, and every gateway asks.
 const BLOCKED_PAUSE: Duration = Duration::from_millis(500);
+/// A gateway that has not asked again for so long is taken to have ended, and to write nothing more.
+const CONVERSION_MAX: Duration = Duration::from_secs(60);
 
 /// The search for chunks to convert.
 #[derive(Debug, Default)]
@@ -41,15 +42,31 @@ struct DiskLack {
     reason: String,
 }
 
-/// When new forms were handed out, on the monotonic clock, and their bytes: heartbeats do not show them yet, and the room must not be given twice.
+/// New forms that were handed out and that heartbeats may not show yet: their room must not be given twice.
 #[derive(Debug, Default)]
-struct HandedOut(VecDeque<(Duration, u64)>);
+struct HandedOut(Vec<Handout>);
+
+#[derive(Debug)]
+struct Handout {
+    /// Which gateway is writing them; `None`: it is done.
+    writer: Option<Caller>,
+    /// When they stop counting, on the monotonic clock.
+    ends: Duration,
+    bytes: u64,
+}
 
 impl HandedOut {
+    /// Notes that a gateway asks for work, and so is done with what it had.
+    fn finish(&mut self, now: Duration, gateway: &Caller) {
+        for handout in self.0.iter_mut().filter(|handout| handout.writer.as_ref() == Some(gateway)) {
+            (handout.writer, handout.ends) = (None, now + Duration::from_millis(AWAY_AFTER_MS));
+        }
+    }
+
     /// Notes as many of the first forms as begin within `spare` bytes, and returns their number.
-    fn take(&mut self, now: Duration, spare: u64, forms: impl Iterator<Item = u64>) -> usize {
-        self.0.retain(|(at, _)| now.saturating_sub(*at) < Duration::from_millis(AWAY_AFTER_MS));
-        let left = spare.saturating_sub(self.0.iter().map(|(_, bytes)| bytes).sum());
+    fn take(&mut self, now: Duration, gateway: &Caller, spare: u64, forms: impl Iterator<Item = u64>) -> usize {
+        self.0.retain(|handout| now < handout.ends);
+        let left = spare.saturating_sub(self.0.iter().map(|handout| handout.bytes).sum());
         let (mut count, mut taken) = (0, 0);
         for bytes in forms {
             if taken >= left {
@@ -57,7 +74,9 @@ impl HandedOut {
             }
             (count, taken) = (count + 1, taken + bytes);
         }
-        self.0.extend((count > 0).then_some((now, taken)));
+        if count > 0 {
+            self.0.push(Handout { writer: Some(gateway.clone()), ends: now + CONVERSION_MAX, bytes: taken });
+        }
         count
     }
 }
@@ -138,9 +157,10 @@ impl MasterServer {
     }
 
     /// The next chunks for a gateway to convert, and whether there may be more at once.
-    pub(crate) async fn next_to_convert(&self) -> Result<(Vec<Unconverted>, bool), MasterError> {
+    pub(crate) async fn next_to_convert(&self, gateway: &Caller) -> Result<(Vec<Unconverted>, bool), MasterError> {
         self.must_lead()?;
         let (members, mut search) = (self.members()?, self.recode_search.lock().await);
+        search.handed_out.finish(self.clock.monotonic(), gateway);
         let Some(coding) =
             members.coding.clone().filter(|_| self.clock.monotonic() >= search.resumes && self.has_been_compared())
         else {
@@ -160,7 +180,7 @@ impl MasterServer {
             Some(copies) => u64::from(chunk.length) * u64::from(copies),
             None => u64::from(chunk.length) * u64::from(width) / u64::from(data),
         };
-        let count = search.handed_out.take(self.clock.monotonic(), spare, chunks.iter().map(size));
+        let count = search.handed_out.take(self.clock.monotonic(), gateway, spare, chunks.iter().map(size));
         if count < chunks.len() {
             chunks.truncate(count);
             let Some(last) = chunks.last() else { return Ok((chunks, false)) };
@@ -301,11 +321,27 @@ fn survival_in_service(members: &MembershipIndex, coding: &Coding) -> Survival {
 mod tests {
     use super::*;
 
+    /// How many of eight forms of 4 bytes a gateway gets.
+    fn ask(handed: &mut HandedOut, gateway: u8, ms: u64, spare: u64) -> usize {
+        let (now, gateway) = (Duration::from_millis(ms), Caller::Node(NodeId(gateway.into())));
+        handed.finish(now, &gateway);
+        handed.take(now, &gateway, spare, [4; 8].into_iter())
+    }
+
+    #[test]
+    fn the_room_of_a_slow_gateway_is_not_given_to_another() {
+        let (mut handed, late) = (HandedOut::default(), 3 * AWAY_AFTER_MS);
+        assert_eq!([ask(&mut handed, 1, 0, 8), ask(&mut handed, 2, late, 8)], [2, 0]);
+        assert_eq!([ask(&mut handed, 1, late, 8), ask(&mut handed, 2, late + AWAY_AFTER_MS, 8)], [0, 2]);
+        // The second one never asks again.
+        assert_eq!(ask(&mut handed, 1, late + AWAY_AFTER_MS + CONVERSION_MAX.as_millis() as u64, 8), 2);
+    }
+
     #[test]
     fn room_is_handed_out_once_until_heartbeats_show_its_use() {
         let mut handed = HandedOut::default();
-        let mut take = |ms, spare| handed.take(Duration::from_millis(ms), spare, [4; 8].into_iter());
-        assert_eq!([take(0, 10), take(1, 10), take(2, 13), take(AWAY_AFTER_MS + 2, 1)], [3, 0, 1, 1]);
+        let mut take = |ms, spare| ask(&mut handed, 1, ms, spare);
+        assert_eq!([take(0, 10), take(1, 10), take(2, 13), take(AWAY_AFTER_MS + 2, 5)], [3, 0, 1, 1]);
         assert_eq!(take(AWAY_AFTER_MS + 3, 1 << 30), 8);
     }
 }

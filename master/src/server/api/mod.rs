@@ -366,7 +366,7 @@ impl MasterServer {
             MasterRequest::CodeStatus(get) => {
                 Ok(MasterReply::CodeStatus(Extensible(self.code_status(get.what_if).await?)))
             }
-            MasterRequest::RecodeWork(_) => self.recode_work().await,
+            MasterRequest::RecodeWork(_) => self.recode_work(request).await,
             MasterRequest::RecodeTokens(get) => self.tokens_of_domain(request, get.window, get.domain, true),
             MasterRequest::LostChunks(get) => self.lost_chunks(get.0).await,
             MasterRequest::AddDisk(disk) => self.add_disk(request, disk.0).await,

@@ -60,8 +60,8 @@ impl MasterServer {
         stripes
     }
 
-    pub(super) async fn recode_work(&self) -> Result<MasterReply, MasterError> {
-        let (chunks, more) = self.next_to_convert().await?;
+    pub(super) async fn recode_work(&self, request: &Request<'_>) -> Result<MasterReply, MasterError> {
+        let (chunks, more) = self.next_to_convert(request.caller).await?;
         let expires_ms = self.clock.wall_ms() + READ_TOKEN_TTL_MS;
         let item = |Unconverted { address, length, nodes, stripes, wanted_replicas }| RecodeItem {
             address,
