@@ -369,3 +369,35 @@ async fn tags_of_objects_and_buckets_are_kept_changed_and_copied() {
     assert_eq!(gateway.s3(Request::new("DELETE", "/bucket?tagging")).await.status, 204);
     assert_eq!(gateway.s3(Request::new("GET", "/bucket?tagging")).await.code(), "NoSuchTagSet");
 }
+
+#[tokio::test]
+async fn what_cannot_be_read_of_a_request_for_an_object_is_refused_and_removes_nothing() {
+    let gateway = TestGateway::with_bucket().await;
+    put(&gateway, "f", b"12345").await;
+    for (method, query, code, argument) in [
+        ("GET", "partNumber=one", "InvalidArgument", "partNumber"),
+        ("GET", "partNumber=1&partNumber=1", "InvalidRequest", ""),
+        ("GET", "response-expires=soon", "InvalidArgument", "response-expires"),
+        ("GET", "response-content-type=a%0Ab", "InvalidArgument", ""),
+        ("GET", "versionId=null&versionId=null", "InvalidRequest", ""),
+        ("DELETE", "versionId=null&versionId=null", "InvalidRequest", ""),
+        ("DELETE", "versionId=none", "InvalidArgument", "versionId"),
+    ] {
+        let answer = gateway.s3(Request::new(method, &format!("/bucket/f?{query}"))).await;
+        assert_eq!((answer.status, answer.code().as_str()), (400, code), "{method} {query}");
+        let names_it = answer.text().contains(&format!("<ArgumentName>{argument}</ArgumentName>"));
+        assert!(argument.is_empty() || names_it, "{}", answer.text());
+    }
+    for (name, value) in [
+        ("x-amz-if-match-size", "5 or so"),
+        ("x-amz-if-match-size", "-5"),
+        ("x-amz-if-match-last-modified-time", "today"),
+        ("x-amz-bypass-governance-retention", "yes"),
+    ] {
+        let answer = gateway.s3(Request::new("DELETE", "/bucket/f").with(name, value)).await;
+        assert_eq!(answer.code(), "InvalidArgument", "{name}: {value}");
+    }
+    assert!(gateway.stored("f").await.is_some());
+    assert_eq!(gateway.s3(Request::new("DELETE", "/bucket/f").with("x-amz-if-match-size", "5")).await.status, 204);
+    assert_eq!(gateway.stored("f").await, None);
+}

@@ -3,6 +3,7 @@
 
 use super::dto;
 use super::error::{self, error, precondition_failed};
+use super::object_request::{ObjectRequest, parse_http_date, parsed_header};
 use super::service::{Answer, Caller};
 use crate::bucket_log::OtherObject;
 use crate::conditions::ConditionHeaders;
@@ -13,31 +14,43 @@ use cairn_common::policy::Action;
 use cairn_common::version::VersionId;
 use cairn_common::wire::command::DeleteOutcome;
 use cairn_common::wire::master::MasterError;
-use s3s::dto::{
-    DeleteObjectInput, DeleteObjectOutput, DeleteObjectsInput, DeleteObjectsOutput, DeletedObject, ETag, Error,
-    ObjectIdentifier, Timestamp,
-};
-use s3s::{S3Error, S3ErrorCode, S3Response, S3Result};
+use http::{HeaderValue, StatusCode};
+use s3s::dto::{DeleteObjectsInput, DeleteObjectsOutput, DeletedObject, ETag, Error, ObjectIdentifier, Timestamp};
+use s3s::{HttpResponse, S3Error, S3ErrorCode, S3Response, S3Result};
 
 /// Deletes an object or a version of it. A missing one counts as deleted.
-pub(crate) async fn delete_object(caller: &Caller, input: DeleteObjectInput) -> Answer<DeleteObjectOutput> {
-    let version = dto::version(input.version_id.as_deref())?;
-    let path = dto::path(&input.bucket, &input.key)?;
-    let stated = ConditionHeaders::S3.of_write(&caller.headers).map_err(error::tags)?;
-    let condition = condition(stated, input.if_match_size, input.if_match_last_modified_time)?;
-    let wanted = DeleteEntry { key: path.key, version, condition };
-    let bypass = input.bypass_governance_retention.unwrap_or(false);
+pub(super) async fn delete_object(caller: &Caller, request: ObjectRequest<'_>) -> S3Result<HttpResponse> {
+    let headers = &caller.headers;
+    let bypass = parsed_header(headers, "x-amz-bypass-governance-retention", parse_boolean)?.unwrap_or(false);
+    let time = parsed_header(headers, "x-amz-if-match-last-modified-time", parse_http_date)?;
+    let size = parsed_header(headers, "x-amz-if-match-size", |text| text.parse().ok())?;
+    let (version, path) = (request.version()?, request.path);
+    let stated = ConditionHeaders::S3.of_write(headers).map_err(error::tags)?;
+    let wanted = DeleteEntry { key: path.key, version, condition: condition(stated, size, time)? };
     let deleted = run(caller, &path.bucket, vec![wanted], bypass).await?.pop();
     let deleted = deleted.map(|outcome| outcome.ok_or_else(error::denied)).transpose()?;
-    let (delete_marker, version_id) = match (deleted, version) {
+    let (is_marker, version) = match (deleted, version) {
         (Some(DeleteOutcome::ConditionFailed), _) => return Err(precondition_failed()),
         (Some(DeleteOutcome::Locked), _) => return Err(locked()),
-        (Some(DeleteOutcome::Marked(id)), _) => (Some(true), Some(id)),
-        (Some(DeleteOutcome::MarkRemoved), id) => (Some(true), id),
-        (Some(DeleteOutcome::Removed | DeleteOutcome::Absent) | None, id) => (None, id),
+        (Some(DeleteOutcome::Marked(id)), _) => (true, Some(id)),
+        (Some(DeleteOutcome::MarkRemoved), id) => (true, id),
+        (Some(DeleteOutcome::Removed | DeleteOutcome::Absent) | None, id) => (false, id),
     };
-    let version_id = dto::version_id(version_id);
-    Ok(S3Response::new(DeleteObjectOutput { delete_marker, version_id, ..DeleteObjectOutput::default() }))
+    let mut answer = HttpResponse::default();
+    *answer.status_mut() = StatusCode::NO_CONTENT;
+    if is_marker {
+        answer.headers_mut().insert("x-amz-delete-marker", HeaderValue::from_static("true"));
+    }
+    answer.headers_mut().extend(dto::version_header(version));
+    Ok(answer)
+}
+
+fn parse_boolean(text: &str) -> Option<bool> {
+    match text {
+        "true" | "True" => Some(true),
+        "false" | "False" => Some(false),
+        _ => None,
+    }
 }
 
 /// Deletes up to 1,000 objects and versions; each has its own result.

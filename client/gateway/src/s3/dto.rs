@@ -9,7 +9,7 @@ use cairn_common::ids::{Stamp, TenantId};
 use cairn_common::name::{BucketName, FilePath};
 use cairn_common::system_attributes::{STANDARD_CLASS, SystemAttributes, storage_class};
 use cairn_common::version::VersionId;
-use http::{HeaderMap, header};
+use http::{HeaderMap, HeaderName, HeaderValue, header};
 use s3s::dto::{ChecksumType, CopySource, ETag, Metadata, Owner, Timestamp};
 use s3s::{S3ErrorCode, S3Result};
 use std::collections::BTreeMap;
@@ -45,6 +45,11 @@ pub(crate) fn version(id: Option<&str>) -> S3Result<Option<VersionId>> {
 /// The id of a version, as answers have it.
 pub(crate) fn version_id(version: Option<VersionId>) -> Option<String> {
     version.map(|version| version.to_string())
+}
+
+/// The same as a header.
+pub(crate) fn version_header(version: Option<VersionId>) -> Option<(HeaderName, HeaderValue)> {
+    Some((HeaderName::from_static("x-amz-version-id"), HeaderValue::try_from(version_id(version)?).ok()?))
 }
 
 /// The id of a version that was made. S3 does not name those that replace each other.
@@ -110,7 +115,7 @@ pub(crate) fn content_range((start, end): (u64, u64), length: u64) -> String {
 
 /// What is stored with an object: headers as they were sent, without the framing that was taken off.
 pub(crate) fn attributes(headers: &HeaderMap, metadata: Option<Metadata>) -> S3Result<Attributes> {
-    let text = |name: header::HeaderName| {
+    let text = |name: HeaderName| {
         let value = headers.get(name)?;
         std::str::from_utf8(value.as_bytes()).ok().filter(|value| !value.is_empty()).map(str::to_owned)
     };
@@ -150,22 +155,6 @@ fn without_framing(encoding: &str) -> Option<String> {
     let codings = encoding.split(',').map(str::trim).filter(|coding| !coding.eq_ignore_ascii_case("aws-chunked"));
     let codings: Vec<&str> = codings.filter(|coding| !coding.is_empty()).collect();
     (!codings.is_empty()).then(|| codings.join(", "))
-}
-
-/// User metadata as `s3s` wants it. A form or the command line can store a name that no header can have: that one is left out.
-pub(crate) fn metadata(attributes: &Attributes) -> Option<Metadata> {
-    let shown = attributes.user.iter().filter(|(name, _)| fits_header(name));
-    let shown: Metadata = shown.map(|(name, value)| (name.clone(), value.clone())).collect();
-    (!shown.is_empty()).then_some(shown)
-}
-
-/// How many entries [`metadata`] leaves out, if any.
-pub(crate) fn missing_metadata(attributes: &Attributes) -> Option<usize> {
-    Some(attributes.user.keys().filter(|name| !fits_header(name)).count()).filter(|count| *count > 0)
-}
-
-fn fits_header(name: &str) -> bool {
-    name.is_empty() || header::HeaderName::from_bytes(name.as_bytes()).is_ok()
 }
 
 /// Checksums as the fields of many answers have them.

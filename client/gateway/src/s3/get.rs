@@ -5,8 +5,10 @@ use super::encryption;
 use super::error::{self, custom, error};
 use super::lifecycle;
 use super::lock;
+use super::metadata_headers;
 use super::multipart;
 use super::object_body::ObjectBody;
+use super::object_request::{ObjectRequest, parse_http_date};
 use super::service::{Answer, Caller};
 use super::tagging;
 use crate::conditions::{self, ConditionHeaders, if_range_holds, quoted};
@@ -27,18 +29,19 @@ use futures::TryStreamExt as _;
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use s3s::dto::{
     Checksum, ChecksumMode, GetObjectAttributesInput, GetObjectAttributesOutput, GetObjectAttributesParts,
-    GetObjectInput, GetObjectOutput, HeadObjectInput, HeadObjectOutput, ObjectAttributes, ObjectPart, StorageClass,
-    StreamingBlob,
+    ObjectAttributes, ObjectPart, StorageClass, StreamingBlob,
 };
-use s3s::{S3Error, S3ErrorCode, S3Response, S3Result};
+use s3s::{Body, HttpResponse, S3Error, S3ErrorCode, S3Response, S3Result};
+
+const CHECKSUM_MODE: HeaderName = HeaderName::from_static("x-amz-checksum-mode");
 
 /// Parts in one answer of GetObjectAttributes.
 const PARTS_LISTED_MAX: i32 = 1_000;
 
 /// Opens a file with one call to the masters and streams it. The first piece is read before the answer begins, so that a file
 /// that cannot be read is an error and not a broken connection.
-pub(crate) async fn get_object(caller: &Caller, input: GetObjectInput) -> Answer<GetObjectOutput> {
-    let asked = ReadRequest::read(caller, input)?;
+pub(super) async fn get_object(caller: &Caller, request: ObjectRequest<'_>) -> S3Result<HttpResponse> {
+    let asked = ReadRequest::read(caller, request)?;
     if let Some(object) = old_object(caller, &asked, true).await? {
         return Box::pin(relay(caller, &asked, &object)).await;
     }
@@ -47,7 +50,7 @@ pub(crate) async fn get_object(caller: &Caller, input: GetObjectInput) -> Answer
         reading::open(&caller.features.keyring, &caller.client, path, asked.options(), key.as_ref(), headers).await;
     let (opened, range) = match opened {
         Ok(opened) => opened,
-        Err(problem) => return Err(asked.dated(caller, unopened(problem, asked.range)).await),
+        Err(problem) => return Err(Box::pin(asked.dated(caller, unopened(problem, asked.range))).await),
     };
     let mut reader = match opened {
         OpenOutcome::File(reader) => reader,
@@ -59,9 +62,16 @@ pub(crate) async fn get_object(caller: &Caller, input: GetObjectInput) -> Answer
     let first = reader.try_next().await.map_err(error::get)?;
     let sums = asked.sums(&info, range, reader.parts());
     let headers = asked.shown(caller, &info, range, (start, end), sums).await;
-    let body = ObjectBody::new(first, reader, end - start);
-    let (body, metadata) = (Some(StreamingBlob::new(body)), dto::metadata(&info.attributes));
-    Ok(S3Response::with_headers(GetObjectOutput { body, metadata, ..GetObjectOutput::default() }, headers))
+    Ok(answer(headers, StreamingBlob::new(ObjectBody::new(first, reader, end - start)).into()))
+}
+
+fn answer(headers: HeaderMap, body: Body) -> HttpResponse {
+    let mut answer = HttpResponse::new(body);
+    if headers.contains_key(header::CONTENT_RANGE) {
+        *answer.status_mut() = StatusCode::PARTIAL_CONTENT;
+    }
+    *answer.headers_mut() = headers;
+    answer
 }
 
 /// What the old store of the bucket has, if that counts and is to be answered from there: without its bytes, or because it takes a while to fetch them. All else is
@@ -92,48 +102,27 @@ async fn old_object(caller: &Caller, asked: &ReadRequest<'_>, reads: bool) -> S3
 }
 
 /// Answers with the bytes of an object of the old store.
-async fn relay(caller: &Caller, asked: &ReadRequest<'_>, object: &OldObject) -> Answer<GetObjectOutput> {
+async fn relay(caller: &Caller, asked: &ReadRequest<'_>, object: &OldObject) -> S3Result<HttpResponse> {
     let info = &object.info;
     let (range, (start, end)) = asked.wanted_of(info)?;
     let rest = object.read((start, end)).await.map_err(error::old_store)?;
     let headers = asked.shown(caller, info, range, (start, end), Sums::default()).await;
-    let body = Some(StreamingBlob::new(ObjectBody::new(None, rest, end - start)));
-    let metadata = dto::metadata(&info.attributes);
-    Ok(S3Response::with_headers(GetObjectOutput { body, metadata, ..GetObjectOutput::default() }, headers))
+    Ok(answer(headers, StreamingBlob::new(ObjectBody::new(None, rest, end - start)).into()))
 }
 
 /// As GetObject, without the bytes.
-pub(crate) async fn head_object(caller: &Caller, input: HeadObjectInput) -> Answer<HeadObjectOutput> {
-    let asked = ReadRequest::read(caller, as_get(input))?;
+pub(super) async fn head_object(caller: &Caller, request: ObjectRequest<'_>) -> S3Result<HttpResponse> {
+    let asked = ReadRequest::read(caller, request)?;
     let (info, range, bytes, parts) = match look(caller, &asked).await {
         Ok(found) => found,
-        Err(problem) => return Err(asked.dated(caller, problem).await),
+        Err(problem) => return Err(Box::pin(asked.dated(caller, problem)).await),
     };
     encryption::check_signed(caller, &info)?;
     sse::check(&caller.features.keyring, &info, asked.key.as_ref()).await.map_err(error::key)?;
     let sums = asked.sums(&info, range, &parts);
     let mut headers = asked.shown(caller, &info, range, bytes, sums).await;
     headers.extend(damage(&info));
-    let metadata = dto::metadata(&info.attributes);
-    Ok(S3Response::with_headers(HeadObjectOutput { metadata, ..HeadObjectOutput::default() }, headers))
-}
-
-/// The two operations ask for the same in two types.
-fn as_get(input: HeadObjectInput) -> GetObjectInput {
-    GetObjectInput {
-        bucket: input.bucket,
-        key: input.key,
-        version_id: input.version_id,
-        part_number: input.part_number,
-        checksum_mode: input.checksum_mode,
-        response_cache_control: input.response_cache_control,
-        response_content_disposition: input.response_content_disposition,
-        response_content_encoding: input.response_content_encoding,
-        response_content_language: input.response_content_language,
-        response_content_type: input.response_content_type,
-        response_expires: input.response_expires,
-        ..GetObjectInput::default()
-    }
+    Ok(answer(headers, Body::empty()))
 }
 
 /// How browsers show stored pages: their scripts run, and have nothing to do with what else is at this address.
@@ -156,15 +145,16 @@ struct ReadRequest<'a> {
 }
 
 impl<'a> ReadRequest<'a> {
-    fn read(caller: &'a Caller, input: GetObjectInput) -> S3Result<ReadRequest<'a>> {
+    fn read(caller: &'a Caller, request: ObjectRequest<'_>) -> S3Result<ReadRequest<'a>> {
+        let (part, overrides) = (request.parsed("partNumber", |text| text.parse().ok())?, overrides(&request)?);
         Ok(ReadRequest {
-            path: dto::path(&input.bucket, &input.key)?,
-            version: dto::version(input.version_id.as_deref())?,
+            version: request.version()?,
+            path: request.path,
             condition: ConditionHeaders::S3.of_read(&caller.headers).map_err(error::tags)?,
-            range: wanted(&caller.headers, input.part_number)?,
+            range: wanted(&caller.headers, part)?,
             key: encryption::key(caller)?,
-            shows_sums: input.checksum_mode.as_ref().is_some_and(|mode| mode.as_str() == ChecksumMode::ENABLED),
-            overrides: overrides(&input)?,
+            shows_sums: caller.headers.get(CHECKSUM_MODE).is_some_and(|mode| mode == ChecksumMode::ENABLED),
+            overrides,
             headers: &caller.headers,
         })
     }
@@ -188,7 +178,7 @@ impl<'a> ReadRequest<'a> {
         }
     }
 
-    /// The headers of an answer that has these bytes of a version, but for its metadata, which `s3s` encodes.
+    /// The headers of an answer that has these bytes of a version.
     async fn shown(
         &self,
         caller: &Caller,
@@ -198,12 +188,14 @@ impl<'a> ReadRequest<'a> {
         sums: Sums,
     ) -> HeaderMap {
         let mut headers = self.stored(info);
+        headers.insert(header::ACCEPT_RANGES, HeaderValue::from_static("bytes"));
+        headers.insert(header::CONTENT_LENGTH, HeaderValue::from(end - start));
+        metadata_headers::add(&mut headers, &info.attributes);
         let mut show = |name: &'static str, value: Option<String>| {
-            let value = value.and_then(|value| HeaderValue::from_bytes(value.as_bytes()).ok());
-            headers.extend(value.map(|value| (HeaderName::from_static(name), value)));
+            if let Some(Ok(value)) = value.map(HeaderValue::try_from) {
+                headers.insert(name, value);
+            }
         };
-        show("accept-ranges", Some("bytes".to_owned()));
-        show("content-length", Some((end - start).to_string()));
         let is_partial = range != GetRange::All && end > start;
         show("content-range", is_partial.then(|| dto::content_range((start, end), info.length)));
         show("x-amz-checksum-crc32", sums.crc32);
@@ -212,7 +204,6 @@ impl<'a> ReadRequest<'a> {
         show("x-amz-checksum-sha1", sums.sha1);
         show("x-amz-checksum-sha256", sums.sha256);
         show("x-amz-checksum-type", sums.kind.map(|kind| kind.as_str().to_owned()));
-        show("x-amz-missing-meta", dto::missing_metadata(&info.attributes).map(|count| count.to_string()));
         show(STORAGE_CLASS_HEADER, info.system.storage_class.clone());
         show(REDIRECT_HEADER, info.system.redirect.clone());
         show("x-amz-mp-parts-count", parts_count(info, range).map(|count| count.to_string()));
@@ -285,8 +276,7 @@ impl<'a> ReadRequest<'a> {
 fn stored(info: &FileInfo) -> HeaderMap {
     let mut headers = reading::stored_headers(info, dto::DEFAULT_TYPE);
     headers.extend(quoted(&info.tags.s3()).map(|tag| (header::ETAG, tag)));
-    let version = dto::version_id(info.version).and_then(|version| HeaderValue::from_str(&version).ok());
-    headers.extend(version.map(|version| (HeaderName::from_static("x-amz-version-id"), version)));
+    headers.extend(dto::version_header(info.version));
     headers
 }
 
@@ -449,21 +439,23 @@ fn unread(problem: GetError, wanted: GetRange) -> S3Error {
 }
 
 /// What `response-` parameters put in place of what is stored.
-fn overrides(input: &GetObjectInput) -> S3Result<HeaderMap> {
-    let expires = input.response_expires.as_ref().map(|time| dto::milliseconds(time.clone())).transpose()?;
-    let texts = [
-        (header::CACHE_CONTROL, &input.response_cache_control),
-        (header::CONTENT_DISPOSITION, &input.response_content_disposition),
-        (header::CONTENT_ENCODING, &input.response_content_encoding),
-        (header::CONTENT_LANGUAGE, &input.response_content_language),
-        (header::CONTENT_TYPE, &input.response_content_type),
-        (header::EXPIRES, &expires.map(http_date)),
+fn overrides(request: &ObjectRequest<'_>) -> S3Result<HeaderMap> {
+    const TEXTS: [(&str, HeaderName); 5] = [
+        ("response-cache-control", header::CACHE_CONTROL),
+        ("response-content-disposition", header::CONTENT_DISPOSITION),
+        ("response-content-encoding", header::CONTENT_ENCODING),
+        ("response-content-language", header::CONTENT_LANGUAGE),
+        ("response-content-type", header::CONTENT_TYPE),
     ];
     let mut headers = HeaderMap::new();
-    for (name, value) in texts {
-        if let Some(value) = value {
-            headers.insert(name.clone(), overriding(&name, value)?);
+    for (parameter, name) in TEXTS {
+        if let Some(value) = request.text(parameter)? {
+            let value = overriding(&name, value)?;
+            headers.insert(name, value);
         }
+    }
+    if let Some(time) = request.parsed("response-expires", parse_http_date)? {
+        headers.insert(header::EXPIRES, overriding(&header::EXPIRES, &http_date(dto::milliseconds(time)?))?);
     }
     Ok(headers)
 }

@@ -1,10 +1,11 @@
 //! Virtual-host style: `BUCKET.DOMAIN` in the `Host` header.
 
 use cairn_common::name::FilePath;
-use http::{HeaderMap, header};
+use http::{HeaderMap, HeaderValue, header};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use s3s::S3Result;
 use s3s::host::{S3Host, VirtualHost};
+use std::borrow::Cow;
 
 /// Finds the bucket in a host below one of the base domains. Every other host (an address, a name in /etc/hosts, a load
 /// balancer) is path-style: a gateway is often reached under names it does not know.
@@ -18,9 +19,22 @@ impl BaseDomains {
 
     /// The bucket that `host` names, if it names one.
     pub(crate) fn bucket(&self, host: &str) -> Option<String> {
+        if self.0.is_empty() {
+            return None;
+        }
         let name = host.rsplit_once(':').map_or(host, |(name, _)| name).to_ascii_lowercase();
         let below = |domain: &String| name.strip_suffix(domain)?.strip_suffix('.').map(str::to_owned);
         self.0.iter().find_map(below).filter(|bucket| !bucket.is_empty())
+    }
+
+    /// The bucket and the key of a request with this `Host` and this decoded path. What it does not name is empty.
+    pub(crate) fn split<'a>(&self, host: Option<&HeaderValue>, path: &'a str) -> (Cow<'a, str>, &'a str) {
+        let path = path.strip_prefix('/').unwrap_or(path);
+        if let Some(bucket) = self.bucket(host.and_then(|host| host.to_str().ok()).unwrap_or_default()) {
+            return (bucket.into(), path);
+        }
+        let (bucket, key) = path.split_once('/').unwrap_or((path, ""));
+        (bucket.into(), key)
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! A request goes through [`head`] (who signed what) and [`route`] (which [`operation`] it asks for), then its signature is verified ([`signed`]). `s3s`
 //! asks [`access`] whether the key may do this, and calls an operation of
-//! [`service`]. Bodies of uploads go around `s3s` ([`upload_body`]); all others are bounded and checked on their way in
+//! [`service`]; the three most frequent ones go there without it ([`direct`]). Bodies of uploads go around `s3s` ([`upload_body`]); all others are bounded and checked on their way in
 //! ([`xml_body`]). Errors get their request id, and their code from [`error`]. Requests for IAM and STS leave this way at its start ([`iam`]).
 
 mod access;
@@ -11,6 +11,7 @@ mod buckets;
 mod copy;
 mod cors;
 mod delete;
+mod direct;
 mod document;
 mod dto;
 mod encryption;
@@ -28,10 +29,12 @@ mod list;
 mod list_entries;
 mod lock;
 mod logging;
+mod metadata_headers;
 mod minio;
 mod multipart;
 mod notify;
 mod object_body;
+mod object_request;
 mod operation;
 mod policy;
 mod probe;
@@ -62,6 +65,7 @@ pub(crate) use access::operations;
 pub(crate) use dto::stored_attributes;
 pub(crate) use rest_name::logged_name;
 
+use self::direct::Direct;
 use self::head::{RequestAuth, Signer};
 use self::host::BaseDomains;
 use self::operation::{BodyKind, Operation, Query};
@@ -176,7 +180,7 @@ async fn receive(door: &S3State, request: Request, log: Arc<RequestLog>) -> Resp
     response
 }
 
-/// Reads the head, sets the body aside or puts bounds around it, and lets `s3s` do the rest.
+/// Reads the head, sets the body aside or puts bounds around it, and has the operation done.
 async fn admit(door: &S3State, mut parts: Parts, body: axum::body::Body, log: &Arc<RequestLog>) -> S3Result<Response> {
     let body = door.features.uploads.body(&parts.headers, body, log.arrived());
     let query = head::pairs(parts.uri.query().unwrap_or_default());
@@ -186,6 +190,14 @@ async fn admit(door: &S3State, mut parts: Parts, body: axum::body::Body, log: &A
     }
     // No signature needs the body to be checked, only what the head says of it.
     let signed = SignedRequest::verify(&door.features.context, &mut parts, &query, &head.signer).await?;
+    let region = door.features.context.options.region();
+    if direct::serves(operation) {
+        // They have no document, and may not state nonsense about one either.
+        document_digests(&signed.headers, head, operation)?;
+        let direct = Direct { features: &door.features, domains: &door.domains, operation, query: &query, log };
+        let answer = Box::pin(signed.answer(parts, |signed, parts| direct.answer(signed, parts))).await;
+        return Ok(render::answer(answer, region, log));
+    }
     parts.extensions.insert(operation);
     parts.extensions.insert(Arc::clone(log));
     let mut failure = None;
@@ -202,10 +214,8 @@ async fn admit(door: &S3State, mut parts: Parts, body: axum::body::Body, log: &A
             parts.extensions.insert(failure.insert(failed).clone());
         }
     }
-    let answer = signed.answer(&door.service, parts).await;
-    failure
-        .and_then(|failure| failure.take())
-        .map_or_else(|| Ok(render::answer(answer, door.features.context.options.region(), log)), Err)
+    let answer = Box::pin(signed.answer(parts, |signed, parts| door.service.call(signed.for_s3s(parts)))).await;
+    failure.and_then(|failure| failure.take()).map_or_else(|| Ok(render::answer(answer, region, log)), Err)
 }
 
 fn examine(

@@ -32,10 +32,6 @@ pub(crate) fn answer(answer: Result<HttpResponse, HttpError>, region: &str, log:
         Ok(response) => response,
         Err(error) => return broken(&format!("{error:?}")),
     };
-    // What is of a part of an object says so. `s3s` does for GetObject; of HeadObject it takes no status from us.
-    if response.status() == StatusCode::OK && response.headers().contains_key(header::CONTENT_RANGE) {
-        *response.status_mut() = StatusCode::PARTIAL_CONTENT;
-    }
     let status = response.status();
     if status == StatusCode::NOT_MODIFIED || status == StatusCode::NO_CONTENT {
         response.headers_mut().remove(header::CONTENT_TYPE);

@@ -2,14 +2,13 @@
 
 use super::dto;
 use super::head::pairs;
-use super::operation::Operation;
+use super::operation::{Operation, Query};
 use super::signed::SignedRequest;
 use crate::request_facts::{header, of_connection};
 use cairn_common::listen::Peer;
 use cairn_common::policy::{Action, ConditionKey, HEADERS};
 use cairn_common::wire::master::RequestContext;
 use http::HeaderName;
-use s3s::access::S3AccessContext;
 
 /// Whose the bucket of a request must be.
 pub(crate) const EXPECTED_OWNER: &str = "x-amz-expected-bucket-owner";
@@ -38,21 +37,19 @@ fn action(operation: &Operation, of_version: bool) -> Option<Action> {
 pub(crate) fn of_operation(
     operation: &Operation,
     access: Option<&str>,
-    context: &mut S3AccessContext<'_>,
+    (signed, query): (&SignedRequest, Query<'_>),
+    peer: Option<Peer>,
 ) -> RequestContext {
-    let peer = context.extensions_mut().get::<Peer>().copied();
-    let query = pairs(context.uri().query().unwrap_or_default());
     let in_query = |wanted: &str| query.iter().find(|(name, _)| name == wanted).map(|(_, value)| value.clone());
     let version = in_query("versionId").filter(|version| !version.is_empty());
-    let signed = SignedRequest::of(context).ok();
-    let headers = signed.as_ref().map_or(context.headers(), |signed| &signed.headers);
+    let headers = &signed.headers;
     let mut facts = of_connection(peer);
     let mut know = |fact, value: Option<String>| facts.extend(value.map(|value| (fact, value)));
     know(ConditionKey::Prefix, in_query("prefix"));
     know(ConditionKey::Delimiter, in_query("delimiter"));
     know(ConditionKey::ContinuesUpload, operation.continues_upload().then(String::new));
     know(ConditionKey::MaxKeys, in_query("max-keys"));
-    know(ConditionKey::SignatureAge, signed.as_ref().and_then(|signed| signed.age_ms).map(|age| age.to_string()));
+    know(ConditionKey::SignatureAge, signed.age_ms.map(|age| age.to_string()));
     for name in headers.keys().map(HeaderName::as_str) {
         match name {
             "referer" => know(ConditionKey::Referer, header(headers, name)),
@@ -66,7 +63,7 @@ pub(crate) fn of_operation(
         }
     }
     if access.is_some() {
-        let (signed, version) = match signed.as_ref().and_then(|signed| signed.version_2) {
+        let (signed, version) = match signed.version_2 {
             Some(signed) => (signed, "AWS"),
             None if headers.contains_key(http::header::AUTHORIZATION) => ("REST-HEADER", "AWS4-HMAC-SHA256"),
             None => ("REST-QUERY-STRING", "AWS4-HMAC-SHA256"),

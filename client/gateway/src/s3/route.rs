@@ -1,15 +1,18 @@
 //! Which operation a request asks for, found in the table of [`operation`](super::operation) before anything else looks at the request.
 //!
 //! `s3s` finds it again on its own, and takes a request with an unknown sub-resource for one without: `PUT /b/k?…` would store an
-//! empty object, `DELETE /b?…` remove the bucket. So such requests are refused here, and the two findings are compared ([`super::access`]).
+//! empty object, `DELETE /b?…` remove the bucket. So such requests are refused here, and the two findings are compared ([`super::access`])
+//! wherever `s3s` takes part.
 
+use super::dto;
 use super::error::unsupported;
 use super::host::BaseDomains;
 use super::operation::{Level, Operation, Query};
-use http::header;
+use cairn_common::name::FilePath;
 use http::request::Parts;
+use http::{HeaderMap, Uri, header};
 use percent_encoding::percent_decode_str;
-use s3s::S3Result;
+use s3s::{S3Error, S3ErrorCode, S3Result};
 
 /// Finds the operation, and refuses a request for an unknown one, or for more than one.
 pub(crate) fn route(
@@ -27,23 +30,24 @@ pub(crate) fn route(
 /// What the path names, as `s3s` reads paths: decoded once, then split.
 fn level(parts: &Parts, domains: &BaseDomains) -> Level {
     let path = percent_decode_str(parts.uri.path()).decode_utf8_lossy();
-    let path = path.strip_prefix('/').unwrap_or(&path);
-    let host = parts.headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
-    let (bucket, key) = match domains.bucket(host) {
-        Some(_) => (true, path),
-        None => path.split_once('/').map_or((!path.is_empty(), ""), |(bucket, key)| (!bucket.is_empty(), key)),
-    };
-    match (bucket, key) {
-        (_, key) if !key.is_empty() => Level::Object,
-        (true, _) => Level::Bucket,
-        (false, _) => Level::Service,
+    let (bucket, key) = domains.split(parts.headers.get(header::HOST), &path);
+    match (&*bucket, key) {
+        ("", "") => Level::Service,
+        (_, "") => Level::Bucket,
+        _ => Level::Object,
     }
+}
+
+/// The object that a request of [`Level::Object`] names.
+pub(super) fn object(uri: &Uri, headers: &HeaderMap, domains: &BaseDomains) -> S3Result<FilePath> {
+    let path = percent_decode_str(uri.path()).decode_utf8().map_err(|_| S3Error::new(S3ErrorCode::InvalidURI))?;
+    let (bucket, key) = domains.split(headers.get(header::HOST), &path);
+    dto::path(&bucket, key)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use http::HeaderMap;
 
     /// The operation of a signed request, or the code of its refusal.
     fn of(method: &str, uri: &str, headers: &[(&'static str, &'static str)]) -> String {
@@ -78,6 +82,28 @@ mod tests {
         assert_eq!(of("PUT", "/", &host("b.s3.test")), "CreateBucket");
         assert_eq!(of("PUT", "/b", &host("s3.test")), "CreateBucket");
         assert_eq!(of("GET", "/", &[]), "ListBuckets");
+    }
+
+    #[test]
+    fn the_path_of_an_object_is_decoded_once_and_never_tidied() {
+        let named = |host: &str, uri: &str| {
+            let headers = HeaderMap::from_iter([(header::HOST, host.parse().unwrap())]);
+            match object(&uri.parse().unwrap(), &headers, &BaseDomains::new(&["s3.test".to_owned()])) {
+                Ok(path) => format!("{} {}", path.bucket, path.key.as_str()),
+                Err(refusal) => refusal.code().as_str().to_owned(),
+            }
+        };
+        for (uri, wanted) in [
+            ("/box/a/b?c", "box a/b"),
+            ("/box%2Fa%252F+", "box a%2F+"),
+            ("/box//a/../b/", "box /a/../b/"),
+            ("/box/%FF", "InvalidURI"),
+            ("//box/a", "InvalidBucketName"),
+            (&format!("/box/{}", "k".repeat(1025)), "KeyTooLongError"),
+        ] {
+            assert_eq!(named("s3.test", uri), wanted, "{uri}");
+        }
+        assert_eq!(named("box.s3.test:9000", "//a/b"), "box /a/b");
     }
 
     #[test]

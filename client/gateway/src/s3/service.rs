@@ -30,7 +30,7 @@ use cairn_common::version::VersionId;
 use cairn_common::website::Website;
 use cairn_common::wire::master::{FilesPage, ListRequest, ListingDetails, MasterError};
 use cairn_import::{DRY_RUN_HEADER, origin};
-use http::HeaderMap;
+use http::{Extensions, HeaderMap};
 use s3s::dto::{self, TagSet};
 use s3s::{S3, S3ErrorCode, S3Request, S3Response, S3Result};
 use std::sync::{Arc, PoisonError};
@@ -64,6 +64,38 @@ pub(crate) struct Caller {
 }
 
 impl Caller {
+    /// The caller of a request that was authorized. What an operation needs of its `extensions` is taken out of them.
+    pub(super) fn new(
+        features: &Arc<Features>,
+        identity: RequestIdentity,
+        headers: HeaderMap,
+        log: Option<Arc<RequestLog>>,
+        extensions: &mut Extensions,
+    ) -> S3Result<Caller> {
+        let mut client = features.context.client_of(&identity);
+        if let Some(header) = headers.get(origin::HEADER) {
+            let invalid = || {
+                error(S3ErrorCode::InvalidArgument, format!("{} begins with milliseconds since 1970", origin::HEADER))
+            };
+            client =
+                client.importing(origin::parse(header, extensions.get::<Fetched>().is_some()).ok_or_else(invalid)?);
+        }
+        if headers.get(DRY_RUN_HEADER).is_some_and(|value| !value.is_empty()) {
+            client = client.dry_run();
+        }
+        Ok(Caller {
+            client,
+            headers,
+            is_secure: extensions.get::<Peer>().is_some_and(|peer| peer.tls),
+            features: Arc::clone(features),
+            identity,
+            arrival: extensions.remove(),
+            document: extensions.remove(),
+            log,
+            renames: extensions.get::<&'static Operation>().is_some_and(|operation| operation.renames()),
+        })
+    }
+
     /// The caller's tenant.
     pub(crate) fn tenant(&self) -> TenantId {
         self.identity.key.principal.tenant.unwrap_or(TenantId::MASTERS)
@@ -180,28 +212,8 @@ impl Service {
         // Put there by the check of the rights, without which no operation is called.
         let identity = request.extensions.remove::<RequestIdentity>().ok_or_else(denied)?;
         let signed = request.extensions.remove::<Arc<SignedRequest>>().and_then(Arc::into_inner).ok_or_else(denied)?;
-        let mut client = self.features.context.client_of(&identity);
-        if let Some(header) = signed.headers.get(origin::HEADER) {
-            let invalid = || {
-                error(S3ErrorCode::InvalidArgument, format!("{} begins with milliseconds since 1970", origin::HEADER))
-            };
-            client = client
-                .importing(origin::parse(header, request.extensions.get::<Fetched>().is_some()).ok_or_else(invalid)?);
-        }
-        if signed.headers.get(DRY_RUN_HEADER).is_some_and(|value| !value.is_empty()) {
-            client = client.dry_run();
-        }
-        let caller = Caller {
-            client,
-            headers: signed.headers,
-            is_secure: request.extensions.get::<Peer>().is_some_and(|peer| peer.tls),
-            features: Arc::clone(&self.features),
-            identity,
-            arrival: request.extensions.remove(),
-            document: request.extensions.remove(),
-            log: request.extensions.remove(),
-            renames: request.extensions.get::<&'static Operation>().is_some_and(|operation| operation.renames()),
-        };
+        let log = request.extensions.remove();
+        let caller = Caller::new(&self.features, identity, signed.headers, log, &mut request.extensions)?;
         Ok((caller, request.input))
     }
 }
@@ -227,12 +239,9 @@ macro_rules! operations {
 }
 
 operations! {
-    get_object(GetObjectInput) -> GetObjectOutput = get::get_object;
-    head_object(HeadObjectInput) -> HeadObjectOutput = get::head_object;
     get_object_attributes(GetObjectAttributesInput) -> GetObjectAttributesOutput = get::get_object_attributes;
     put_object(PutObjectInput) -> PutObjectOutput = put::put_object;
     copy_object(CopyObjectInput) -> CopyObjectOutput = copy::copy_object;
-    delete_object(DeleteObjectInput) -> DeleteObjectOutput = delete::delete_object;
     delete_objects(DeleteObjectsInput) -> DeleteObjectsOutput = delete::delete_objects;
     list_objects(ListObjectsInput) -> ListObjectsOutput = list::list_objects;
     list_objects_v2(ListObjectsV2Input) -> ListObjectsV2Output = list::list_objects_v2;

@@ -17,8 +17,6 @@ use http::request::Parts;
 use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use percent_encoding::percent_decode_str;
 use s3s::S3ErrorCode;
-use s3s::access::S3AccessContext;
-use s3s::service::S3Service;
 use s3s::{HttpError, HttpResponse, S3Result};
 use std::sync::Arc;
 
@@ -60,7 +58,7 @@ pub(crate) struct SignedRequest {
 }
 
 impl SignedRequest {
-    /// Verifies the signature of a request, and takes it and the headers out of `parts`.
+    /// Verifies the signature of a request, and takes the headers out of `parts`.
     pub(super) async fn verify(
         context: &GatewayContext,
         parts: &mut Parts,
@@ -80,7 +78,9 @@ impl SignedRequest {
                 };
                 let signed_ms = signature.expires.and_then(|_| time_ms(&signature.head.time));
                 age_ms = signed_ms.map(|signed_ms| context.clock.wall_ms().saturating_sub(signed_ms));
-                parts.uri = without_signature(spelt.as_ref().unwrap_or(&parts.uri));
+                if let Some(spelt) = spelt {
+                    parts.uri = spelt;
+                }
             }
             Signer::Version2(text) => {
                 text.verify(context).await?;
@@ -92,23 +92,24 @@ impl SignedRequest {
         Ok(SignedRequest { access, version_2, age_ms, headers: joined(std::mem::take(&mut parts.headers)) })
     }
 
-    /// The request that is to be authorized.
-    pub(crate) fn of(context: &mut S3AccessContext<'_>) -> S3Result<Arc<SignedRequest>> {
-        context.extensions_mut().get().cloned().ok_or_else(error::denied)
-    }
-
-    /// Has its operation done.
-    pub(super) async fn answer(self, service: &S3Service, parts: Parts) -> Result<HttpResponse, HttpError> {
+    /// Has its operation done by `serve`.
+    pub(super) async fn answer<F: Future<Output = Result<HttpResponse, HttpError>>>(
+        self,
+        parts: Parts,
+        serve: impl Fn(SignedRequest, Parts) -> F,
+    ) -> Result<HttpResponse, HttpError> {
         let spaced = with_spaces(&parts.method, &parts.uri).map(|uri| Box::new((self.clone(), parts.clone(), uri)));
-        let answer = service.call(self.for_s3s(parts)).await?;
+        let answer = serve(self, parts).await?;
         let Some(spaced) = spaced.filter(|_| is_missing(&answer)) else { return Ok(answer) };
         let (signed, mut parts, uri) = *spaced;
         parts.uri = uri;
-        let other = service.call(signed.for_s3s(parts)).await?;
+        let other = serve(signed, parts).await?;
         Ok(if is_missing(&other) { answer } else { other })
     }
 
-    fn for_s3s(self, mut parts: Parts) -> s3s::HttpRequest {
+    /// The request as `s3s` is to see it.
+    pub(super) fn for_s3s(self, mut parts: Parts) -> s3s::HttpRequest {
+        parts.uri = without_signature(&parts.uri);
         parts.headers = readable(&self.headers);
         let document = parts.extensions.get::<XmlBody>();
         if let Some(length) = document.and_then(|document| document.length) {

@@ -1,0 +1,55 @@
+//! GetObject, HeadObject and DeleteObject, which are served without `s3s`. They are most requests, have no document, and would spend more
+//! time in its reading of the head than in their own work.
+
+use super::access::{self, Question};
+use super::host::BaseDomains;
+use super::object_request::ObjectRequest;
+use super::operation::{Operation, Query};
+use super::service::Caller;
+use super::signed::SignedRequest;
+use super::{delete, get, route};
+use crate::access_log::RequestLog;
+use crate::features::Features;
+use http::Method;
+use http::request::Parts;
+use s3s::{HttpError, HttpResponse, S3Error, S3Result};
+use std::sync::Arc;
+
+/// What is known of such a request beside its head.
+#[derive(Clone, Copy)]
+pub(super) struct Direct<'a> {
+    pub(super) features: &'a Arc<Features>,
+    pub(super) domains: &'a BaseDomains,
+    /// One that [`serves`] is true of.
+    pub(super) operation: &'static Operation,
+    pub(super) query: Query<'a>,
+    pub(super) log: &'a Arc<RequestLog>,
+}
+
+/// Whether an operation goes this way.
+pub(super) fn serves(operation: &Operation) -> bool {
+    matches!(operation.name, "GetObject" | "HeadObject" | "DeleteObject")
+}
+
+impl Direct<'_> {
+    /// Authorizes the request and does it. A refusal is an answer, as it is of `s3s`.
+    pub(super) async fn answer(self, signed: SignedRequest, parts: Parts) -> Result<HttpResponse, HttpError> {
+        let answer = self.run(signed, parts).await.or_else(S3Error::to_http_response);
+        answer.map_err(|problem| HttpError::new(Box::new(problem)))
+    }
+
+    async fn run(self, signed: SignedRequest, mut parts: Parts) -> S3Result<HttpResponse> {
+        let Direct { features, domains, operation, query, log } = self;
+        let path = route::object(&parts.uri, &signed.headers, domains)?;
+        let (bucket, key) = (Some(path.bucket.as_str()), Some(path.key.as_str()));
+        let question = Question { operation, signed: &signed, bucket, key, query, extensions: &parts.extensions, log };
+        let identity = access::authorize(features, question).await?;
+        let caller = Caller::new(features, identity, signed.headers, Some(Arc::clone(log)), &mut parts.extensions)?;
+        let request = ObjectRequest { path, query };
+        match parts.method {
+            Method::DELETE => delete::delete_object(&caller, request).await,
+            Method::HEAD => get::head_object(&caller, request).await,
+            _ => get::get_object(&caller, request).await,
+        }
+    }
+}
