@@ -394,9 +394,11 @@ pub(crate) fn has(query: &[(String, String)], name: &str) -> bool {
 /// Names and values of a query, percent-decoded once. Bytes that are no UTF-8 are replaced: no name we look for has any.
 pub(crate) fn pairs(query: &str) -> Vec<(String, String)> {
     // A plus is a space, as in forms.
+    let unescape = |text: &str| percent_decode_str(text).decode_utf8_lossy().into_owned();
     let decode = |text: &str| match memchr::memchr2(b'%', b'+', text.as_bytes()) {
         None => text.to_owned(),
-        Some(_) => percent_decode_str(&text.replace('+', " ")).decode_utf8_lossy().into_owned(),
+        Some(_) if text.contains('+') => unescape(&text.replace('+', " ")),
+        Some(_) => unescape(text),
     };
     let pair = |pair: &str| match pair.split_once('=') {
         None => (decode(pair), String::new()),

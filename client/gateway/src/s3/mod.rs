@@ -152,9 +152,10 @@ async fn receive(door: &S3State, request: Request, log: Arc<RequestLog>) -> Resp
     }
     let (script, asked) = (cors::cross_origin(&parts, &door.domains), ErrorContext::of(&parts, &door.domains));
     if let Some(notes) = log.notes()
-        && let Some(Ok(bucket)) = asked.bucket.as_deref().map(BucketName::new)
+        && let (Some(bucket), key) = asked.subject()
+        && let Ok(bucket) = BucketName::new(bucket.as_str())
     {
-        notes.set_subject(&bucket, asked.key.as_deref());
+        notes.set_subject(&bucket, key.as_deref());
     }
     if CrossOrigin::is_question(&parts) {
         log.set_operation("Preflight");

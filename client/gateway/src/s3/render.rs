@@ -10,7 +10,7 @@ use crate::limits::RETRY_AFTER_S;
 use axum::body::Body;
 use axum::response::{IntoResponse as _, Response};
 use http::request::Parts;
-use http::{HeaderName, HeaderValue, Method, StatusCode, header};
+use http::{HeaderName, HeaderValue, Method, StatusCode, Uri, header};
 use percent_encoding::percent_decode_str;
 use quick_xml::escape::escape;
 use s3s::{HttpError, HttpResponse, S3Error};
@@ -73,11 +73,11 @@ pub(crate) fn answer(answer: Result<HttpResponse, HttpError>, region: &str, log:
 struct ErrorDocument(String);
 
 /// What an error repeats of its request, so that programs know what it is about.
-pub(crate) struct ErrorContext {
+pub(crate) struct ErrorContext<'a> {
     is_read: bool,
-    pub(super) bucket: Option<String>,
-    pub(super) key: Option<String>,
-    query: Option<String>,
+    domains: &'a BaseDomains,
+    host: Option<HeaderValue>,
+    uri: Uri,
     range: Option<HeaderValue>,
     /// Conditions that the request states.
     conditions: Vec<&'static str>,
@@ -96,33 +96,37 @@ const CONDITIONS: [&str; 9] = [
     "x-amz-copy-source-If-Modified-Since",
 ];
 
-impl ErrorContext {
-    /// Records a request.
-    pub(crate) fn of(parts: &Parts, domains: &BaseDomains) -> ErrorContext {
-        let host = parts.headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
-        let path = percent_decode_str(parts.uri.path().trim_start_matches('/')).decode_utf8_lossy().into_owned();
-        let (bucket, key) = match (domains.bucket(host), path.split_once('/')) {
-            (Some(bucket), _) => (bucket, path),
-            (None, Some((bucket, key))) => (bucket.to_owned(), key.to_owned()),
-            (None, None) => (path, String::new()),
-        };
+impl<'a> ErrorContext<'a> {
+    /// Records a request. Nothing is decoded yet: most succeed.
+    pub(crate) fn of(parts: &Parts, domains: &'a BaseDomains) -> ErrorContext<'a> {
         let is_stated = |name: &&&str| parts.headers.keys().any(|sent| sent.as_str().eq_ignore_ascii_case(name));
         ErrorContext {
             is_read: matches!(parts.method, Method::GET | Method::HEAD),
-            bucket: Some(bucket).filter(|bucket| !bucket.is_empty()),
-            key: Some(key).filter(|key| !key.is_empty()),
-            query: parts.uri.query().map(str::to_owned),
+            domains,
+            host: parts.headers.get(header::HOST).cloned(),
+            uri: parts.uri.clone(),
             range: parts.headers.get(header::RANGE).cloned(),
             conditions: CONDITIONS.iter().filter(is_stated).copied().collect(),
         }
     }
 
+    /// The bucket and the key that the request names, valid or not.
+    pub(super) fn subject(&self) -> (Option<String>, Option<String>) {
+        let path = percent_decode_str(self.uri.path()).decode_utf8_lossy();
+        let (bucket, key) = self.domains.split(self.host.as_ref(), &path);
+        let named = |name: &str| (!name.is_empty()).then(|| name.to_owned());
+        (named(&bucket), named(key))
+    }
+
     /// The answer, with what an error repeats of the request. `region`: that of the bucket.
     pub(crate) fn complete(&self, mut response: Response, region: &str) -> Response {
         let status = response.status();
+        if status.is_success() {
+            return response;
+        }
         let members: Vec<String> = response.headers().get_all(MEMBER).iter().filter_map(member).collect();
         response.headers_mut().remove(MEMBER);
-        if self.bucket.is_some() && matches!(status, StatusCode::BAD_REQUEST | StatusCode::FORBIDDEN) {
+        if matches!(status, StatusCode::BAD_REQUEST | StatusCode::FORBIDDEN) && self.subject().0.is_some() {
             // Clients that signed for another region, or not at all, learn the right one here.
             if let Ok(region) = HeaderValue::from_str(region) {
                 response.headers_mut().insert(REGION, region);
@@ -142,20 +146,21 @@ impl ErrorContext {
     /// Members that an error of this code has.
     fn repeated(&self, code: &str) -> Vec<(&'static str, String)> {
         let of_query = |name: &str| {
-            let pairs = head::pairs(self.query.as_deref().unwrap_or_default());
+            let pairs = head::pairs(self.uri.query().unwrap_or_default());
             pairs.into_iter().find(|(other, value)| other == name && !value.is_empty()).map(|(_, value)| value)
         };
         let range = || self.range.as_ref().map(|range| String::from_utf8_lossy(range.as_bytes()).into_owned());
         // Of a read, other conditions than these are answered with 304.
         let is_cause = |name: &&&str| !self.is_read || matches!(**name, "If-Match" | "If-Unmodified-Since");
         let condition = || self.conditions.iter().find(is_cause).map(|name| (*name).to_owned());
+        let (bucket, key) = self.subject();
         let members = [
             ("Condition", if code == "PreconditionFailed" { condition() } else { None }),
             ("RangeRequested", if code == "InvalidRange" { range() } else { None }),
             ("UploadId", if code == "NoSuchUpload" { of_query("uploadId") } else { None }),
             ("VersionId", if code == "NoSuchVersion" { of_query("versionId") } else { None }),
-            ("Key", self.key.clone()),
-            ("BucketName", self.bucket.clone()),
+            ("Key", key),
+            ("BucketName", bucket),
         ];
         members.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
     }
