@@ -8,7 +8,6 @@ use cairn_common::ids::{Stamp, TenantId};
 use cairn_common::name::Key;
 use cairn_common::wire::master::{ListedFile, ListingDetails, Version};
 use cairn_import::origin;
-use memchr::memmem;
 use quick_xml::escape::escape;
 use s3s::S3Response;
 use s3s::dto::Owner;
@@ -50,7 +49,7 @@ impl ListEntries {
         encoding: Encoding,
         marks_imported: bool,
     ) -> ListEntries {
-        let mut entries = ListEntries(String::with_capacity(versions.len() * 2 * ENTRY_BYTES));
+        let mut entries = ListEntries(String::with_capacity((versions.len() + 2) * 2 * ENTRY_BYTES));
         for Version { key, id, stamp, latest, file } in versions {
             let (owner, class) = details.of(key, stamp.0);
             let name = if file.is_some() { "Version" } else { "DeleteMarker" };
@@ -68,6 +67,8 @@ impl ListEntries {
 
     fn begin(&mut self, element: &str, key: &Key, stamp: Stamp, encoding: Encoding) {
         let key = match encoding {
+            // A parser would read it as a line feed.
+            Encoding::Literal if key.as_str().contains('\r') => escape(key.as_str()).replace('\r', "&#13;").into(),
             Encoding::Literal => escape(key.as_str()),
             Encoding::Url => encoding.borrowed(key.as_str()),
         };
@@ -89,10 +90,11 @@ impl ListEntries {
     }
 
     /// The document of a listing with them in it.
-    pub(super) fn into_document(self, document: &[u8]) -> Vec<u8> {
-        let place = memmem::find(document, b"<CommonPrefixes>").or_else(|| memmem::rfind(document, b"</List"));
+    pub(super) fn into_document(mut self, document: &str) -> String {
+        let place = document.find("<CommonPrefixes>").or_else(|| document.rfind("</List"));
         let (before, behind) = document.split_at(place.expect("entries come with the document of a listing"));
-        [before, self.0.as_bytes(), behind].concat()
+        self.0.insert_str(0, before);
+        self.0 + behind
     }
 }
 
@@ -107,17 +109,18 @@ fn write_time(text: &mut String, ms: u64) {
     let time = OffsetDateTime::from_unix_timestamp((ms / 1000).cast_signed()).unwrap_or(OffsetDateTime::UNIX_EPOCH);
     let ((year, month, day), (hour, minute, second)) = (time.to_calendar_date(), time.to_hms());
     let mut written = *b"0000-00-00T00:00:00.000Z";
-    let mut put = |end: usize, mut number: u32| {
-        for digit in written[..end].iter_mut().rev().take_while(|digit| **digit == b'0') {
-            *digit += (number % 10) as u8;
-            number /= 10;
-        }
+    let (year, fraction) = (year.unsigned_abs(), (ms % 1000) as u32);
+    let mut put = |at: usize, two_digits: u32| {
+        written[at] += (two_digits / 10 % 10) as u8;
+        written[at + 1] += (two_digits % 10) as u8;
     };
-    put(4, year.unsigned_abs());
-    for (end, number) in [(7, u8::from(month)), (10, day), (13, hour), (16, minute), (19, second)] {
-        put(end, number.into());
+    put(0, year / 100);
+    put(2, year % 100);
+    for (at, number) in [(5, u8::from(month)), (8, day), (11, hour), (14, minute), (17, second)] {
+        put(at, number.into());
     }
-    put(23, (ms % 1000) as u32);
+    put(20, fraction / 10);
+    written[22] += (fraction % 10) as u8;
     text.push_str(str::from_utf8(&written).expect("digits are text"));
 }
 
@@ -134,6 +137,19 @@ mod tests {
         let mut members = Element::parse(entry).unwrap().elements;
         members.sort_by(|one, other| one.name.cmp(&other.name));
         members
+    }
+
+    #[test]
+    fn entries_stand_before_the_prefixes_and_have_a_carriage_return_as_a_reference() {
+        let tags = ETags { root: Root([1; 32]), s3: S3ETag::Root };
+        let file = ListedFile { key: Key::new("a\r<b").unwrap(), stamp: Stamp(0), length: 0, tags };
+        let details = ListingDetails { owner: TenantId(7), entries: Vec::new() };
+        let entries = ListEntries::new(&[file], &details, Encoding::Literal, false);
+        for rest in ["</ListBucketResult>", "<CommonPrefixes></CommonPrefixes></ListBucketResult>"] {
+            let document = entries.clone().into_document(&format!("<ListBucketResult>{rest}"));
+            assert!(document.starts_with("<ListBucketResult><Contents><Key>a&#13;&lt;b</Key>"), "{document}");
+            assert!(document.ends_with(&format!("</Contents>{rest}")), "{document}");
+        }
     }
 
     proptest! {

@@ -41,7 +41,8 @@ pub(crate) fn answer(answer: Result<HttpResponse, HttpError>, region: &str, log:
         response.headers_mut().entry(header::RETRY_AFTER).or_insert_with(|| HeaderValue::from(RETRY_AFTER_S));
     }
     if let Some((entries, document)) = response.extensions_mut().remove::<ListEntries>().zip(response.body().bytes()) {
-        *response.body_mut() = entries.into_document(&document).into();
+        let listing = entries.into_document(&written(&String::from_utf8_lossy(&document)));
+        return response.map(|_| Body::from(listing));
     }
     let is_xml = response.headers().get(header::CONTENT_TYPE).is_some_and(|kind| kind == "application/xml");
     // Objects are streams, whatever their type.
@@ -184,7 +185,7 @@ fn misread(document: &str) -> Option<String> {
 
 /// GetObjectAttributes has its tag without quotes, unlike all else in S3; `s3s` writes all tags alike.
 fn bare_tag(document: &str) -> Option<String> {
-    // The root comes first, or after the declaration. A listing is long, and is not searched.
+    // The root comes first, or after the declaration.
     if !document.split('<').take(3).any(|element| element.starts_with("GetObjectAttributesResponse")) {
         return None;
     }
