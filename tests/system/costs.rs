@@ -16,7 +16,7 @@ const KNOWN: [(&str, u64); 7] = [
     ("PUT 4 KiB", 494),
     ("HEAD", 180),
     ("GET 4 KiB", 218),
-    ("LIST of 300", 1790),
+    ("LIST of 300", 1470),
     ("DELETE", 370),
     ("PUT 1 MiB", 15600),
     ("GET 1 MiB", 3110),
