@@ -1,5 +1,5 @@
-//! GetObject, HeadObject and DeleteObject, which are served without `s3s`. They are most requests, have no document, and would spend more
-//! time in its reading of the head than in their own work.
+//! GetObject, HeadObject and DeleteObject, which are served without `s3s`. They are frequent, have no document, and do so little
+//! that a second reading of their head counts.
 
 use super::access::{self, Question};
 use super::host::BaseDomains;

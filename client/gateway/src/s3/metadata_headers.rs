@@ -8,7 +8,7 @@ use std::borrow::Cow;
 
 /// Bytes of a value in one word of several, which has at most 75 characters.
 const WORD_BYTES: usize = 45;
-/// A value of up to so many bytes is one word. Some clients decode no more than one.
+/// A value of up to so many bytes is one word, as earlier releases sent it.
 const ONLY_WORD_BYTES: usize = 47;
 
 /// Adds them. A form or the command line can store a name that no header can have: those are left out, and counted.

@@ -2,7 +2,7 @@
 //!
 //! A request goes through [`head`] (who signed what) and [`route`] (which [`operation`] it asks for), then its signature is verified ([`signed`]). `s3s`
 //! asks [`access`] whether the key may do this, and calls an operation of
-//! [`service`]; the three most frequent ones go there without it ([`direct`]). Bodies of uploads go around `s3s` ([`upload_body`]); all others are bounded and checked on their way in
+//! [`service`]; GetObject, HeadObject and DeleteObject do without it ([`direct`]). Bodies of uploads go around `s3s` ([`upload_body`]); all others are bounded and checked on their way in
 //! ([`xml_body`]). Errors get their request id, and their code from [`error`]. Requests for IAM and STS leave this way at its start ([`iam`]).
 
 mod access;
