@@ -3,8 +3,9 @@
 use crate::trees::{done, one_node, run, text, write};
 use cairn_tests::cluster::{Cluster, Plan, Shape};
 use cairn_tests::content::TestBody;
+use cairn_tests::faults::SmallTmpfs;
 use rustix::process::{Pid, Signal, geteuid, kill_process};
-use std::fs::{OpenOptions, Permissions};
+use std::fs::{File, OpenOptions, Permissions};
 use std::io::{BufRead as _, BufReader};
 use std::os::unix::fs::{FileExt as _, FileTypeExt as _, PermissionsExt as _, symlink};
 use std::process::{Command, Stdio};
@@ -179,5 +180,37 @@ fn a_download_into_a_directory_that_may_not_be_read_succeeds() {
     let output = limited.envs(get.get_envs().filter_map(|(name, value)| Some((name, value?)))).output().unwrap();
     std::fs::set_permissions(&inbox, Permissions::from_mode(0o700)).unwrap();
     assert!(output.status.success() && inbox.join("file").is_file(), "{output:?}");
+    cluster.wipe().unwrap();
+}
+
+#[test]
+fn a_sync_whose_source_is_unmounted_meanwhile_fails_and_removes_nothing() {
+    let cluster = one_node();
+    let source = cluster.folder().join("source");
+    let [read, unread] = ["a", "z"].map(|name| SmallTmpfs::make(source.join(name), 32).unwrap());
+    write(unread.path().join("kept"), 0, 10);
+    write(source.join("removed"), 0, 10);
+    cluster.cli_json(&["mb", "abc"]).unwrap();
+    done(&cluster, &["sync", text(&source), "cairn://abc"]);
+    // A minute's worth at the rate below, and then more entries than are listed ahead.
+    (0..120).for_each(|number| write(read.path().join(format!("f{number:03}")), number, 100_000));
+    (0..3_000).for_each(|number| symlink("nowhere", source.join(format!("m{number}"))).unwrap());
+    write(source.join("removed"), 0, 11);
+    let slowly = ["--json", "sync", "--delete", "--links", "skip", "--jobs", "1", "--limit-rate", "200K"];
+    let mut command = cluster.cli_command(&[&slowly[..], &[text(&source), "cairn://abc"]].concat());
+    let log = cluster.folder().join("errors");
+    let mut sync = command.stdout(Stdio::piped()).stderr(File::create(&log).unwrap()).spawn().unwrap();
+    let mut records = BufReader::new(sync.stdout.take().unwrap()).lines().map(Result::unwrap);
+    assert!(records.next().unwrap().contains("a/f000"));
+    std::fs::remove_file(source.join("removed")).unwrap();
+    drop((unread, read));
+    assert!(records.all(|record| !record.contains(r#""rm""#)));
+    let (status, errors) = (sync.wait().unwrap(), std::fs::read_to_string(log).unwrap());
+    assert_eq!(status.code(), Some(5), "{errors}");
+    assert!(errors.lines().all(|line| line.contains("was unmounted")), "{errors}");
+    assert!(errors.contains("a/f119") && errors.contains("source/z") && !errors.contains("removed"), "{errors}");
+    for kept in ["cairn://abc/a/f000", "cairn://abc/z/kept"] {
+        cluster.cli_json(&["stat", kept]).unwrap();
+    }
     cluster.wipe().unwrap();
 }

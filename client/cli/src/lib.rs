@@ -25,6 +25,7 @@ mod jobs;
 mod listing;
 mod local;
 mod merge;
+mod mounts;
 mod output;
 mod overview;
 mod plaintext_checksum;

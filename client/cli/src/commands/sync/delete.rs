@@ -10,6 +10,7 @@ use crate::download_paths::{InvalidPath, relative_path};
 use crate::failure::{AtPath as _, Exit, Failure};
 use crate::local::{is_partial, lock_abandoned};
 use crate::merge::{FileLocation, Pair, TreeFile};
+use crate::mounts::Mounts;
 use crate::transfer::{ItemOutcome, Tally};
 use cairn_client::Client;
 use cairn_common::file::{Condition, ETagCondition, ETags};
@@ -22,15 +23,17 @@ use std::path::Path;
 /// Maximum files removed in one batch.
 const BATCH: usize = LIST_MAX_KEYS as usize;
 
-/// Removes what only the destination has. `may_remove`: the source has files, or it is meant all the same.
+/// Removes what only the destination has. `may_remove`: the source has files, or it is meant all the same. It fails before it
+/// removes what the source lacks because one of `mounts` is gone.
 pub(super) async fn run(
     session: &CommandContext,
     mut pairs: BoxStream<'static, Result<Pair, Failure>>,
     (source, destination): (&Tree, &Tree),
+    mounts: &Mounts,
     may_remove: bool,
 ) -> Result<Tally, Failure> {
     let is_local = matches!(source, Tree::Local(_));
-    let mut removal = Removal { session, destination, waiting: Vec::new(), tally: Tally::default() };
+    let mut removal = Removal { session, source, destination, mounts, waiting: Vec::new(), tally: Tally::default() };
     let mut unread = Unread::default();
     while let Some(pair) = pairs.next().await {
         let side = match pair? {
@@ -50,7 +53,7 @@ pub(super) async fn run(
             _ => continue,
         };
         if !may_remove {
-            return Err(empty_source());
+            return Err(empty_source(is_local));
         }
         removal.waiting.push(side);
         if removal.waiting.len() >= BATCH {
@@ -79,14 +82,17 @@ impl Unread {
     }
 }
 
-fn empty_source() -> Failure {
+fn empty_source(is_local: bool) -> Failure {
     let failure = Failure::new(Exit::Usage, "the source has no files that take part: this would remove everything");
-    failure.advise("if that is meant: --yes; to see what it would remove: --yes -n")
+    let mount = if is_local { "if a disk belongs there, mount it; " } else { "" };
+    failure.advise(format!("{mount}if that is meant: --yes; to see what it would remove: --yes -n"))
 }
 
 struct Removal<'a> {
     session: &'a CommandContext,
+    source: &'a Tree,
     destination: &'a Tree,
+    mounts: &'a Mounts,
     waiting: Vec<TreeFile>,
     tally: Tally,
 }
@@ -94,6 +100,10 @@ struct Removal<'a> {
 impl Removal<'_> {
     async fn flush(&mut self) -> Result<(), Failure> {
         let waiting = std::mem::take(&mut self.waiting);
+        if let Tree::Local(root) = self.source {
+            let missing = waiting.iter().map(|side| root.join(&side.name)).collect();
+            self.mounts.check(&self.session.pool, missing).await.at(root.display())?;
+        }
         match self.destination {
             Tree::Local(root) => {
                 for side in waiting {

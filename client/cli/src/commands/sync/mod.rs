@@ -27,6 +27,7 @@ use crate::failure::{AtPath as _, Exit, Failure};
 use crate::file_state::FileState;
 use crate::hash_cache::{self, HashCache};
 use crate::merge::{self, FileLocation, Pair, TreeEntry, TreeFile, pairs};
+use crate::mounts::Mounts;
 use crate::plaintext_checksum::PlaintextCheck;
 use crate::profile::variable;
 use crate::spelling;
@@ -80,6 +81,8 @@ struct SyncRun<'a> {
     size_only: bool,
     /// Of a local source.
     cache: Option<Arc<HashCache>>,
+    /// As they were when it began, if the source is local.
+    mounts: Mounts,
     /// Whether what is in the way of a file is removed before a later pass.
     makes_way: bool,
 }
@@ -87,6 +90,7 @@ struct SyncRun<'a> {
 /// Runs `sync`.
 pub(crate) async fn run(session: &CommandContext, args: SyncArgs) -> Result<Tally, Failure> {
     let source = Tree::open(session, &args.source).await?;
+    let mounts = if let Tree::Local(_) = source { session.pool.run(Mounts::now).await } else { Mounts::default() };
     let destination = Tree::open(session, &args.destination).await?;
     check(&source, &destination)?;
     if let Tree::Remote(remote, client) = &destination {
@@ -124,6 +128,7 @@ pub(crate) async fn run(session: &CommandContext, args: SyncArgs) -> Result<Tall
         destination: destination.clone(),
         size_only: args.compared.size_only,
         cache,
+        mounts,
         makes_way: args.delete && !session.dry_run,
     };
     let is_copy = matches!((&source, &destination), (Tree::Remote(..), Tree::Remote(..)));
@@ -160,7 +165,7 @@ pub(crate) async fn run(session: &CommandContext, args: SyncArgs) -> Result<Tall
         }
         _ => both(&[]),
     };
-    let removed = match delete::run(session, listed, (&source, &destination), may_remove).await {
+    let removed = match delete::run(session, listed, (&source, &destination), &sync.mounts, may_remove).await {
         Ok(removed) => removed,
         Err(failure) => return tally.give_up(session, failure),
     };
@@ -360,13 +365,23 @@ impl SyncRun<'_> {
 
     /// A file that was removed at the source after the listing is no failure.
     async fn transfer(&self, side: TreeFile) -> Result<ItemOutcome, Failure> {
+        if side.is_mark() {
+            self.must_be_mounted(&side).await?;
+        }
         match self.transfer_listed(&side).await {
             Err(failure) if failure.exit == Exit::NotFound && self.is_gone(&side).await => {
+                self.must_be_mounted(&side).await?;
                 self.session.out.note(&format!("skipped {}: it was removed meanwhile", self.source.shown(&side)));
                 Ok(ItemOutcome::Skipped)
             }
             outcome => outcome,
         }
+    }
+
+    /// Fails if a local file is missing, or a directory empty, because its file system was unmounted.
+    async fn must_be_mounted(&self, side: &TreeFile) -> Result<(), Failure> {
+        let FileLocation::Local(path) = &side.place else { return Ok(()) };
+        self.mounts.check(&self.session.pool, vec![path.clone()]).await.at(path.display())
     }
 
     async fn is_gone(&self, side: &TreeFile) -> bool {
