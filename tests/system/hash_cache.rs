@@ -2,6 +2,7 @@
 
 use crate::trees::{one_node, text, write};
 use cairn_tests::cluster::Cluster;
+use cairn_tests::faults::LoopDisk;
 use rustix::fs::inotify::{self, CreateFlags, WatchFlags};
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -12,19 +13,19 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-/// In the masters, in one chunk, in several. Beside them is `z`, which is always changed last, and so always read.
+/// In the masters, in one chunk, in several. Beside them is `z`, which is always changed last, and so may always be read.
 const FILES: [(&str, u64); 3] = [("a", 1_000), ("b", 100_000), ("c", 5 << 20)];
 const ALL: &str = "a b c";
 
 /// A local tree, and the buckets `abc` and `sealed`.
-struct Scene {
+struct Fixture {
     cluster: Cluster,
     tree: PathBuf,
 }
 
-impl Scene {
+impl Fixture {
     /// `None`: the command line keeps no cache for the file system of the tests.
-    fn new() -> Option<Scene> {
+    fn new() -> Option<Fixture> {
         let kind = Command::new("stat").args(["-f", "-c", "%T"]).arg(std::env::temp_dir()).output().unwrap().stdout;
         if !["ext2/ext3", "xfs", "btrfs", "f2fs", "zfs"].contains(&str::from_utf8(&kind).unwrap().trim()) {
             eprintln!("not tested: sync has no hash cache on the file system of TMPDIR");
@@ -39,9 +40,9 @@ impl Scene {
         assert!(Command::new("cc").args(["-shared", "-fPIC", "-o"]).arg(clock).arg(source).status().unwrap().success());
         cluster.cli_json(&["mb", "abc", "sealed"]).unwrap();
         cluster.cli_json(&["bucket", "set", "sealed", "--encrypt", "true"]).unwrap();
-        let scene = Scene { cluster, tree };
-        scene.change_last();
-        Some(scene)
+        let fixture = Fixture { cluster, tree };
+        fixture.change_last();
+        Some(fixture)
     }
 
     /// The names of the files that a command reads, and of those that it reports, but for `z`, with a clock that is so many minutes ahead.
@@ -89,43 +90,67 @@ impl Scene {
 
 #[test]
 fn a_sync_reads_only_what_has_changed_on_either_side() {
-    let Some(scene) = Scene::new() else { return };
-    let tree = text(&scene.tree);
+    let Some(fixture) = Fixture::new() else { return };
+    let tree = text(&fixture.tree);
     let sync = ["sync", tree, "cairn://abc"];
-    scene.expect(&sync, ALL, ALL);
-    scene.expect(&sync, "", "");
+    fixture.expect(&sync, ALL, ALL);
+    fixture.expect(&sync, "", "");
     for (name, _) in FILES {
-        scene.change_quietly(name);
-        scene.expect(&sync, name, name);
+        fixture.change_quietly(name);
+        fixture.expect(&sync, name, name);
     }
-    let other = scene.cluster.folder().join("b");
+    let other = fixture.cluster.folder().join("b");
     write(other.clone(), 9, FILES[1].1);
-    scene.cluster.cli_json(&["put", text(&other), "cairn://abc/"]).unwrap();
-    scene.cluster.cli_json(&["rm", "cairn://abc/c"]).unwrap();
-    scene.expect(&sync, "b c", "b c");
-    scene.expect(&["sync", "--size-only", tree, "cairn://abc"], "", "");
-    scene.expect(&["sync", tree, "cairn://abc/"], "", "");
+    fixture.cluster.cli_json(&["put", text(&other), "cairn://abc/"]).unwrap();
+    fixture.cluster.cli_json(&["rm", "cairn://abc/c"]).unwrap();
+    fixture.expect(&sync, "b c", "b c");
+    fixture.expect(&["sync", "--size-only", tree, "cairn://abc"], "", "");
+    fixture.expect(&["sync", tree, "cairn://abc/"], "", "");
     for reads_all in [&["sync", "--rehash", tree, "cairn://abc"][..], &["diff", tree, "cairn://abc"]] {
-        scene.expect(reads_all, ALL, "");
-        scene.expect(&sync, "", "");
+        fixture.expect(reads_all, ALL, "");
+        fixture.expect(&sync, "", "");
     }
     for _ in 0..2 {
-        scene.expect(&["sync", "cairn://abc", tree], ALL, "");
+        fixture.expect(&["sync", "cairn://abc", tree], ALL, "");
     }
-    scene.cluster.wipe().unwrap();
+    fixture.cluster.wipe().unwrap();
 }
 
 #[test]
 fn new_files_and_dry_runs_leave_no_cache_and_encrypted_files_are_compared_once() {
-    let Some(scene) = Scene::new() else { return };
-    let sync = ["sync", text(&scene.tree), "cairn://sealed"];
-    assert_eq!(scene.run_at(0, &sync), (ALL.to_owned(), ALL.to_owned()));
-    assert_eq!(scene.run_at(0, &sync), (ALL.to_owned(), String::new()));
-    scene.expect(&[&sync[..], &["-n"]].concat(), ALL, "");
-    assert!(!scene.cluster.folder().join("cache").exists());
-    scene.expect(&sync, ALL, "");
-    scene.expect(&sync, "", "");
-    scene.change_quietly("c");
-    scene.expect(&sync, "c", "c");
-    scene.cluster.wipe().unwrap();
+    let Some(fixture) = Fixture::new() else { return };
+    let sync = ["sync", text(&fixture.tree), "cairn://sealed"];
+    assert_eq!(fixture.run_at(0, &sync), (ALL.to_owned(), ALL.to_owned()));
+    assert_eq!(fixture.run_at(0, &sync), (ALL.to_owned(), String::new()));
+    fixture.expect(&[&sync[..], &["-n"]].concat(), ALL, "");
+    assert!(!fixture.cluster.folder().join("cache").exists());
+    fixture.expect(&sync, ALL, "");
+    fixture.expect(&sync, "", "");
+    fixture.change_quietly("c");
+    fixture.expect(&sync, "c", "c");
+    fixture.cluster.wipe().unwrap();
+}
+
+#[test]
+fn another_disk_with_the_same_inodes_and_times_is_read() {
+    let Some(fixture) = Fixture::new() else { return };
+    let image = fixture.cluster.folder().join("image");
+    let mut disk = LoopDisk::make(image.clone(), fixture.tree.clone(), 600 << 20).unwrap();
+    std::fs::remove_dir(fixture.tree.join("lost+found")).unwrap();
+    write(fixture.tree.join("a"), 0, 1_000);
+    fixture.change_last();
+    let sync = ["sync", text(&fixture.tree), "cairn://abc"];
+    fixture.expect(&sync, "a", "a");
+    disk.unmount().unwrap();
+    disk.mount().unwrap();
+    fixture.expect(&sync, "", "");
+    disk.unmount().unwrap();
+    // It wants a file system that was checked after its last mount.
+    Command::new("e2fsck").arg("-fy").arg(&image).output().unwrap();
+    assert!(Command::new("tune2fs").args(["-U", "random"]).arg(&image).status().unwrap().success());
+    disk.mount().unwrap();
+    std::fs::remove_dir(fixture.tree.join("lost+found")).unwrap();
+    fixture.expect(&sync, "a", "");
+    disk.unmount().unwrap();
+    fixture.cluster.wipe().unwrap();
 }

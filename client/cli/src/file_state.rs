@@ -13,6 +13,8 @@ pub(crate) struct FileState {
     pub(crate) mode: Option<u32>,
     /// `None` on a system without such times.
     pub(crate) modified: Option<SystemTime>,
+    /// 0 on a system without such numbers.
+    pub(crate) device: u64,
     /// 0 on a system without them.
     pub(crate) inode: u64,
     /// See [`platform::change_marks`].
@@ -21,11 +23,13 @@ pub(crate) struct FileState {
 
 impl FileState {
     pub(crate) fn of(file: &Metadata) -> FileState {
+        let (device, inode) = platform::identity(file);
         FileState {
             length: file.len(),
             mode: platform::mode(file),
             modified: file.modified().ok(),
-            inode: platform::identity(file).1,
+            device,
+            inode,
             change_marks: platform::change_marks(file),
         }
     }

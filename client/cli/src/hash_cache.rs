@@ -1,14 +1,14 @@
 //! Which local files `sync` need not read again: those that are as they were when it last found their root.
 //!
-//! An entry is a hash of a file's inode, length and times together with that root. The kernel sets the change time, and no program can set
-//! it back. Entries are only looked up, so a cache that is lost, torn or garbled costs reads and hides no change. That is why it is neither
-//! synced nor locked.
+//! An entry is a hash of a file's file system, inode, length and times together with that root. The kernel sets the change time, and no
+//! program can set it back. Entries are only looked up, so a cache that is lost, torn or garbled costs reads and hides no change. That is why
+//! it is neither synced nor locked.
 
 use crate::file_state::FileState;
 use crate::platform;
 use cairn_common::manifest::Root;
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, btree_map};
 use std::fs::{File, Metadata};
 use std::io::{self, Read as _, Write as _};
 use std::path::{Path, PathBuf};
@@ -30,47 +30,80 @@ const CACHE_MIN_BYTES: u64 = 256 << 10;
 
 type Entry = [u8; 16];
 
-/// The cache of one destination, during one sync.
+/// The cache of one source and destination, during one sync.
 pub(crate) struct HashCache {
     path: PathBuf,
     /// When the sync began: before it read any file.
     began: SystemTime,
     /// The entries of the last sync, sorted.
     earlier: Vec<u8>,
-    current: Mutex<Findings>,
+    current: Mutex<NewEntries>,
 }
 
-/// What this sync has found.
+/// The entries of this sync.
 #[derive(Default)]
-struct Findings {
+struct NewEntries {
     /// Earlier entries that still hold.
     confirmed: Vec<Entry>,
-    /// By their numbers. `None`: it has no [reliable change times](platform::has_reliable_change_time).
+    /// By their numbers. `None`: its files cannot be cached.
     devices: BTreeMap<u64, Option<Device>>,
     /// Entries in all of those.
     count: usize,
 }
 
-/// The files of one device that were read.
+/// What tells a file system from others. Two that one script has made and filled can have the same inodes and times.
+type Identity = [u64; 2];
+
+/// One mounted file system.
 #[derive(Default)]
 struct Device {
-    /// With their change times.
+    identity: Identity,
+    /// Of the files that were read, with their change times.
     entries: Vec<(Entry, SystemTime)>,
-    /// The latest change time, also of those that got no entry.
+    /// The latest change time that was seen on it.
     latest: Option<SystemTime>,
 }
 
-/// Where the cache of a sync is kept. Blocks on the disk. `None`: there is no directory for caches; or it is another user's, as under
-/// `sudo`; or it is inside the source, where each sync would leave a change for the next.
-pub(crate) fn path_for(source: &Path, destination: &str, env: impl Fn(&str) -> Option<String>) -> Option<PathBuf> {
-    let absolute = |name| env(name).map(PathBuf::from).filter(|path| path.is_absolute());
-    let folder = absolute("XDG_CACHE_HOME").or_else(|| Some(absolute("HOME")?.join(".cache")))?.join("cairn/sync");
-    let existing = folder.ancestors().find_map(|above| above.canonicalize().ok())?;
-    if existing.starts_with(source.canonicalize().ok()?) || platform::is_of_another_user(&existing.metadata().ok()?) {
-        return None;
+/// Why a sync keeps no cache.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum NoCache {
+    #[error("it needs Linux")]
+    Unsupported,
+    #[error("neither XDG_CACHE_HOME nor HOME is an absolute path")]
+    NoFolder,
+    #[error("{0:?} cannot be looked at")]
+    Unreadable(PathBuf),
+    /// As under `sudo`.
+    #[error("{0:?} is another user's; set XDG_CACHE_HOME to a directory of your own")]
+    OfAnotherUser(PathBuf),
+    /// Each sync would leave a change for the next.
+    #[error("{0:?} is inside the source; set XDG_CACHE_HOME to a directory outside it")]
+    InSource(PathBuf),
+}
+
+/// Where the cache of a sync is kept. Blocks on the disk.
+pub(crate) fn path_for(
+    source: &Path,
+    destination: &str,
+    env: impl Fn(&str) -> Option<String>,
+) -> Result<PathBuf, NoCache> {
+    if !cfg!(target_os = "linux") {
+        return Err(NoCache::Unsupported);
     }
-    // Not by the source: each snapshot of it may have another path.
-    Some(folder.join(&blake3::hash(destination.as_bytes()).to_hex()[..32]))
+    let absolute = |name| env(name).map(PathBuf::from).filter(|path| path.is_absolute());
+    let folder = absolute("XDG_CACHE_HOME").or_else(|| Some(absolute("HOME")?.join(".cache")));
+    let folder = folder.ok_or(NoCache::NoFolder)?.join("cairn/sync");
+    let existing = folder.ancestors().find_map(|above| Some((above.canonicalize().ok()?, above.metadata().ok()?)));
+    let (existing, found) = existing.ok_or_else(|| NoCache::Unreadable(folder.clone()))?;
+    let source = source.canonicalize().map_err(|_| NoCache::Unreadable(source.to_owned()))?;
+    if existing.starts_with(&source) {
+        return Err(NoCache::InSource(folder));
+    }
+    if platform::is_of_another_user(&found) {
+        return Err(NoCache::OfAnotherUser(existing));
+    }
+    let both = [source.as_os_str().as_encoded_bytes(), destination.as_bytes()].join(&0);
+    Ok(folder.join(&blake3::hash(&both).to_hex()[..32]))
 }
 
 impl HashCache {
@@ -91,9 +124,13 @@ impl HashCache {
         HashCache { earlier, ..HashCache::empty(path, now) }
     }
 
-    /// Whether a file in this state was found to have this root. The entry then stays for the next sync.
-    pub(crate) fn confirms(&self, file: &FileState, root: Root) -> bool {
-        let entry = self.entry(file, root);
+    /// Whether the file at `path` was found to have this root when it had this state. The entry then stays for the next sync. Blocks on the
+    /// disk, once for each device.
+    pub(crate) fn confirms(&self, path: &Path, file: &FileState, root: Root) -> bool {
+        let Some(identity) = self.current().device(path, file.device).map(|device| device.identity) else {
+            return false;
+        };
+        let entry = self.entry(identity, file, root);
         if self.earlier.as_chunks().0.binary_search(&entry).is_err() {
             return false;
         }
@@ -105,32 +142,29 @@ impl HashCache {
         true
     }
 
-    /// Notes that the file at `path` was read, and has this root. `file`: the state of the open file before its first byte was read. Asks
-    /// the file system for its type, once for each device.
+    /// Notes that the file at `path` was read, and has this root. `file`: the state of the open file before its first byte was read. Blocks on
+    /// the disk, once for each device.
     pub(crate) fn record(&self, path: &Path, file: &Metadata, root: Root) {
         let Some(changed) = platform::change_time(file).filter(|changed| *changed <= self.began) else { return };
-        let (entry, (number, _)) = (self.entry(&FileState::of(file), root), platform::identity(file));
-        let Findings { devices, count, .. } = &mut *self.current();
-        if !devices.contains_key(&number)
-            && let Some(is_reliable) = platform::has_reliable_change_time(path, file)
-        {
-            devices.insert(number, is_reliable.then(Device::default));
-        }
-        let Some(Some(device)) = devices.get_mut(&number) else { return };
+        let (state, mut current) = (FileState::of(file), self.current());
+        let has_room = current.count < ENTRIES_MAX;
+        let Some(device) = current.device(path, state.device) else { return };
         device.latest = device.latest.max(Some(changed));
-        if changed + SETTLED_AFTER <= self.began && *count < ENTRIES_MAX {
-            device.entries.push((entry, changed));
-            *count += 1;
+        if has_room && changed + SETTLED_AFTER <= self.began {
+            device.entries.push((self.entry(device.identity, &state, root), changed));
+            current.count += 1;
         }
     }
 
     /// Writes the entries of this sync. If they are at most half of the earlier ones, those stay too: it has probably seen only a part of
     /// the tree, because of a filter, a failure, or a disk that is not mounted. Blocks on the disk.
     pub(crate) fn save(&self) -> io::Result<()> {
-        let Findings { confirmed: mut entries, devices, .. } = std::mem::take(&mut *self.current());
+        let NewEntries { confirmed: mut entries, devices, .. } = std::mem::take(&mut *self.current());
+        let confirmed = entries.len();
         entries.extend(devices.into_values().flatten().flat_map(Device::settled_entries));
         entries.sort_unstable();
         let (own, (earlier, _)) = (entries.len(), self.earlier.as_chunks());
+        tracing::info!("hash cache {:?}: {confirmed} files were not read, {} are added", self.path, own - confirmed);
         if 2 * own <= earlier.len() {
             for entry in earlier {
                 if entries.len() < ENTRIES_MAX && entries[..own].binary_search(entry).is_err() {
@@ -150,24 +184,54 @@ impl HashCache {
         evict(folder)
     }
 
-    /// Without the device, whose number may be another one after a restart, and in each snapshot.
-    fn entry(&self, file: &FileState, root: Root) -> Entry {
+    fn entry(&self, device: Identity, file: &FileState, root: Root) -> Entry {
         // The periods of different files end at different times, so that no sync reads them all.
         let shift = u64::from(u32::from_le_bytes(root.0.as_chunks().0[0]));
         let now = self.began.duration_since(UNIX_EPOCH).unwrap_or_default();
         let period = (now.as_secs() + shift) / REREAD_AFTER.as_secs();
         let mut hasher = blake3::Hasher::new();
-        hasher.update(&root.0).update([period, file.inode, file.length].map(u64::to_le_bytes).as_flattened());
+        hasher
+            .update(&root.0)
+            .update([period, device[0], device[1], file.inode, file.length].map(u64::to_le_bytes).as_flattened());
         hasher.update(file.change_marks.map(i64::to_le_bytes).as_flattened());
         hasher.finalize().as_bytes().as_chunks().0[0]
     }
 
-    fn current(&self) -> MutexGuard<'_, Findings> {
+    fn current(&self) -> MutexGuard<'_, NewEntries> {
         self.current.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
+impl NewEntries {
+    /// The device with this number, which `path` was found on; `None` unless its files can be cached.
+    fn device(&mut self, path: &Path, number: u64) -> Option<&mut Device> {
+        match self.devices.entry(number) {
+            btree_map::Entry::Occupied(known) => known.into_mut(),
+            btree_map::Entry::Vacant(unknown) => {
+                let found = platform::file_system(path, number)?;
+                let device = Device::above(path, number, found.id).filter(|_| found.has_reliable_change_time);
+                if device.is_none() {
+                    tracing::info!("no hash cache for the file system of {path:?}: its times are not reliable");
+                }
+                unknown.insert(device)
+            }
+        }
+        .as_mut()
+    }
+}
+
 impl Device {
+    /// With what the directories above `path` say of it. `None`: they have no birth time.
+    fn above(path: &Path, number: u64, id: u64) -> Option<Device> {
+        let real = path.canonicalize().ok()?;
+        let folders = real.ancestors().skip(1).map_while(|folder| folder.metadata().ok());
+        let folders = Vec::from_iter(folders.take_while(|folder| platform::identity(folder).0 == number));
+        // Some ids pass from one disk to the next. The topmost directory is as old as the file system.
+        let created = folders.last()?.created().ok()?.duration_since(UNIX_EPOCH).ok()?;
+        let latest = folders.iter().filter_map(platform::change_time).max();
+        Some(Device { identity: [id, created.as_nanos() as u64], entries: Vec::new(), latest })
+    }
+
     /// Leaves out the files that changed last. The device may be a snapshot that was taken between two changes within one tick, and then the
     /// next snapshot has the same times with other bytes.
     fn settled_entries(self) -> impl Iterator<Item = Entry> {
@@ -204,16 +268,16 @@ mod tests {
     const NAMES: [&str; 4] = ["a", "b", "c", "last"];
 
     /// A directory with the files of [`NAMES`], of which the last is a tick younger than the others, and the place of a cache.
-    struct Scene(tempfile::TempDir);
+    struct Fixture(tempfile::TempDir);
 
-    impl Scene {
-        fn new() -> Scene {
-            let scene = Scene(tempfile::tempdir().unwrap());
-            NAMES.iter().for_each(|name| std::fs::write(scene.at(name), "one").unwrap());
-            while scene.changed("last") < scene.changed("c") + TICK {
-                std::fs::write(scene.at("last"), "one").unwrap();
+    impl Fixture {
+        fn new() -> Fixture {
+            let fixture = Fixture(tempfile::tempdir().unwrap());
+            NAMES.iter().for_each(|name| std::fs::write(fixture.at(name), "one").unwrap());
+            while fixture.changed("last") < fixture.changed("c") + TICK {
+                std::fs::write(fixture.at("last"), "one").unwrap();
             }
-            scene
+            fixture
         }
 
         fn at(&self, name: &str) -> PathBuf {
@@ -235,7 +299,7 @@ mod tests {
         /// The cache of a sync that begins so long after the last change, whatever the file system of the tests is.
         fn open(&self, after: Duration) -> HashCache {
             let cache = HashCache::open(self.at("caches/own"), self.changed("last") + after);
-            cache.current().devices.insert(platform::identity(&self.metadata("a")).0, Some(Device::default()));
+            cache.current().devices.insert(self.state("a").device, Some(Device::default()));
             cache
         }
 
@@ -249,55 +313,85 @@ mod tests {
         }
 
         fn known(&self) -> Vec<&'static str> {
-            NAMES.into_iter().filter(|name| self.open(SETTLED_AFTER).confirms(&self.state(name), ROOT)).collect()
+            NAMES
+                .into_iter()
+                .filter(|name| self.open(SETTLED_AFTER).confirms(&self.at(name), &self.state(name), ROOT))
+                .collect()
         }
     }
 
     #[test]
     fn an_entry_is_of_one_state_of_one_file_and_one_root() {
-        let scene = Scene::new();
-        scene.sync(&["a", "b", "last"]);
-        assert_eq!(scene.known(), ["a", "b"]);
-        let before = scene.metadata("a");
+        let fixture = Fixture::new();
+        fixture.sync(&["a", "b", "last"]);
+        assert_eq!(fixture.known(), ["a", "b"]);
+        let before = fixture.metadata("a");
         let mut other = ROOT;
         other.0[31] = 2;
-        assert!(!scene.open(SETTLED_AFTER).confirms(&FileState::of(&before), other));
-        std::fs::write(scene.at("a"), "two").unwrap();
-        File::open(scene.at("a")).unwrap().set_modified(before.modified().unwrap()).unwrap();
-        assert_eq!(scene.known(), ["b"], "`a` has its inode, length and modification time");
+        assert!(!fixture.open(SETTLED_AFTER).confirms(&fixture.at("a"), &FileState::of(&before), other));
+        std::fs::write(fixture.at("a"), "two").unwrap();
+        File::open(fixture.at("a")).unwrap().set_modified(before.modified().unwrap()).unwrap();
+        assert_eq!(fixture.known(), ["b"], "`a` has its inode, length and modification time");
     }
 
     #[test]
     fn a_file_whose_times_could_hide_a_change_gets_no_entry() {
-        let scene = Scene::new();
-        scene.read(&scene.open(SETTLED_AFTER / 2), &NAMES);
-        assert!(!scene.at("caches").exists(), "they are too young");
-        scene.sync(&["c"]);
-        assert!(!scene.at("caches").exists(), "it may be the last change before a snapshot");
-        let unreliable = scene.open(SETTLED_AFTER);
+        let fixture = Fixture::new();
+        fixture.read(&fixture.open(SETTLED_AFTER / 2), &NAMES);
+        assert!(!fixture.at("caches").exists(), "they are too young");
+        fixture.sync(&["c"]);
+        assert!(!fixture.at("caches").exists(), "it may be the last change before a snapshot");
+        let unreliable = fixture.open(SETTLED_AFTER);
         unreliable.current().devices.values_mut().for_each(|device| *device = None);
-        scene.read(&unreliable, &NAMES);
-        assert!(!scene.at("caches").exists());
+        fixture.read(&unreliable, &NAMES);
+        assert!(!fixture.at("caches").exists());
     }
 
     #[test]
     #[cfg(target_os = "linux")]
     fn the_type_of_a_file_system_is_that_of_the_file_that_was_read() {
-        let (scene, kernel) = (Scene::new(), Path::new("/proc/uptime"));
-        assert_eq!(platform::has_reliable_change_time(kernel, &kernel.metadata().unwrap()), Some(false));
-        assert_eq!(platform::has_reliable_change_time(&scene.at("a"), &kernel.metadata().unwrap()), None);
+        let (fixture, kernel) = (Fixture::new(), Path::new("/proc/uptime"));
+        let device = FileState::of(&kernel.metadata().unwrap()).device;
+        assert!(!platform::file_system(kernel, device).unwrap().has_reliable_change_time);
+        assert_eq!(platform::file_system(&fixture.at("a"), device), None);
+    }
+
+    #[test]
+    fn an_entry_is_not_that_of_a_twin_on_another_file_system() {
+        let fixture = Fixture::new();
+        fixture.sync(&NAMES);
+        let confirms = |identity| {
+            let cache = fixture.open(SETTLED_AFTER);
+            cache.current().devices.values_mut().flatten().for_each(|device| device.identity = identity);
+            cache.confirms(&fixture.at("a"), &fixture.state("a"), ROOT)
+        };
+        assert_eq!([[0, 0], [1, 0], [0, 1]].map(confirms), [true, false, false]);
+    }
+
+    #[test]
+    fn a_later_change_of_a_directory_above_settles_the_last_file() {
+        let fixture = Fixture::new();
+        while fixture.changed("") < fixture.changed("last") + TICK {
+            drop(tempfile::NamedTempFile::new_in(fixture.at("")).unwrap());
+        }
+        let Ok(created) = fixture.metadata("").created() else { return eprintln!("not tested: no birth times") };
+        let mut device = Device::above(&fixture.at("last"), fixture.state("").device, 7).unwrap();
+        let born = UNIX_EPOCH + Duration::from_nanos(device.identity[1]);
+        assert!(device.identity[0] == 7 && born <= created);
+        device.entries.push((Entry::default(), fixture.changed("last")));
+        assert_eq!(device.settled_entries().count(), 1);
     }
 
     #[test]
     fn every_file_is_read_once_in_a_period_and_not_all_on_one_day() {
-        let scene = Scene::new();
+        let fixture = Fixture::new();
         let roots = Vec::from_iter((0..=u8::MAX).map(|number| Root(*blake3::hash(&[number]).as_bytes())));
-        let cache = scene.open(SETTLED_AFTER);
-        roots.iter().for_each(|root| cache.record(&scene.at("a"), &scene.metadata("a"), *root));
-        scene.read(&cache, &["last"]);
+        let cache = fixture.open(SETTLED_AFTER);
+        roots.iter().for_each(|root| cache.record(&fixture.at("a"), &fixture.metadata("a"), *root));
+        fixture.read(&cache, &["last"]);
         let known_after = |later: Duration| {
-            let cache = scene.open(SETTLED_AFTER + later);
-            roots.iter().filter(|root| cache.confirms(&scene.state("a"), **root)).count()
+            let cache = fixture.open(SETTLED_AFTER + later);
+            roots.iter().filter(|root| cache.confirms(&fixture.at("a"), &fixture.state("a"), **root)).count()
         };
         assert_eq!([Duration::ZERO, REREAD_AFTER].map(known_after), [256, 0]);
         assert!((90..166).contains(&known_after(REREAD_AFTER / 2)));
@@ -305,63 +399,69 @@ mod tests {
 
     #[test]
     fn entries_outlast_a_sync_that_sees_little_and_end_with_one_that_sees_most() {
-        let scene = Scene::new();
-        scene.sync(&NAMES);
-        scene.sync(&[]);
-        scene.sync(&["a", "last"]);
-        assert_eq!((scene.known(), scene.metadata("caches/own").len()), (vec!["a", "b", "c"], 48));
-        let cache = scene.open(SETTLED_AFTER);
-        assert!(cache.confirms(&scene.state("b"), ROOT) && cache.confirms(&scene.state("c"), ROOT));
+        let fixture = Fixture::new();
+        fixture.sync(&NAMES);
+        fixture.sync(&[]);
+        fixture.sync(&["a", "last"]);
+        assert_eq!((fixture.known(), fixture.metadata("caches/own").len()), (vec!["a", "b", "c"], 48));
+        let cache = fixture.open(SETTLED_AFTER);
+        assert!(
+            cache.confirms(&fixture.at("b"), &fixture.state("b"), ROOT)
+                && cache.confirms(&fixture.at("c"), &fixture.state("c"), ROOT)
+        );
         cache.save().unwrap();
-        assert_eq!(scene.known(), ["b", "c"]);
-        assert_eq!(scene.metadata("caches/own").permissions().mode() & 0o777, 0o600);
+        assert_eq!(fixture.known(), ["b", "c"]);
+        assert_eq!(fixture.metadata("caches/own").permissions().mode() & 0o777, 0o600);
     }
 
     #[test]
     fn a_cache_that_is_torn_or_a_link_confirms_nothing_and_is_replaced() {
-        let scene = Scene::new();
-        scene.sync(&["a", "last"]);
-        std::fs::rename(scene.at("caches/own"), scene.at("other")).unwrap();
-        let whole = std::fs::read(scene.at("other")).unwrap();
-        symlink(scene.at("other"), scene.at("caches/own")).unwrap();
-        assert_eq!(scene.known(), [""; 0]);
-        scene.sync(&["b", "last"]);
-        assert_eq!((scene.known(), std::fs::read(scene.at("other")).unwrap()), (vec!["b"], whole.clone()));
-        std::fs::write(scene.at("caches/own"), &whole[1..]).unwrap();
-        assert_eq!(scene.known(), [""; 0]);
+        let fixture = Fixture::new();
+        fixture.sync(&["a", "last"]);
+        std::fs::rename(fixture.at("caches/own"), fixture.at("other")).unwrap();
+        let whole = std::fs::read(fixture.at("other")).unwrap();
+        symlink(fixture.at("other"), fixture.at("caches/own")).unwrap();
+        assert_eq!(fixture.known(), [""; 0]);
+        fixture.sync(&["b", "last"]);
+        assert_eq!((fixture.known(), std::fs::read(fixture.at("other")).unwrap()), (vec!["b"], whole.clone()));
+        std::fs::write(fixture.at("caches/own"), &whole[1..]).unwrap();
+        assert_eq!(fixture.known(), [""; 0]);
     }
 
     #[test]
     fn the_caches_that_were_used_longest_ago_make_room() {
-        let scene = Scene::new();
-        scene.sync(&NAMES);
+        let fixture = Fixture::new();
+        fixture.sync(&NAMES);
         for (name, seconds) in [("caches/old", 1), ("caches/recent", 2)] {
-            let file = File::create(scene.at(name)).unwrap();
+            let file = File::create(fixture.at(name)).unwrap();
             file.set_len(CACHES_MAX_BYTES / 2).unwrap();
             file.set_modified(UNIX_EPOCH + Duration::from_secs(seconds)).unwrap();
         }
-        scene.sync(&NAMES);
-        assert_eq!(["old", "recent", "own"].map(|name| scene.at("caches").join(name).exists()), [false, true, true]);
+        fixture.sync(&NAMES);
+        assert_eq!(["old", "recent", "own"].map(|name| fixture.at("caches").join(name).exists()), [false, true, true]);
     }
 
     #[test]
-    fn each_destination_has_a_cache_that_is_not_inside_the_source_or_another_users() {
-        let scene = Scene::new();
-        ["home/tree", "home/snapshot"].iter().for_each(|name| std::fs::create_dir_all(scene.at(name)).unwrap());
-        symlink(scene.at("home"), scene.at("link")).unwrap();
+    #[cfg(target_os = "linux")]
+    fn each_source_and_destination_have_a_cache_that_is_not_inside_the_source_or_another_users() {
+        let fixture = Fixture::new();
+        ["home/tree", "home/other"].iter().for_each(|name| std::fs::create_dir_all(fixture.at(name)).unwrap());
+        symlink(fixture.at("home"), fixture.at("link")).unwrap();
         let path = |source, destination, variable: &str| {
-            let env = |name: &str| (name == variable).then(|| scene.at("link").display().to_string());
-            path_for(&scene.at(source), destination, env)
+            let env = |name: &str| (name == variable).then(|| fixture.at("link").display().to_string());
+            path_for(&fixture.at(source), destination, env)
         };
         let usual = path("home/tree", "cairn://abc", "HOME").unwrap();
-        assert_eq!(usual.parent().unwrap(), scene.at("link/.cache/cairn/sync"));
-        assert_eq!(path("home/snapshot", "cairn://abc", "HOME").unwrap(), usual);
+        assert_eq!(usual.parent().unwrap(), fixture.at("link/.cache/cairn/sync"));
+        assert_eq!(path("link/tree/", "cairn://abc", "HOME").unwrap(), usual);
+        assert_ne!(path("home/other", "cairn://abc", "HOME").unwrap(), usual);
         assert_ne!(path("home/tree", "cairn://xyz", "HOME").unwrap(), usual);
-        assert!(path("home/tree", "cairn://abc", "XDG_CACHE_HOME").unwrap().starts_with(scene.at("link/cairn")));
-        assert_eq!((path("home", "cairn://abc", "HOME"), path("home/tree", "cairn://abc", "NONE")), (None, None));
+        assert!(path("home/tree", "cairn://abc", "XDG_CACHE_HOME").unwrap().starts_with(fixture.at("link/cairn")));
+        assert!(matches!(path("home", "cairn://abc", "HOME"), Err(NoCache::InSource(_))));
+        assert_eq!(path("home/tree", "cairn://abc", "NONE"), Err(NoCache::NoFolder));
         if rustix::process::geteuid().is_root() {
-            std::os::unix::fs::chown(scene.at("home"), Some(1000), None).unwrap();
-            assert_eq!(path("home/tree", "cairn://abc", "HOME"), None);
+            std::os::unix::fs::chown(fixture.at("home"), Some(1000), None).unwrap();
+            assert!(matches!(path("home/tree", "cairn://abc", "HOME"), Err(NoCache::OfAnotherUser(_))));
         }
     }
 }

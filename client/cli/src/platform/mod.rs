@@ -5,14 +5,24 @@
 mod system;
 
 pub(crate) use system::{
-    change_marks, change_time, create_private_folder, exclusive, folder_identity, has_reliable_change_time, identity,
-    inherit_owner, is_of_another_user, is_only_ours, keep_output_private, lock_folder, mode, open_for_attributes,
-    private, raise_open_files, read_at, release_pages, set_mode, sync_folder, umask,
+    change_marks, change_time, create_private_folder, exclusive, file_system, folder_identity, identity, inherit_owner,
+    is_of_another_user, is_only_ours, keep_output_private, lock_folder, mode, open_for_attributes, private,
+    raise_open_files, read_at, release_pages, set_mode, sync_folder, umask,
 };
 
 use std::ffi::OsStr;
 use std::fs::File;
 use std::io;
+
+/// What the system says of a mounted file system.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct FileSystem {
+    /// Its `f_fsid`: made of its UUID, or on XFS and F2FS of its device's number.
+    pub(crate) id: u64,
+    /// Whether it moves [`change_time`] with writes, by this machine's clock. FAT has no such time, network file systems cache it, and tmpfs
+    /// misses writes to mapped pages.
+    pub(crate) has_reliable_change_time: bool,
+}
 
 /// Fills `bytes` from `offset` on; an error if the file ends before. It may move the file's position.
 pub(crate) fn read_exact_at(file: &File, mut bytes: &mut [u8], mut offset: u64) -> io::Result<()> {

@@ -75,16 +75,16 @@ pub(crate) fn change_time(file: &Metadata) -> Option<SystemTime> {
     UNIX_EPOCH.checked_add(Duration::new(u64::try_from(file.ctime()).ok()?, nanoseconds))
 }
 
-/// Whether the file system of `file` moves [`change_time`] with writes, by this machine's clock. FAT has no such time, network file systems
-/// cache it, and tmpfs misses writes to mapped pages. `None`: `path` no longer leads to that file system, or this is not Linux.
-pub(crate) fn has_reliable_change_time(_path: &Path, _file: &Metadata) -> Option<bool> {
+/// The file system on `device`. `None`: `path` no longer leads to that, or this is not Linux.
+pub(crate) fn file_system(_path: &Path, _device: u64) -> Option<super::FileSystem> {
     #[cfg(target_os = "linux")]
     if let Ok(opened) = OpenOptions::new().read(true).custom_flags(rustix::fs::OFlags::PATH.bits() as i32).open(_path)
-        && opened.metadata().is_ok_and(|found| found.dev() == _file.dev())
+        && opened.metadata().is_ok_and(|found| found.dev() == _device)
     {
         /// The magic numbers of ext4, XFS, Btrfs, F2FS and ZFS.
         const TYPES: [u32; 5] = [0xef53, 0x5846_5342, 0x9123_683e, 0xf2f5_2010, 0x2fc1_2fc1];
-        return rustix::fs::fstatfs(&opened).ok().map(|found| TYPES.contains(&(found.f_type as u32)));
+        let has_reliable_change_time = TYPES.contains(&(rustix::fs::fstatfs(&opened).ok()?.f_type as u32));
+        return Some(super::FileSystem { id: rustix::fs::fstatvfs(&opened).ok()?.f_fsid, has_reliable_change_time });
     }
     None
 }

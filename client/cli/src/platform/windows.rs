@@ -48,7 +48,7 @@ pub(crate) fn change_time(_file: &Metadata) -> Option<SystemTime> {
     None
 }
 
-pub(crate) fn has_reliable_change_time(_path: &Path, _file: &Metadata) -> Option<bool> {
+pub(crate) fn file_system(_path: &Path, _device: u64) -> Option<super::FileSystem> {
     None
 }
 

@@ -64,7 +64,7 @@ pub(crate) struct SyncArgs {
     /// Confirm removing everything if the source has no files
     #[arg(long, requires = "delete")]
     yes: bool,
-    /// Read every local file, also those that have not changed since the last sync
+    /// In an upload, read every file, also those that have not changed since the last sync; not with --size-only
     #[arg(long, conflicts_with = "size_only")]
     rehash: bool,
     #[command(flatten)]
@@ -192,7 +192,8 @@ async fn open_cache(session: &CommandContext, from: &Path, to: &Remote, rehash: 
     let (from, to) = (from.to_owned(), to.with_key(to.prefix()).to_string());
     let now = UNIX_EPOCH + Duration::from_millis(SystemClock::new().wall_ms());
     let open = if rehash { HashCache::empty } else { HashCache::open };
-    session.pool.run(move || hash_cache::path_for(&from, &to, variable).map(|path| Arc::new(open(path, now)))).await
+    let opened = move || hash_cache::path_for(&from, &to, variable).map(|path| Arc::new(open(path, now)));
+    session.pool.run(opened).await.inspect_err(|why| tracing::info!("no hash cache: {why}")).ok()
 }
 
 /// Bytes that bringing a pair may move or compare.
@@ -247,7 +248,7 @@ impl SyncRun<'_> {
         if let Some(cache) = self.cache.clone().filter(|_| !self.session.dry_run)
             && let Err(error) = self.session.pool.run(move || cache.save()).await
         {
-            tracing::debug!(%error, "cannot save the hash cache");
+            tracing::info!(%error, "cannot save the hash cache");
         }
     }
 
@@ -333,7 +334,7 @@ impl SyncRun<'_> {
     ) -> Result<bool, Failure> {
         let (pool, cache) = (&self.session.pool, self.cache.as_deref());
         let file = LocalFile::open(pool, local).await?;
-        if cache.is_some_and(|cache| cache.confirms(&FileState::of(&file.before), root)) {
+        if cache.is_some_and(|cache| cache.confirms(local, &FileState::of(&file.before), root)) {
             return Ok(true);
         }
         let is_same = is_same(client, pool, &file, stored, (length, root)).await?;

@@ -72,7 +72,9 @@ fn is_unchanged(pair: &Pair, cache: Option<&HashCache>, buffer: &mut Vec<u8>) ->
     let Some(listed) = listed.filter(|_| length == destination.length) else { return false };
     let differs = if is_upload { needs_upload } else { needs_download };
     let looks_same = |state: &FileState| state.length == length && !differs(listed, state);
-    if cache.zip(source.state.as_deref()).is_some_and(|(cache, state)| looks_same(state) && cache.confirms(state, root))
+    if let (Some(cache), Some(state)) = (cache, &source.state)
+        && looks_same(state)
+        && cache.confirms(local, state, root)
     {
         return true;
     }
