@@ -386,7 +386,7 @@ pub const UNREFERENCED_MAX: usize = 4096;
 pub const PLACEMENT_MAX: usize = 256;
 /// Nodes that are asked for a replica before all others are.
 pub const LIKELY_NODES_MAX: usize = 9;
-/// Chunks that a chunkserver fetches from others at the same time; with several disks, two for each.
+/// Chunks that a chunkserver fetches from others at the same time. Repair fetches so many for each disk, up to a bound.
 pub const FETCHES_MAX: usize = 4;
 /// Bytes that a chunkserver fetches in a second for each of its disks, so that its clients come first.
 pub const FETCH_BYTES_PER_SECOND: u64 = 64 << 20;
