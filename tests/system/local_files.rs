@@ -189,6 +189,7 @@ fn a_sync_whose_source_is_unmounted_meanwhile_fails_and_removes_nothing() {
     let source = cluster.folder().join("source");
     let [read, unread] = ["a", "z"].map(|name| SmallTmpfs::make(source.join(name), 32).unwrap());
     write(unread.path().join("kept"), 0, 10);
+    write(source.join("stays"), 0, 10);
     write(source.join("removed"), 0, 10);
     cluster.cli_json(&["mb", "abc"]).unwrap();
     done(&cluster, &["sync", text(&source), "cairn://abc"]);
