@@ -45,16 +45,21 @@ impl Fixture {
         Some(fixture)
     }
 
-    /// The names of the files that a command reads, and of those that it reports, but for `z`, with a clock that is so many minutes ahead.
-    fn run_at(&self, minutes: u32, arguments: &[&str]) -> (String, String) {
-        let watch = inotify::init(CreateFlags::CLOEXEC | CreateFlags::NONBLOCK).unwrap();
-        inotify::add_watch(&watch, &self.tree, WatchFlags::ACCESS).unwrap();
-        let mut command = self.cluster.cli_command(&[&["--json"], arguments].concat());
+    /// The command line with a clock that is so many minutes ahead.
+    fn command_at(&self, minutes: u32, arguments: &[&str]) -> Command {
+        let mut command = self.cluster.cli_command(arguments);
         command.env("LD_PRELOAD", self.cluster.folder().join("clock.so"));
         command
             .env("CLOCK_AGO", format!("-{}", minutes * 60))
             .env("XDG_CACHE_HOME", self.cluster.folder().join("cache"));
-        let output = command.output().unwrap();
+        command
+    }
+
+    /// The names of the files that such a command reads, and of those that it reports, but for `z`.
+    fn run_at(&self, minutes: u32, arguments: &[&str]) -> (String, String) {
+        let watch = inotify::init(CreateFlags::CLOEXEC | CreateFlags::NONBLOCK).unwrap();
+        inotify::add_watch(&watch, &self.tree, WatchFlags::ACCESS).unwrap();
+        let output = self.command_at(minutes, &[&["--json"], arguments].concat()).output().unwrap();
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         let (mut buffer, mut read) = ([MaybeUninit::uninit(); 4096], BTreeSet::new());
         let mut events = inotify::Reader::new(&watch, &mut buffer);
@@ -128,6 +133,23 @@ fn new_files_and_dry_runs_leave_no_cache_and_encrypted_files_are_compared_once()
     fixture.expect(&sync, "", "");
     fixture.change_quietly("c");
     fixture.expect(&sync, "c", "c");
+    fixture.cluster.wipe().unwrap();
+}
+
+#[test]
+fn a_verbose_sync_says_what_the_cache_did_or_why_there_is_none() {
+    let Some(fixture) = Fixture::new() else { return };
+    let sync = || fixture.command_at(11, &["-v", "sync", "--exclude", "y", text(&fixture.tree), "cairn://abc"]);
+    let says = |command: &mut Command, wanted: &str| {
+        let log = String::from_utf8(command.output().unwrap().stderr).unwrap();
+        assert!(log.contains(wanted), "{log}");
+    };
+    // A later change of the directory, so that `z` is cached too.
+    std::thread::sleep(Duration::from_millis(100));
+    write(fixture.tree.join("y"), 0, 10);
+    says(&mut sync(), ": 0 files were not read, 4 are added");
+    says(&mut sync(), ": 4 files were not read, 0 are added");
+    says(sync().env("XDG_CACHE_HOME", &fixture.tree), "is inside the source; set XDG_CACHE_HOME");
     fixture.cluster.wipe().unwrap();
 }
 

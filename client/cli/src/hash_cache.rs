@@ -208,10 +208,13 @@ impl NewEntries {
         match self.devices.entry(number) {
             btree_map::Entry::Occupied(known) => known.into_mut(),
             btree_map::Entry::Vacant(unknown) => {
-                let found = platform::file_system(path, number)?;
-                let device = Device::above(path, number, found.id).filter(|_| found.has_reliable_change_time);
+                // A file that has vanished says nothing about its device: the next one is asked.
+                let real = path.canonicalize().ok()?;
+                let found = platform::file_system(&real, number)?;
+                let device = Device::above(&real, number, found.id).filter(|_| found.has_reliable_change_time);
                 if device.is_none() {
-                    tracing::info!("no hash cache for the file system of {path:?}: its times are not reliable");
+                    let lacks = if found.has_reliable_change_time { "birth times" } else { "reliable change times" };
+                    tracing::info!("no hash cache for the file system of {path:?}: it is not known to have {lacks}");
                 }
                 unknown.insert(device)
             }
@@ -221,9 +224,8 @@ impl NewEntries {
 }
 
 impl Device {
-    /// With what the directories above `path` say of it. `None`: they have no birth time.
-    fn above(path: &Path, number: u64, id: u64) -> Option<Device> {
-        let real = path.canonicalize().ok()?;
+    /// With what the directories above `real`, a path without links, say of it. `None`: they have no birth time.
+    fn above(real: &Path, number: u64, id: u64) -> Option<Device> {
         let folders = real.ancestors().skip(1).map_while(|folder| folder.metadata().ok());
         let folders = Vec::from_iter(folders.take_while(|folder| platform::identity(folder).0 == number));
         // Some ids pass from one disk to the next. The topmost directory is as old as the file system.
