@@ -52,7 +52,7 @@ impl S3Access for Access {
             return Err(unsupported("A request that could be for two operations"));
         }
         let query = super::head::pairs(context.uri().query().unwrap_or_default());
-        let question = Question {
+        let request = AccessRequest {
             operation,
             signed: extensions.get::<Arc<SignedRequest>>().ok_or_else(denied)?,
             bucket: context.s3_path().get_bucket_name(),
@@ -61,7 +61,7 @@ impl S3Access for Access {
             extensions: &extensions,
             log: extensions.get::<Arc<RequestLog>>().ok_or_else(denied)?,
         };
-        let identity = authorize(&self.0, question).await?;
+        let identity = authorize(&self.0, request).await?;
         extensions.insert(identity);
         *context.extensions_mut() = extensions;
         Ok(())
@@ -69,7 +69,7 @@ impl S3Access for Access {
 }
 
 /// A request that is to be authorized.
-pub(super) struct Question<'a> {
+pub(super) struct AccessRequest<'a> {
     pub(super) operation: &'static Operation,
     pub(super) signed: &'a SignedRequest,
     /// What its path names.
@@ -82,8 +82,8 @@ pub(super) struct Question<'a> {
 }
 
 /// Who asks, unless that is known by now to have no right to. An object that the operation looks at is taken over from an old store first.
-pub(super) async fn authorize(features: &Features, question: Question<'_>) -> S3Result<RequestIdentity> {
-    let Question { operation, signed, bucket, key, query, extensions, log } = question;
+pub(super) async fn authorize(features: &Features, request: AccessRequest<'_>) -> S3Result<RequestIdentity> {
+    let AccessRequest { operation, signed, bucket, key, query, extensions, log } = request;
     let credential = match &signed.access {
         // Just looked up for the signature; at worst this repeats the lookup.
         Some(access) => Some(features.context.credentials.find(access).await.map_err(error::credential)?),

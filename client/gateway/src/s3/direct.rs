@@ -1,7 +1,7 @@
 //! GetObject, HeadObject and DeleteObject, which are served without `s3s`. They are frequent, have no document, and do so little
 //! that a second reading of their head counts.
 
-use super::access::{self, Question};
+use super::access::{self, AccessRequest};
 use super::host::BaseDomains;
 use super::object_request::ObjectRequest;
 use super::operation::{Operation, Query};
@@ -17,7 +17,7 @@ use std::sync::Arc;
 
 /// What is known of such a request beside its head.
 #[derive(Clone, Copy)]
-pub(super) struct Direct<'a> {
+pub(super) struct DirectRequest<'a> {
     pub(super) features: &'a Arc<Features>,
     pub(super) domains: &'a BaseDomains,
     /// One that [`serves`] is true of.
@@ -31,7 +31,7 @@ pub(super) fn serves(operation: &Operation) -> bool {
     matches!(operation.name, "GetObject" | "HeadObject" | "DeleteObject")
 }
 
-impl Direct<'_> {
+impl DirectRequest<'_> {
     /// Authorizes the request and does it. A refusal is an answer, as it is of `s3s`.
     pub(super) async fn answer(self, signed: SignedRequest, parts: Parts) -> Result<HttpResponse, HttpError> {
         let answer = self.run(signed, parts).await.or_else(S3Error::to_http_response);
@@ -39,11 +39,12 @@ impl Direct<'_> {
     }
 
     async fn run(self, signed: SignedRequest, mut parts: Parts) -> S3Result<HttpResponse> {
-        let Direct { features, domains, operation, query, log } = self;
+        let DirectRequest { features, domains, operation, query, log } = self;
         let path = route::object(&parts.uri, &signed.headers, domains)?;
         let (bucket, key) = (Some(path.bucket.as_str()), Some(path.key.as_str()));
-        let question = Question { operation, signed: &signed, bucket, key, query, extensions: &parts.extensions, log };
-        let identity = access::authorize(features, question).await?;
+        let asked =
+            AccessRequest { operation, signed: &signed, bucket, key, query, extensions: &parts.extensions, log };
+        let identity = access::authorize(features, asked).await?;
         let caller = Caller::new(features, identity, signed.headers, Some(Arc::clone(log)), &mut parts.extensions)?;
         let request = ObjectRequest { path, query };
         match parts.method {

@@ -65,7 +65,7 @@ pub(crate) use access::operations;
 pub(crate) use dto::stored_attributes;
 pub(crate) use rest_name::logged_name;
 
-use self::direct::Direct;
+use self::direct::DirectRequest;
 use self::head::{RequestAuth, Signer};
 use self::host::BaseDomains;
 use self::operation::{BodyKind, Operation, Query};
@@ -195,7 +195,7 @@ async fn admit(door: &S3State, mut parts: Parts, body: axum::body::Body, log: &A
     if direct::serves(operation) {
         // They have no document, and may not state nonsense about one either.
         document_digests(&signed.headers, head, operation)?;
-        let direct = Direct { features: &door.features, domains: &door.domains, operation, query: &query, log };
+        let direct = DirectRequest { features: &door.features, domains: &door.domains, operation, query: &query, log };
         let answer = Box::pin(signed.answer(parts, |signed, parts| direct.answer(signed, parts))).await;
         return Ok(render::answer(answer, region, log));
     }
