@@ -4,7 +4,7 @@ use bytes::Bytes;
 use cairn_common::ids::Stamp;
 use cairn_common::wire::command::Envelope;
 use cairn_common::wire::{self, DecodeError, feature_level};
-use postcard::experimental::serialized_size;
+use postcard::ser_flavors::Size;
 use serde::{Deserialize, Serialize};
 
 /// Commands that are applied together. Command `i` has stamp `base + i`.
@@ -82,7 +82,8 @@ impl Batch {
 /// A command as encoded in a log entry.
 pub fn encode_command(command: &Envelope) -> Vec<u8> {
     // Counting costs less than growing, which copies an inline body again.
-    let encoded = serialized_size(command).and_then(|bytes| postcard::to_io(command, Vec::with_capacity(bytes)));
+    let size = postcard::serialize_with_flavor(command, Size::default());
+    let encoded = size.and_then(|bytes| postcard::to_io(command, Vec::with_capacity(bytes)));
     encoded.expect("commands have no unsized or failing parts")
 }
 
