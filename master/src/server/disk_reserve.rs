@@ -390,6 +390,21 @@ mod tests {
     }
 
     #[test]
+    fn the_state_drops_removed_rows_at_once_while_space_is_short() {
+        let (disk, folder) = (Arc::new(SimDisk::with_capacity(1, 1 << 30)), tempfile::tempdir().unwrap());
+        let watched = ReservedDisk::open(Arc::clone(&disk) as Arc<dyn Disk>, Path::new("/master")).unwrap();
+        let store = RocksStore::open(folder.path(), &crate::store::RocksMemory::new(1 << 20, 1 << 20)).unwrap();
+        let is_delayed_with = |capacity| {
+            disk.set_capacity(capacity);
+            watched.check(&store).unwrap();
+            let files = std::fs::read_dir(folder.path()).unwrap().map(|entry| entry.unwrap().path());
+            let newest = files.filter(|path| path.to_str().unwrap().contains("/OPTIONS-")).max().unwrap();
+            std::fs::read_to_string(newest).unwrap().contains("bottommost_file_compaction_delay=600")
+        };
+        assert_eq!([1 << 30, RESERVE_BYTES + FLOOR_BYTES - 1, 1 << 30].map(is_delayed_with), [true, false, true]);
+    }
+
+    #[test]
     fn the_disk_is_full_while_a_compaction_still_fits() {
         let compaction_bytes = 500 << 20;
         let next = |level: SpaceLevel, spare| level.now(compaction_bytes + spare, compaction_bytes);
