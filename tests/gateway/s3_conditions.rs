@@ -99,6 +99,13 @@ async fn lists_and_weak_tags_are_compared_as_they_are_meant() {
         (Request::new("PUT", "/bucket/f").with("if-none-match", &*weak).body("new"), 412),
         (Request::new("PUT", "/bucket/f").with("if-match", &*weak).body("new"), 412),
         (Request::new("PUT", "/bucket/f").with("if-unmodified-since", OLD).body("new"), 412),
+        (Request::new("PUT", "/bucket/f").with("if-unmodified-since", "Mon, 1 Jan 2001 00:00:00 GMT").body("new"), 412),
+        (Request::new("DELETE", "/bucket/f").with("if-unmodified-since", "Mon, 01 Jan 2001 00:00:00 UTC"), 412),
+        (
+            Request::new("DELETE", "/bucket/f")
+                .with("x-amz-if-match-last-modified-time", "Mon, 1 Jan 2001 00:00:00 GMT"),
+            412,
+        ),
         (Request::new("DELETE", "/bucket/f").with("if-match", &*weak), 412),
         (copies("x-amz-copy-source-if-match", &weak), 412),
         (copies("x-amz-copy-source-if-none-match", &list), 412),

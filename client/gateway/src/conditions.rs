@@ -1,5 +1,6 @@
 //! Conditions and ranges of RFC 9110, parsed from headers by the same code for the HTTP API and for S3.
 
+use crate::http_date;
 use cairn_common::file::{Condition, ETagCondition, FileInfo};
 use cairn_common::wire::master::GetRange;
 use http::{HeaderMap, HeaderName, HeaderValue, header};
@@ -100,7 +101,7 @@ impl ConditionHeaders {
 }
 
 fn parse_date(text: &str) -> Option<u64> {
-    let since = httpdate::parse_http_date(text).ok()?.duration_since(UNIX_EPOCH).ok()?;
+    let since = http_date::parse(text)?.duration_since(UNIX_EPOCH).ok()?;
     u64::try_from(since.as_millis()).ok()
 }
 

@@ -42,6 +42,7 @@ mod federation;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
 mod gateway;
+mod http_date;
 mod import;
 pub mod limits;
 mod made_private;

@@ -9,6 +9,7 @@ use super::host::BaseDomains;
 use super::operation::Query;
 use super::signature_v2::{self, SignedText};
 use super::signature_v4::Signature;
+use crate::http_date;
 use crate::limits::PRESIGN_MAX_S;
 use crate::options::{GatewayOptions, SignatureVersion2};
 use crate::upload::SignedHead;
@@ -16,7 +17,6 @@ use http::request::Parts;
 use http::{HeaderMap, HeaderValue, header};
 use percent_encoding::percent_decode_str;
 use s3s::{S3Error, S3ErrorCode, S3Result};
-use std::time::SystemTime;
 use time::OffsetDateTime;
 
 /// How a body is covered by the signature of its head.
@@ -231,20 +231,10 @@ fn signed_at(headers: &HeaderMap) -> S3Result<String> {
 }
 
 fn of_http(date: &str) -> Option<String> {
-    let at = OffsetDateTime::from(parse_date(date)?);
+    let at = OffsetDateTime::from(http_date::parse(date)?);
     let (year, month, day) = at.to_calendar_date();
     let (hour, minute, second) = at.to_hms();
     Some(format!("{year:04}{:02}{day:02}T{hour:02}{minute:02}{second:02}Z", u8::from(month)))
-}
-
-/// A date of HTTP, whatever its end calls the time of Greenwich: mails have a number there, and rclone has `UTC`.
-pub(super) fn parse_date(date: &str) -> Option<SystemTime> {
-    let start = ["-0000", "+0000", "UTC"].into_iter().find_map(|zone| date.strip_suffix(zone));
-    let date = start.map_or(date.to_owned(), |start| format!("{start}GMT"));
-    // Some write another day of the week: the rest says when it is.
-    let (_, rest) = date.split_once(", ")?;
-    let days = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"].into_iter().map(|day| format!("{day}, {rest}"));
-    std::iter::once(date.clone()).chain(days).find_map(|date| httpdate::parse_http_date(&date).ok())
 }
 
 /// Reads the signature of Version 4 in a URL.
@@ -410,16 +400,6 @@ pub(crate) fn pairs(query: &str) -> Vec<(String, String)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_date_is_known_by_its_day_whatever_day_of_the_week_is_named() {
-        let date = parse_date("Tue, 27 Mar 2007 19:36:42 +0000");
-        assert!(date.is_some() && date == parse_date("Fri, 27 Mar 2007 19:36:42 GMT"));
-        assert!(
-            ["", "27 Mar 2007", "Tue, 07 Jul 1950 21:53:04 GMT", "Tue, 31 Feb 2007 19:36:42 GMT"].map(parse_date)
-                == [None; 4]
-        );
-    }
     use proptest::prelude::*;
 
     const SIGNATURE: &str = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa";

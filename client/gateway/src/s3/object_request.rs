@@ -4,10 +4,11 @@
 use super::dto;
 use super::error::{self, error};
 use super::operation::Query;
+use crate::http_date;
 use cairn_common::name::FilePath;
 use cairn_common::version::VersionId;
 use http::HeaderMap;
-use s3s::dto::{Timestamp, TimestampFormat};
+use s3s::dto::Timestamp;
 use s3s::{S3ErrorCode, S3Result};
 
 /// Which object is meant, and what the query says.
@@ -51,5 +52,5 @@ pub(super) fn parsed_header<T>(
 
 /// A time as HTTP writes it.
 pub(super) fn parse_http_date(text: &str) -> Option<Timestamp> {
-    Timestamp::parse(TimestampFormat::HttpDate, text).ok()
+    http_date::parse(text).map(Timestamp::from)
 }

@@ -5,11 +5,12 @@
 //! query. So the signature is checked here, and the request then proceeds without it ([`super::signed`]). What is read from the head is pure.
 
 use super::error::{self, MISMATCH, error};
-use super::head::{only, parse_date};
+use super::head::only;
 use super::host::BaseDomains;
 use super::operation::{is_header, is_subresource};
 use super::signed::without;
 use crate::context::GatewayContext;
+use crate::http_date;
 use crate::limits::PRESIGN_MAX_S;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -70,7 +71,7 @@ impl SignedText {
         let (access, signature) = fields.ok_or_else(malformed)?;
         let (amz_date, date) = (only(&parts.headers, "x-amz-date")?, only(&parts.headers, header::DATE.as_str())?);
         let message = "AWS authentication requires a valid Date or x-amz-date header";
-        let signed = amz_date.or(date).and_then(parse_date).and_then(|date| date.duration_since(UNIX_EPOCH).ok());
+        let signed = amz_date.or(date).and_then(http_date::parse).and_then(|date| date.duration_since(UNIX_EPOCH).ok());
         let signed_ms = signed.ok_or_else(|| error(S3ErrorCode::AccessDenied, message))?.as_secs() * 1000;
         // One that stands among the headers below does not stand here.
         let date = if amz_date.is_some() { "" } else { date.unwrap_or_default() };
