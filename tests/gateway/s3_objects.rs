@@ -371,13 +371,23 @@ async fn tags_of_objects_and_buckets_are_kept_changed_and_copied() {
 }
 
 #[tokio::test]
+async fn response_expires_is_answered_as_it_was_given() {
+    let gateway = TestGateway::with_bucket().await;
+    put(&gateway, "f", b"12345").await;
+    for (given, shown) in [("0", "0"), ("2030-01-01T00%3A00%3A00Z", "2030-01-01T00:00:00Z")] {
+        let answer = gateway.s3(Request::new("GET", &format!("/bucket/f?response-expires={given}"))).await;
+        assert_eq!((answer.status, answer.header("expires")), (200, shown));
+    }
+}
+
+#[tokio::test]
 async fn what_cannot_be_read_of_a_request_for_an_object_is_refused_and_removes_nothing() {
     let gateway = TestGateway::with_bucket().await;
     put(&gateway, "f", b"12345").await;
     for (method, query, code, argument) in [
         ("GET", "partNumber=one", "InvalidArgument", "partNumber"),
         ("GET", "partNumber=1&partNumber=1", "InvalidRequest", ""),
-        ("GET", "response-expires=soon", "InvalidArgument", "response-expires"),
+        ("GET", "response-expires=a%0Ab", "InvalidArgument", ""),
         ("GET", "response-content-type=a%0Ab", "InvalidArgument", ""),
         ("GET", "versionId=null&versionId=null", "InvalidRequest", ""),
         ("DELETE", "versionId=null&versionId=null", "InvalidRequest", ""),

@@ -8,7 +8,7 @@ use super::lock;
 use super::metadata_headers;
 use super::multipart;
 use super::object_body::ObjectBody;
-use super::object_request::{ObjectRequest, parse_http_date};
+use super::object_request::ObjectRequest;
 use super::service::{Answer, Caller};
 use super::tagging;
 use crate::conditions::{self, ConditionHeaders, if_range_holds, quoted};
@@ -440,12 +440,13 @@ fn unread(problem: GetError, wanted: GetRange) -> S3Error {
 
 /// What `response-` parameters put in place of what is stored.
 fn overrides(request: &ObjectRequest<'_>) -> S3Result<HeaderMap> {
-    const TEXTS: [(&str, HeaderName); 5] = [
+    const TEXTS: [(&str, HeaderName); 6] = [
         ("response-cache-control", header::CACHE_CONTROL),
         ("response-content-disposition", header::CONTENT_DISPOSITION),
         ("response-content-encoding", header::CONTENT_ENCODING),
         ("response-content-language", header::CONTENT_LANGUAGE),
         ("response-content-type", header::CONTENT_TYPE),
+        ("response-expires", header::EXPIRES),
     ];
     let mut headers = HeaderMap::new();
     for (parameter, name) in TEXTS {
@@ -453,9 +454,6 @@ fn overrides(request: &ObjectRequest<'_>) -> S3Result<HeaderMap> {
             let value = overriding(&name, value)?;
             headers.insert(name, value);
         }
-    }
-    if let Some(time) = request.parsed("response-expires", parse_http_date)? {
-        headers.insert(header::EXPIRES, overriding(&header::EXPIRES, &http_date(dto::milliseconds(time)?))?);
     }
     Ok(headers)
 }
