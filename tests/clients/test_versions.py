@@ -273,6 +273,7 @@ def test_a_legal_hold_holds_until_it_is_taken_off(s3, lockable):
     assert refused(s3.delete_object, **named, BypassGovernanceRetention=True) == (403, "AccessDenied")
     s3.put_object_legal_hold(**named, LegalHold={"Status": "OFF"})
     assert s3.get_object_legal_hold(**named)["LegalHold"] == {"Status": "OFF"}
+    assert s3.head_object(**named)["ObjectLockLegalHoldStatus"] == "OFF"
     s3.delete_object(**named)
 
 

@@ -215,7 +215,7 @@ impl<'a> ReadRequest<'a> {
                 lifecycle::expiration(&caller.features.context, &self.path, subject, info.stamp).await,
             );
         }
-        headers.extend(lock::shown(&info.attributes.lock));
+        headers.extend(lock::shown(info));
         headers.extend(encryption::shown(info.attributes.encryption.as_ref(), self.key.as_ref()));
         headers
     }

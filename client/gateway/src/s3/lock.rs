@@ -5,6 +5,7 @@ use super::dto;
 use super::error::{self, custom, error};
 use super::service::{Answer, Caller};
 use cairn_common::bucket::BucketChange;
+use cairn_common::system_attributes::ObjectInfo;
 use cairn_common::version::{DefaultRetention, Lock, LockChange, ObjectLock, Period, Retention, RetentionMode};
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use s3s::dto::{
@@ -45,19 +46,27 @@ pub(crate) fn of_headers(headers: &HeaderMap) -> S3Result<Lock> {
 }
 
 /// What answers say about a version's lock: mode, end, hold.
-pub(crate) fn shown(lock: &Lock) -> HeaderMap {
+pub(crate) fn shown(info: &ObjectInfo) -> HeaderMap {
     let mut headers = HeaderMap::new();
-    if let Some(Retention { mode, until_ms }) = lock.retention {
+    if let Some(Retention { mode, until_ms }) = info.attributes.lock.retention {
         let mut until = Vec::new();
         // Writing to memory does not fail, nor does a year of four digits.
         let _ = dto::time_ms(until_ms).format(TimestampFormat::DateTime, &mut until);
         headers.insert("x-amz-object-lock-mode", HeaderValue::from_static(mode_name(mode)));
         headers.extend(HeaderValue::from_bytes(&until).map(|until| (UNTIL, until)));
     }
-    if lock.legal_hold {
-        headers.insert("x-amz-object-lock-legal-hold", HeaderValue::from_static(ObjectLockLegalHoldStatus::ON));
+    if let Some(status) = hold_status(info) {
+        headers.insert("x-amz-object-lock-legal-hold", HeaderValue::from_static(status));
     }
     headers
+}
+
+/// `None`: the version never had a legal hold.
+fn hold_status(info: &ObjectInfo) -> Option<&'static str> {
+    match info.attributes.lock.legal_hold {
+        true => Some(ObjectLockLegalHoldStatus::ON),
+        false => info.system.hold_lifted.then_some(ObjectLockLegalHoldStatus::OFF),
+    }
 }
 
 /// The rule of a bucket.
@@ -160,11 +169,7 @@ pub(crate) async fn legal_hold(caller: &Caller, input: GetObjectLegalHoldInput) 
     must_lock(caller, &input.bucket, input.expected_bucket_owner.as_deref()).await?;
     let path = dto::path(&input.bucket, &input.key)?;
     let info = caller.stat_version(&path, dto::version(input.version_id.as_deref())?).await?;
-    let status = match info.attributes.lock.legal_hold {
-        true => ObjectLockLegalHoldStatus::ON,
-        false if info.system.hold_lifted => ObjectLockLegalHoldStatus::OFF,
-        false => return Err(no_lock()),
-    };
+    let status = hold_status(&info).ok_or_else(no_lock)?;
     let legal_hold = ObjectLockLegalHold { status: Some(ObjectLockLegalHoldStatus::from_static(status)) };
     Ok(S3Response::new(GetObjectLegalHoldOutput { legal_hold: Some(legal_hold) }))
 }
