@@ -381,6 +381,23 @@ async fn response_expires_is_answered_as_it_was_given() {
 }
 
 #[tokio::test]
+async fn a_header_that_only_begins_with_a_number_is_refused() {
+    let gateway = TestGateway::with_bucket().await;
+    put(&gateway, "f", b"12345").await;
+    let attributes = || Request::new("GET", "/bucket/f?attributes").with("x-amz-object-attributes", "ObjectParts");
+    let parts =
+        "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>x</ETag></Part></CompleteMultipartUpload>";
+    for (request, name) in [
+        (attributes(), "x-amz-max-parts"),
+        (attributes(), "x-amz-part-number-marker"),
+        (Request::new("POST", "/bucket/f?uploadId=1").body(parts), "x-amz-mp-object-size"),
+    ] {
+        let answer = gateway.s3(request.with(name, "5.9")).await;
+        assert!(answer.text().contains(&format!("<ArgumentName>{name}</ArgumentName>")), "{}", answer.text());
+    }
+}
+
+#[tokio::test]
 async fn what_cannot_be_read_of_a_request_for_an_object_is_refused_and_removes_nothing() {
     let gateway = TestGateway::with_bucket().await;
     put(&gateway, "f", b"12345").await;

@@ -68,6 +68,7 @@ pub(crate) use rest_name::logged_name;
 use self::direct::DirectRequest;
 use self::head::{RequestAuth, Signer};
 use self::host::BaseDomains;
+use self::object_request::parsed_header;
 use self::operation::{BodyKind, Operation, Query};
 use self::render::ErrorContext;
 use self::signed::SignedRequest;
@@ -93,6 +94,9 @@ use s3s::validation::NameValidation;
 use s3s::{S3ErrorCode, S3Result};
 use std::borrow::Cow;
 use std::sync::Arc;
+
+/// Headers of which `s3s` reads the first digits, whatever follows them.
+const NUMBER_HEADERS: [&str; 3] = ["x-amz-max-parts", "x-amz-mp-object-size", "x-amz-part-number-marker"];
 
 /// What every S3 request needs.
 struct S3State {
@@ -198,6 +202,9 @@ async fn admit(door: &S3State, mut parts: Parts, body: axum::body::Body, log: &A
         let direct = DirectRequest { features: &door.features, domains: &door.domains, operation, query: &query, log };
         let answer = Box::pin(signed.answer(parts, |signed, parts| direct.answer(signed, parts))).await;
         return Ok(render::answer(answer, region, log));
+    }
+    for name in NUMBER_HEADERS {
+        parsed_header(&signed.headers, name, |text| text.parse::<i64>().ok())?;
     }
     parts.extensions.insert(operation);
     parts.extensions.insert(Arc::clone(log));
