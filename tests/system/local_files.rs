@@ -8,6 +8,7 @@ use rustix::process::{Pid, Signal, geteuid, kill_process};
 use std::fs::{File, OpenOptions, Permissions};
 use std::io::{BufRead as _, BufReader};
 use std::os::unix::fs::{FileExt as _, FileTypeExt as _, PermissionsExt as _, symlink};
+use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -213,5 +214,53 @@ fn a_sync_whose_source_is_unmounted_meanwhile_fails_and_removes_nothing() {
     for kept in ["cairn://abc/a/f000", "cairn://abc/z/kept"] {
         cluster.cli_json(&["stat", kept]).unwrap();
     }
+    cluster.wipe().unwrap();
+}
+
+/// Runs `sync --delete --yes` of `source` from `folder`, with `accident` after the first file. Its exit code and its errors.
+fn sync_with_accident(cluster: &Cluster, folder: &Path, source: &str, accident: impl FnOnce()) -> (i32, String) {
+    // Six seconds' worth at the rate below.
+    (0..12).for_each(|number| write(folder.join(source).join(format!("a{number:02}")), number, 100_000));
+    let slowly = ["--json", "sync", "--delete", "--yes", "--jobs", "1", "--limit-rate", "200K", source, "cairn://abc"];
+    let mut command = cluster.cli_command(&slowly);
+    let mut sync = command.current_dir(folder).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut records = BufReader::new(sync.stdout.take().unwrap()).lines().map(Result::unwrap);
+    assert!(records.next().unwrap().contains("a00"));
+    accident();
+    let records = Vec::from_iter(records);
+    assert!(records.iter().all(|record| !record.contains(r#""rm""#)), "{records:?}");
+    let output = sync.wait_with_output().unwrap();
+    (output.status.code().unwrap(), String::from_utf8(output.stderr).unwrap())
+}
+
+#[test]
+fn a_sync_whose_source_is_unmounted_lazily_names_every_disk_and_replaces_nothing() {
+    let cluster = one_node();
+    let outer = SmallTmpfs::make(cluster.folder().join("source"), 32).unwrap();
+    write(outer.path().join("z/both"), 0, 10);
+    let inner = SmallTmpfs::make(outer.path().join("z"), 32).unwrap();
+    write(inner.path().join("both"), 0, 20);
+    write(inner.path().join("kept"), 0, 20);
+    cluster.cli_json(&["mb", "abc"]).unwrap();
+    done(&cluster, &["sync", text(outer.path()), "cairn://abc"]);
+    write(inner.path().join("both"), 0, 30);
+    let unmount = || assert!(Command::new("umount").arg("-l").arg(outer.path()).status().unwrap().success());
+    let (code, errors) = sync_with_accident(&cluster, outer.path(), ".", unmount);
+    let wanted = format!("each of {}, {} was unmounted", text(outer.path()), text(inner.path()));
+    assert!(code == 5 && errors.lines().last().unwrap().contains(&wanted), "{code}: {errors}");
+    for kept in ["cairn://abc/z/both", "cairn://abc/z/kept"] {
+        assert_eq!(cluster.cli_command(&["cat", kept]).output().unwrap().stdout.len(), 20, "{kept}");
+    }
+    cluster.wipe().unwrap();
+}
+
+#[test]
+fn a_sync_whose_source_is_moved_away_meanwhile_removes_nothing() {
+    let cluster = one_node();
+    cluster.cli_json(&["mb", "abc"]).unwrap();
+    let rename = || std::fs::rename(cluster.folder().join("source"), cluster.folder().join("other")).unwrap();
+    let (code, errors) = sync_with_accident(&cluster, cluster.folder(), "source", rename);
+    assert!(code == 5 && errors.contains("it was moved or removed while the command ran"), "{code}: {errors}");
+    cluster.cli_json(&["stat", "cairn://abc/a00"]).unwrap();
     cluster.wipe().unwrap();
 }

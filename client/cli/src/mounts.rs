@@ -1,6 +1,7 @@
 //! Whether local files are missing because their file system was unmounted. They look as if they had been removed.
 
 use crate::failure::{Exit, Failure};
+use crate::filter::Filter;
 use cairn_common::seam::Pool;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -10,47 +11,87 @@ use std::sync::Arc;
 const LINKS_MAX: u32 = 40;
 
 /// The mount points of one moment, each with the number of file systems that were mounted on it. None are known but on Linux.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Mounts(Arc<BTreeMap<PathBuf, usize>>);
+type MountTable = BTreeMap<PathBuf, usize>;
+
+/// The mounts of a local source, as they were when a command began.
+#[derive(Debug, Default)]
+pub(crate) struct Mounts {
+    table: MountTable,
+    /// After a lazy unmount it has no path any more.
+    working_folder: PathBuf,
+    /// The real path of the source, and the mount points below it that take part.
+    source: Vec<PathBuf>,
+}
 
 impl Mounts {
-    /// Blocks on the kernel.
-    pub(crate) fn now() -> Mounts {
-        Mounts::parse(&std::fs::read("/proc/self/mountinfo").unwrap_or_default())
+    /// Those of now. Blocks on the disk.
+    pub(crate) fn of(root: &Path, filter: &Filter) -> Mounts {
+        Mounts::within(mount_table(), std::env::current_dir().unwrap_or_default(), root, filter)
     }
 
-    /// The fifth field of each line is a mount point (proc_pid_mountinfo(5)). Names that are not UTF-8 are compared with replacements.
-    fn parse(table: &[u8]) -> Mounts {
-        let mut points = BTreeMap::new();
-        for point in String::from_utf8_lossy(table).lines().filter_map(|line| line.split(' ').nth(4)) {
-            let point =
-                point.replace(r"\040", " ").replace(r"\011", "\t").replace(r"\012", "\n").replace(r"\134", r"\");
-            *points.entry(PathBuf::from(point)).or_default() += 1;
-        }
-        Mounts(Arc::new(points))
+    fn within(table: MountTable, working_folder: PathBuf, root: &Path, filter: &Filter) -> Mounts {
+        let root = resolve(&working_folder.join(root), LINKS_MAX);
+        let text = root.to_string_lossy().into_owned();
+        let takes_part = |point: &&PathBuf| {
+            point.strip_prefix(&text).is_ok_and(|name| !filter.leaves_out_folder(&name.to_string_lossy()))
+        };
+        let source = table.keys().filter(takes_part).cloned().chain([root]).collect();
+        Mounts { table, working_folder, source }
     }
 
-    /// Fails if one of `paths` is at or below one of these mount points, and that has been unmounted. Cancel-safe.
-    pub(crate) async fn check(&self, pool: &Pool, paths: Vec<PathBuf>) -> Result<(), Failure> {
-        if self.0.is_empty() || paths.is_empty() {
+    /// Fails if `path` is at or below a mount point that has been unmounted. Cancel-safe.
+    pub(crate) async fn check_file(self: &Arc<Self>, pool: &Pool, path: &Path) -> Result<(), Failure> {
+        self.check(pool, vec![path.to_owned()]).await
+    }
+
+    /// The same for all of the source, and for `missing`, which links may lead out of it. The failure names every such mount point: the
+    /// next run takes one that is still not mounted for an empty directory.
+    pub(crate) async fn check_source(self: &Arc<Self>, pool: &Pool, missing: Vec<PathBuf>) -> Result<(), Failure> {
+        self.check(pool, [self.source.clone(), missing].concat()).await
+    }
+
+    async fn check(self: &Arc<Self>, pool: &Pool, paths: Vec<PathBuf>) -> Result<(), Failure> {
+        if self.table.is_empty() {
             return Ok(());
         }
-        let earlier = self.clone();
-        let Some(point) = pool.run(move || earlier.unmounted_above(&paths, Mounts::now)).await else { return Ok(()) };
-        let message = format!("{} was unmounted while the command ran", point.display());
-        Err(Failure::new(Exit::NotFound, message).advise("mount it again and repeat"))
+        let earlier = Arc::clone(self);
+        let points = pool.run(move || earlier.unmounted_above(&paths, mount_table)).await;
+        let shown = Vec::from_iter(points.iter().map(|point| point.display().to_string())).join(", ");
+        let (what, advice) = match points.len() {
+            0 => return Ok(()),
+            1 => (shown, "mount it again and repeat"),
+            _ => (format!("each of {shown}"), "mount all of them again and repeat"),
+        };
+        Err(Failure::new(Exit::NotFound, format!("{what} was unmounted while the command ran")).advise(advice))
     }
 
-    fn unmounted_above(&self, paths: &[PathBuf], now: impl Fn() -> Mounts) -> Option<PathBuf> {
+    fn unmounted_above(&self, paths: &[PathBuf], now: impl Fn() -> MountTable) -> Vec<PathBuf> {
         let unmounted = || {
             let now = now();
-            self.0.iter().filter(move |(point, count)| now.0.get(*point) < Some(*count)).map(|(point, _)| point)
+            self.table.iter().filter(move |(point, count)| now.get(*point) < Some(*count)).map(|(point, _)| point)
         };
-        unmounted().next()?;
+        if unmounted().next().is_none() {
+            return Vec::new();
+        }
         // This wakes an automounter that has put a file system away, so the table is read again afterwards.
-        let real = Vec::from_iter(paths.iter().map(|path| resolve(path, LINKS_MAX).to_string_lossy().into_owned()));
-        unmounted().find(|point| real.iter().any(|path| Path::new(path).starts_with(point))).cloned()
+        let real = paths.iter().map(|path| resolve(&self.working_folder.join(path), LINKS_MAX));
+        let real = Vec::from_iter(real.map(|path| path.to_string_lossy().into_owned()));
+        unmounted().filter(|point| real.iter().any(|path| Path::new(path).starts_with(point))).cloned().collect()
     }
+}
+
+fn mount_table() -> MountTable {
+    parse(&std::fs::read("/proc/self/mountinfo").unwrap_or_default())
+}
+
+/// The fifth field of each line is a mount point (proc_pid_mountinfo(5)). Names that are not UTF-8 are compared with replacements.
+fn parse(table: &[u8]) -> MountTable {
+    let mut points = MountTable::new();
+    for point in String::from_utf8_lossy(table).lines().filter_map(|line| line.split(' ').nth(4)) {
+        let point = point.replace(r"\040", " ").replace(r"\011", "\t").replace(r"\012", "\n").replace(r"\134", r"\");
+        *points.entry(PathBuf::from(point)).or_default() += 1;
+    }
+    points
 }
 
 /// Where a path leads, also if it or the target of a link in it does not exist.
@@ -73,25 +114,37 @@ mod tests {
     #[test]
     fn the_table_has_escaped_names_and_stacked_mounts() {
         let table = b"1 0 8:1 / / rw - ext4 /dev/a rw\n2 1 0:2 /x /a\\040b\\134040 rw shared:1 - tmpfs none rw\n3 1 8:2 / / rw - xfs /dev/b rw\n";
-        assert_eq!(*Mounts::parse(table).0, BTreeMap::from([("/".into(), 2), (r"/a b\040".into(), 1)]));
+        assert_eq!(parse(table), BTreeMap::from([("/".into(), 2), (r"/a b\040".into(), 1)]));
     }
 
     #[test]
     fn only_paths_that_lead_into_what_was_unmounted_count() {
         let folder = tempfile::tempdir().unwrap();
         let at = |name: &str| folder.path().canonicalize().unwrap().join(name);
-        let mounted =
-            |names: &[(&str, usize)]| Mounts(Arc::new(names.iter().map(|(name, count)| (at(name), *count)).collect()));
+        let mounted = |names: &[(&str, usize)]| names.iter().map(|(name, count)| (at(name), *count)).collect();
         std::fs::create_dir(at("disk")).unwrap();
         for (link, target) in [("whole", "disk"), ("part", "disk/photos"), ("loop", "loop")] {
             symlink(target, at(link)).unwrap();
         }
-        let earlier = mounted(&[("", 1), ("disk", 1), ("gone", 1), ("stacked", 2)]);
-        let found = |name| earlier.unmounted_above(&[at(name)], || mounted(&[("", 1), ("stacked", 1), ("new", 1)]));
-        for name in ["disk", "disk/a/b", "whole/a", "part/a"] {
-            assert_eq!(found(name), Some(at("disk")), "{name}");
+        let table = mounted(&[("", 1), ("disk", 1), ("gone", 1), ("stacked", 2)]);
+        let earlier = Mounts::within(table, at(""), Path::new("."), &Filter::default());
+        let now = || mounted(&[("", 1), ("stacked", 1), ("new", 1)]);
+        let found = |name: &str| earlier.unmounted_above(&[name.into()], now);
+        for name in ["disk", "disk/a/b", "whole/a", "part/a", "./disk/a"] {
+            assert_eq!(found(name), [at("disk")], "{name}");
         }
-        assert_eq!(["gone/a", "stacked/a"].map(found), [Some(at("gone")), Some(at("stacked"))]);
-        assert_eq!(["a", "disk2/a", "new/a", "loop/a"].map(found), [None, None, None, None]);
+        assert_eq!(["gone/a", "stacked/a"].map(found), [[at("gone")], [at("stacked")]]);
+        assert_eq!(["a", "disk2/a", "new/a", "loop/a"].map(found).concat(), [] as [PathBuf; 0]);
+    }
+
+    #[test]
+    fn the_source_has_all_mounts_above_and_below_it_that_are_not_excluded() {
+        let folder = tempfile::tempdir().unwrap();
+        let at = |name: &str| folder.path().canonicalize().unwrap().join(name);
+        let table = ["disk", "disk/other", "disk/source/a", "disk/source/a/b", "disk/source/run/c"];
+        let table = table.map(|name| (at(name), 1)).into();
+        let earlier = Mounts::within(table, at("disk"), Path::new("source"), &Filter::of(&[], &["run"]));
+        let found = earlier.unmounted_above(&earlier.source, MountTable::new);
+        assert_eq!(found, ["disk", "disk/source/a", "disk/source/a/b"].map(at));
     }
 }

@@ -19,17 +19,18 @@ use cairn_common::name::{FilePath, Key};
 use cairn_common::wire::command::DeleteOutcome;
 use futures::stream::{BoxStream, StreamExt as _};
 use std::path::Path;
+use std::sync::Arc;
 
 /// Maximum files removed in one batch.
 const BATCH: usize = LIST_MAX_KEYS as usize;
 
 /// Removes what only the destination has. `may_remove`: the source has files, or it is meant all the same. It fails before it
-/// removes what the source lacks because one of `mounts` is gone.
+/// removes what the source lacks because it, or one of its `mounts`, is gone.
 pub(super) async fn run(
     session: &CommandContext,
     mut pairs: BoxStream<'static, Result<Pair, Failure>>,
     (source, destination): (&Tree, &Tree),
-    mounts: &Mounts,
+    mounts: &Arc<Mounts>,
     may_remove: bool,
 ) -> Result<Tally, Failure> {
     let is_local = matches!(source, Tree::Local(_));
@@ -52,10 +53,11 @@ pub(super) async fn run(
             }
             _ => continue,
         };
+        removal.waiting.push(side);
         if !may_remove {
+            removal.source_must_be_there().await?;
             return Err(empty_source(is_local));
         }
-        removal.waiting.push(side);
         if removal.waiting.len() >= BATCH {
             removal.flush().await?;
         }
@@ -92,18 +94,27 @@ struct Removal<'a> {
     session: &'a CommandContext,
     source: &'a Tree,
     destination: &'a Tree,
-    mounts: &'a Mounts,
+    mounts: &'a Arc<Mounts>,
     waiting: Vec<TreeFile>,
     tally: Tally,
 }
 
 impl Removal<'_> {
-    async fn flush(&mut self) -> Result<(), Failure> {
-        let waiting = std::mem::take(&mut self.waiting);
-        if let Tree::Local(root) = self.source {
-            let missing = waiting.iter().map(|side| root.join(&side.name)).collect();
-            self.mounts.check(&self.session.pool, missing).await.at(root.display())?;
+    /// Fails if a local source lacks files because a file system was unmounted, or because it is gone itself.
+    async fn source_must_be_there(&self) -> Result<(), Failure> {
+        let Tree::Local(root) = self.source else { return Ok(()) };
+        let missing = self.waiting.iter().map(|side| root.join(&side.name)).collect();
+        self.mounts.check_source(&self.session.pool, missing).await.at(root.display())?;
+        if root.is_dir() {
+            return Ok(());
         }
+        let failure = Failure::new(Exit::NotFound, "it was moved or removed while the command ran");
+        Err(failure.at(root.display()).advise("put it back and repeat"))
+    }
+
+    async fn flush(&mut self) -> Result<(), Failure> {
+        self.source_must_be_there().await?;
+        let waiting = std::mem::take(&mut self.waiting);
         match self.destination {
             Tree::Local(root) => {
                 for side in waiting {

@@ -82,7 +82,7 @@ struct SyncRun<'a> {
     /// Of a local source.
     cache: Option<Arc<HashCache>>,
     /// As they were when it began, if the source is local.
-    mounts: Mounts,
+    mounts: Arc<Mounts>,
     /// Whether what is in the way of a file is removed before a later pass.
     makes_way: bool,
 }
@@ -90,7 +90,12 @@ struct SyncRun<'a> {
 /// Runs `sync`.
 pub(crate) async fn run(session: &CommandContext, args: SyncArgs) -> Result<Tally, Failure> {
     let source = Tree::open(session, &args.source).await?;
-    let mounts = if let Tree::Local(_) = source { session.pool.run(Mounts::now).await } else { Mounts::default() };
+    let filter = source.rooted(args.compared.filter.build(session)?);
+    // Before the cluster is asked, which may take a while.
+    let mounts = Arc::new(match (source.clone(), filter.clone()) {
+        (Tree::Local(root), filter) => session.pool.run(move || Mounts::of(&root, &filter)).await,
+        (Tree::Remote(..), _) => Mounts::default(),
+    });
     let destination = Tree::open(session, &args.destination).await?;
     check(&source, &destination)?;
     if let Tree::Remote(remote, client) = &destination {
@@ -112,7 +117,7 @@ pub(crate) async fn run(session: &CommandContext, args: SyncArgs) -> Result<Tall
         // A download reads what is on the disk, so that it replaces files that have rotted there.
         _ => None,
     };
-    let filter = destination.rooted(source.rooted(args.compared.filter.build(session)?));
+    let filter = destination.rooted(filter);
     let links = args.compared.links;
     let wanted = |metadata: &[&str]| {
         let wanted = source.files_with_metadata(session, links, &filter, metadata);
@@ -148,6 +153,10 @@ pub(crate) async fn run(session: &CommandContext, args: SyncArgs) -> Result<Tall
     let tally = each_file(session, items, |pair| pair.as_ref().map_or(Some(0), length_of), bring).await;
     sync.save_cache().await;
     let mut tally = tally?;
+    // Also after other failures, whose advice is to repeat the command.
+    if let Err(failure) = sync.mounts.check_source(&session.pool, Vec::new()).await {
+        return tally.give_up(session, failure.at(Path::new(&args.source).display()));
+    }
     if !args.delete {
         return Ok(tally);
     }
@@ -273,6 +282,8 @@ impl SyncRun<'_> {
                     Synced::NeedsUpload => self.transfer(one).await,
                 },
                 false => {
+                    // A file of that name beneath the mount point is not to replace the stored one.
+                    self.must_be_mounted(&one).await?;
                     let outcome = self.transfer(one.clone()).await?;
                     if let FileLocation::Local(_) = other.place {
                         // A download keeps the mode of the file that it replaces.
@@ -379,10 +390,10 @@ impl SyncRun<'_> {
         }
     }
 
-    /// Fails if a local file is missing, or a directory empty, because its file system was unmounted.
+    /// Fails if the file system of a local file was unmounted.
     async fn must_be_mounted(&self, side: &TreeFile) -> Result<(), Failure> {
         let FileLocation::Local(path) = &side.place else { return Ok(()) };
-        self.mounts.check(&self.session.pool, vec![path.clone()]).await.at(path.display())
+        self.mounts.check_file(&self.session.pool, path).await.at(path.display())
     }
 
     async fn is_gone(&self, side: &TreeFile) -> bool {
