@@ -2,11 +2,14 @@
 
 use crate::failure::{Exit, Failure};
 use crate::filter::Filter;
+use crate::platform;
 use cairn_common::seam::Pool;
 use std::collections::BTreeMap;
+use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
+const MOUNT_TABLE: &str = "/proc/self/mountinfo";
 /// Links that are followed in one path, as by Linux.
 const LINKS_MAX: u32 = 40;
 
@@ -19,14 +22,19 @@ pub(crate) struct Mounts {
     table: MountTable,
     /// After a lazy unmount it has no path any more.
     working_folder: PathBuf,
-    /// The real path of the source, and the mount points below it that take part.
+    /// The mount points below the source that take part, and last its real path.
     source: Vec<PathBuf>,
+    /// The kernel's table, open since before it was read.
+    watched: Option<File>,
+    /// As of its last change.
+    unmounted: Mutex<Vec<PathBuf>>,
 }
 
 impl Mounts {
     /// Those of now. Blocks on the disk.
     pub(crate) fn of(root: &Path, filter: &Filter) -> Mounts {
-        Mounts::within(mount_table(), std::env::current_dir().unwrap_or_default(), root, filter)
+        let watched = File::open(MOUNT_TABLE).ok();
+        Mounts { watched, ..Mounts::within(mount_table(), std::env::current_dir().unwrap_or_default(), root, filter) }
     }
 
     fn within(table: MountTable, working_folder: PathBuf, root: &Path, filter: &Filter) -> Mounts {
@@ -36,52 +44,69 @@ impl Mounts {
             point.strip_prefix(&text).is_ok_and(|name| !filter.leaves_out_folder(&name.to_string_lossy()))
         };
         let source = table.keys().filter(takes_part).cloned().chain([root]).collect();
-        Mounts { table, working_folder, source }
+        Mounts { table, working_folder, source, ..Mounts::default() }
     }
 
-    /// Fails if `path` is at or below a mount point that has been unmounted. Cancel-safe.
+    /// Fails if `path` is at or below a mount point that has been unmounted. While none has, it takes one system call. Cancel-safe.
     pub(crate) async fn check_file(self: &Arc<Self>, pool: &Pool, path: &Path) -> Result<(), Failure> {
-        self.check(pool, vec![path.to_owned()]).await
+        if self.unmounted().is_empty() {
+            return Ok(());
+        }
+        let (mounts, path) = (Arc::clone(self), path.to_owned());
+        self.refuse(&pool.run(move || mounts.unmounted_above(&[path], || mounts.unmounted())).await)
     }
 
     /// The same for all of the source, and for `missing`, which links may lead out of it. The failure names every such mount point: the
     /// next run takes one that is still not mounted for an empty directory.
     pub(crate) async fn check_source(self: &Arc<Self>, pool: &Pool, missing: Vec<PathBuf>) -> Result<(), Failure> {
-        self.check(pool, [self.source.clone(), missing].concat()).await
-    }
-
-    async fn check(self: &Arc<Self>, pool: &Pool, paths: Vec<PathBuf>) -> Result<(), Failure> {
         if self.table.is_empty() {
             return Ok(());
         }
-        let earlier = Arc::clone(self);
-        let points = pool.run(move || earlier.unmounted_above(&paths, mount_table)).await;
+        let (mounts, paths) = (Arc::clone(self), [self.source.clone(), missing].concat());
+        // Not every kernel that runs Linux's programs reports changes.
+        self.refuse(&pool.run(move || mounts.unmounted_above(&paths, || mounts.lacking_in(&mount_table()))).await)
+    }
+
+    fn refuse(&self, points: &[PathBuf]) -> Result<(), Failure> {
         let shown = Vec::from_iter(points.iter().map(|point| point.display().to_string())).join(", ");
         let (what, advice) = match points.len() {
             0 => return Ok(()),
             1 => (shown, "mount it again and repeat"),
             _ => (format!("each of {shown}"), "mount all of them again and repeat"),
         };
-        Err(Failure::new(Exit::NotFound, format!("{what} was unmounted while the command ran")).advise(advice))
+        let is_below = |root: &PathBuf| points.iter().all(|point| point != root && point.starts_with(root));
+        let other = if self.source.last().is_some_and(is_below) { "; to leave a mount out: --exclude" } else { "" };
+        let failure = Failure::new(Exit::NotFound, format!("{what} was unmounted while the command ran"));
+        Err(failure.advise(format!("{advice}{other}")))
     }
 
-    fn unmounted_above(&self, paths: &[PathBuf], now: impl Fn() -> MountTable) -> Vec<PathBuf> {
-        let unmounted = || {
-            let now = now();
-            self.table.iter().filter(move |(point, count)| now.get(*point) < Some(*count)).map(|(point, _)| point)
-        };
-        if unmounted().next().is_none() {
+    /// The mount points that have been unmounted, anywhere. The table is read only after a change.
+    fn unmounted(&self) -> Vec<PathBuf> {
+        let mut unmounted = self.unmounted.lock().unwrap_or_else(PoisonError::into_inner);
+        if self.watched.as_ref().is_some_and(platform::have_mounts_changed) {
+            *unmounted = self.lacking_in(&mount_table());
+        }
+        unmounted.clone()
+    }
+
+    fn lacking_in(&self, now: &MountTable) -> Vec<PathBuf> {
+        let lacking = self.table.iter().filter(|(point, count)| now.get(*point) < Some(*count));
+        lacking.map(|(point, _)| point.clone()).collect()
+    }
+
+    fn unmounted_above(&self, paths: &[PathBuf], unmounted: impl Fn() -> Vec<PathBuf>) -> Vec<PathBuf> {
+        if unmounted().is_empty() {
             return Vec::new();
         }
-        // This wakes an automounter that has put a file system away, so the table is read again afterwards.
+        // This wakes an automounter that has put a file system away, so the table is asked again afterwards.
         let real = paths.iter().map(|path| resolve(&self.working_folder.join(path), LINKS_MAX));
         let real = Vec::from_iter(real.map(|path| path.to_string_lossy().into_owned()));
-        unmounted().filter(|point| real.iter().any(|path| Path::new(path).starts_with(point))).cloned().collect()
+        unmounted().into_iter().filter(|point| real.iter().any(|path| Path::new(path).starts_with(point))).collect()
     }
 }
 
 fn mount_table() -> MountTable {
-    parse(&std::fs::read("/proc/self/mountinfo").unwrap_or_default())
+    parse(&std::fs::read(MOUNT_TABLE).unwrap_or_default())
 }
 
 /// The fifth field of each line is a mount point (proc_pid_mountinfo(5)). Names that are not UTF-8 are compared with replacements.
@@ -128,7 +153,7 @@ mod tests {
         }
         let table = mounted(&[("", 1), ("disk", 1), ("gone", 1), ("stacked", 2)]);
         let earlier = Mounts::within(table, at(""), Path::new("."), &Filter::default());
-        let now = || mounted(&[("", 1), ("stacked", 1), ("new", 1)]);
+        let now = || earlier.lacking_in(&mounted(&[("", 1), ("stacked", 1), ("new", 1)]));
         let found = |name: &str| earlier.unmounted_above(&[name.into()], now);
         for name in ["disk", "disk/a/b", "whole/a", "part/a", "./disk/a"] {
             assert_eq!(found(name), [at("disk")], "{name}");
@@ -144,7 +169,7 @@ mod tests {
         let table = ["disk", "disk/other", "disk/source/a", "disk/source/a/b", "disk/source/run/c"];
         let table = table.map(|name| (at(name), 1)).into();
         let earlier = Mounts::within(table, at("disk"), Path::new("source"), &Filter::of(&[], &["run"]));
-        let found = earlier.unmounted_above(&earlier.source, MountTable::new);
+        let found = earlier.unmounted_above(&earlier.source, || earlier.lacking_in(&MountTable::new()));
         assert_eq!(found, ["disk", "disk/source/a", "disk/source/a/b"].map(at));
     }
 }

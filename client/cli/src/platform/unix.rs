@@ -89,6 +89,12 @@ pub(crate) fn file_system(_path: &Path, _device: u64) -> Option<super::FileSyste
     None
 }
 
+/// Whether Linux's open `table` of mounts has changed since it was opened or last asked (proc_pid_mounts(5)). Never blocks.
+pub(crate) fn have_mounts_changed(table: &File) -> bool {
+    use rustix::event::{PollFd, PollFlags, Timespec, poll};
+    poll(&mut [PollFd::new(table, PollFlags::PRI)], Some(&Timespec::default())) != Ok(0)
+}
+
 /// Whether a file belongs neither to this user nor to root.
 pub(crate) fn is_of_another_user(file: &Metadata) -> bool {
     ![0, rustix::process::geteuid().as_raw()].contains(&file.uid())

@@ -48,6 +48,10 @@ pub(crate) fn change_time(_file: &Metadata) -> Option<SystemTime> {
     None
 }
 
+pub(crate) fn have_mounts_changed(_table: &File) -> bool {
+    false
+}
+
 pub(crate) fn file_system(_path: &Path, _device: u64) -> Option<super::FileSystem> {
     None
 }

@@ -105,11 +105,15 @@ impl Removal<'_> {
         let Tree::Local(root) = self.source else { return Ok(()) };
         let missing = self.waiting.iter().map(|side| root.join(&side.name)).collect();
         self.mounts.check_source(&self.session.pool, missing).await.at(root.display())?;
-        if root.is_dir() {
-            return Ok(());
+        // A working directory that was removed can still be looked at, but has no path.
+        match std::path::absolute(root).and_then(|_| root.metadata()) {
+            Ok(_) => Ok(()),
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
+                let failure = Failure::new(Exit::NotFound, "it was moved or removed while the command ran");
+                Err(failure.at(root.display()).advise("put it back and repeat"))
+            }
+            Err(error) => Err(Failure::local(root, "look at it", &error)),
         }
-        let failure = Failure::new(Exit::NotFound, "it was moved or removed while the command ran");
-        Err(failure.at(root.display()).advise("put it back and repeat"))
     }
 
     async fn flush(&mut self) -> Result<(), Failure> {

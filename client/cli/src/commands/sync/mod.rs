@@ -270,8 +270,11 @@ impl SyncRun<'_> {
             }
             Pair::Unread(_, failure) => Err(failure),
             Pair::Right(_) => Ok(ItemOutcome::Skipped),
-            Pair::Left(side) => self.transfer(side).await,
-            Pair::Both(one, other) => match Box::pin(self.same(&one, &other)).await? {
+            Pair::Left(side) => {
+                self.must_be_mounted(&side).await?;
+                self.transfer(side).await
+            }
+            Pair::Both(one, other) => match Box::pin(self.same_if_mounted(&one, &other)).await? {
                 true => match self.sync_attributes(&one, &other).await? {
                     Synced::Same => Ok(ItemOutcome::Skipped),
                     Synced::Changed => {
@@ -282,8 +285,6 @@ impl SyncRun<'_> {
                     Synced::NeedsUpload => self.transfer(one).await,
                 },
                 false => {
-                    // A file of that name beneath the mount point is not to replace the stored one.
-                    self.must_be_mounted(&one).await?;
                     let outcome = self.transfer(one.clone()).await?;
                     if let FileLocation::Local(_) = other.place {
                         // A download keeps the mode of the file that it replaces.
@@ -307,6 +308,12 @@ impl SyncRun<'_> {
             }
             _ => Ok(Synced::Same),
         }
+    }
+
+    /// A comparison may take long, so the mounts are checked after it.
+    async fn same_if_mounted(&self, one: &TreeFile, other: &TreeFile) -> Result<bool, Failure> {
+        let same = self.same(one, other).await;
+        self.must_be_mounted(one).await.and(same)
     }
 
     async fn same(&self, one: &TreeFile, other: &TreeFile) -> Result<bool, Failure> {
@@ -377,9 +384,6 @@ impl SyncRun<'_> {
 
     /// A file that was removed at the source after the listing is no failure.
     async fn transfer(&self, side: TreeFile) -> Result<ItemOutcome, Failure> {
-        if side.is_mark() {
-            self.must_be_mounted(&side).await?;
-        }
         match self.transfer_listed(&side).await {
             Err(failure) if failure.exit == Exit::NotFound && self.is_gone(&side).await => {
                 self.must_be_mounted(&side).await?;
@@ -390,7 +394,7 @@ impl SyncRun<'_> {
         }
     }
 
-    /// Fails if the file system of a local file was unmounted.
+    /// Fails if the file system of a local file was unmounted. What has its name now lay beneath the mount point, and is not to be stored.
     async fn must_be_mounted(&self, side: &TreeFile) -> Result<(), Failure> {
         let FileLocation::Local(path) = &side.place else { return Ok(()) };
         self.mounts.check_file(&self.session.pool, path).await.at(path.display())
