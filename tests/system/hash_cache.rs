@@ -144,6 +144,8 @@ fn a_verbose_sync_says_what_the_cache_did_or_why_there_is_none() {
         let log = String::from_utf8(command.output().unwrap().stderr).unwrap();
         assert!(log.contains(wanted), "{log}");
     };
+    let mut too_early = fixture.command_at(0, &["-v", "sync", text(&fixture.tree), "cairn://abc/early"]);
+    says(&mut too_early, "4 files are not added; it takes none that changed last or within ten minutes");
     // A later change of the directory, so that `z` is cached too.
     std::thread::sleep(Duration::from_millis(100));
     write(fixture.tree.join("y"), 0, 10);

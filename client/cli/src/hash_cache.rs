@@ -28,6 +28,10 @@ const ENTRIES_MAX: usize = 1 << 21;
 const CACHES_MAX_BYTES: u64 = 256 << 20;
 const CACHE_MIN_BYTES: u64 = 256 << 10;
 
+/// What `-v` says of files that get no entry.
+const LEFT_OUT: &str =
+    "it takes none that changed last or within ten minutes, whose change time is a whole second, or beyond two million";
+
 type Entry = [u8; 16];
 
 /// The cache of one source and destination, during one sync.
@@ -49,6 +53,8 @@ struct NewEntries {
     devices: BTreeMap<u64, Option<Device>>,
     /// Entries in all of those.
     count: usize,
+    /// Files that were read, with an entry or without.
+    read: usize,
 }
 
 /// What tells a file system from others. Two that one script has made and filled can have the same inodes and times.
@@ -145,6 +151,7 @@ impl HashCache {
     /// Notes that the file at `path` was read, and has this root. `file`: the state of the open file before its first byte was read. Blocks on
     /// the disk, once for each device.
     pub(crate) fn record(&self, path: &Path, file: &Metadata, root: Root) {
+        self.current().read += 1;
         let Some(changed) = platform::change_time(file).filter(|changed| *changed <= self.began) else { return };
         let (state, mut current) = (FileState::of(file), self.current());
         let has_room = current.count < ENTRIES_MAX;
@@ -159,12 +166,15 @@ impl HashCache {
     /// Writes the entries of this sync. If they are at most half of the earlier ones, those stay too: it has probably seen only a part of
     /// the tree, because of a filter, a failure, or a disk that is not mounted. Blocks on the disk.
     pub(crate) fn save(&self) -> io::Result<()> {
-        let NewEntries { confirmed: mut entries, devices, .. } = std::mem::take(&mut *self.current());
+        let NewEntries { confirmed: mut entries, devices, read, .. } = std::mem::take(&mut *self.current());
         let confirmed = entries.len();
         entries.extend(devices.into_values().flatten().flat_map(Device::settled_entries));
         entries.sort_unstable();
         let (own, (earlier, _)) = (entries.len(), self.earlier.as_chunks());
         tracing::info!("hash cache {:?}: {confirmed} files were not read, {} are added", self.path, own - confirmed);
+        if let left_out @ 1.. = read - (own - confirmed) {
+            tracing::info!("hash cache: {left_out} files are not added; {LEFT_OUT}");
+        }
         if 2 * own <= earlier.len() {
             for entry in earlier {
                 if entries.len() < ENTRIES_MAX && entries[..own].binary_search(entry).is_err() {
