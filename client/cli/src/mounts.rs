@@ -6,8 +6,9 @@ use crate::platform;
 use cairn_common::seam::Pool;
 use std::collections::BTreeMap;
 use std::fs::File;
+use std::io::{Read as _, Seek as _};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 const MOUNT_TABLE: &str = "/proc/self/mountinfo";
 /// Links that are followed in one path, as by Linux.
@@ -22,19 +23,36 @@ pub(crate) struct Mounts {
     table: MountTable,
     /// After a lazy unmount it has no path any more.
     working_folder: PathBuf,
-    /// The mount points below the source that take part, and last its real path.
-    source: Vec<PathBuf>,
-    /// The kernel's table, open since before it was read.
-    watched: Option<File>,
-    /// As of its last change.
-    unmounted: Mutex<Vec<PathBuf>>,
+    /// The real path of the source.
+    root: PathBuf,
+    /// The mount points below it that take part.
+    below: Vec<PathBuf>,
+    watch: Mutex<Watch>,
+}
+
+#[derive(Debug, Default)]
+struct Watch {
+    /// The kernel's table. It stays open to report changes, and to be read when the process can open no more files.
+    file: Option<File>,
+    /// As of its last reading.
+    unmounted: Vec<PathBuf>,
+}
+
+impl Watch {
+    /// Empty if it cannot be read, so that no file counts as removed.
+    fn read(&mut self) -> MountTable {
+        let mut table = Vec::new();
+        let read = self.file.as_mut().and_then(|file| file.rewind().and_then(|()| file.read_to_end(&mut table)).ok());
+        read.map(|_| parse(&table)).unwrap_or_default()
+    }
 }
 
 impl Mounts {
     /// Those of now. Blocks on the disk.
     pub(crate) fn of(root: &Path, filter: &Filter) -> Mounts {
-        let watched = File::open(MOUNT_TABLE).ok();
-        Mounts { watched, ..Mounts::within(mount_table(), std::env::current_dir().unwrap_or_default(), root, filter) }
+        let mut watch = Watch { file: File::open(MOUNT_TABLE).ok(), unmounted: Vec::new() };
+        let mounts = Mounts::within(watch.read(), std::env::current_dir().unwrap_or_default(), root, filter);
+        Mounts { watch: Mutex::new(watch), ..mounts }
     }
 
     fn within(table: MountTable, working_folder: PathBuf, root: &Path, filter: &Filter) -> Mounts {
@@ -43,8 +61,8 @@ impl Mounts {
         let takes_part = |point: &&PathBuf| {
             point.strip_prefix(&text).is_ok_and(|name| !filter.leaves_out_folder(&name.to_string_lossy()))
         };
-        let source = table.keys().filter(takes_part).cloned().chain([root]).collect();
-        Mounts { table, working_folder, source, ..Mounts::default() }
+        let below = table.keys().filter(takes_part).cloned().collect();
+        Mounts { table, working_folder, root, below, watch: Mutex::default() }
     }
 
     /// Fails if `path` is at or below a mount point that has been unmounted. While none has, it takes one system call. Cancel-safe.
@@ -62,9 +80,18 @@ impl Mounts {
         if self.table.is_empty() {
             return Ok(());
         }
-        let (mounts, paths) = (Arc::clone(self), [self.source.clone(), missing].concat());
+        let (mounts, paths) = (Arc::clone(self), [self.source(), missing].concat());
         // Not every kernel that runs Linux's programs reports changes.
-        self.refuse(&pool.run(move || mounts.unmounted_above(&paths, || mounts.lacking_in(&mount_table()))).await)
+        let found = move || mounts.unmounted_above(&paths, || mounts.lacking_in(&mounts.watch().read()));
+        self.refuse(&pool.run(found).await)
+    }
+
+    fn source(&self) -> Vec<PathBuf> {
+        self.below.iter().chain([&self.root]).cloned().collect()
+    }
+
+    fn watch(&self) -> MutexGuard<'_, Watch> {
+        self.watch.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn refuse(&self, points: &[PathBuf]) -> Result<(), Failure> {
@@ -74,19 +101,19 @@ impl Mounts {
             1 => (shown, "mount it again and repeat"),
             _ => (format!("each of {shown}"), "mount all of them again and repeat"),
         };
-        let is_below = |root: &PathBuf| points.iter().all(|point| point != root && point.starts_with(root));
-        let other = if self.source.last().is_some_and(is_below) { "; to leave a mount out: --exclude" } else { "" };
+        let are_below = points.iter().all(|point| *point != self.root && point.starts_with(&self.root));
+        let other = if are_below { "; to leave a mount out: --exclude" } else { "" };
         let failure = Failure::new(Exit::NotFound, format!("{what} was unmounted while the command ran"));
         Err(failure.advise(format!("{advice}{other}")))
     }
 
     /// The mount points that have been unmounted, anywhere. The table is read only after a change.
     fn unmounted(&self) -> Vec<PathBuf> {
-        let mut unmounted = self.unmounted.lock().unwrap_or_else(PoisonError::into_inner);
-        if self.watched.as_ref().is_some_and(platform::have_mounts_changed) {
-            *unmounted = self.lacking_in(&mount_table());
+        let mut watch = self.watch();
+        if watch.file.as_ref().is_some_and(platform::have_mounts_changed) {
+            watch.unmounted = self.lacking_in(&watch.read());
         }
-        unmounted.clone()
+        watch.unmounted.clone()
     }
 
     fn lacking_in(&self, now: &MountTable) -> Vec<PathBuf> {
@@ -103,10 +130,6 @@ impl Mounts {
         let real = Vec::from_iter(real.map(|path| path.to_string_lossy().into_owned()));
         unmounted().into_iter().filter(|point| real.iter().any(|path| Path::new(path).starts_with(point))).collect()
     }
-}
-
-fn mount_table() -> MountTable {
-    parse(&std::fs::read(MOUNT_TABLE).unwrap_or_default())
 }
 
 /// The fifth field of each line is a mount point (proc_pid_mountinfo(5)). Names that are not UTF-8 are compared with replacements.
@@ -143,6 +166,15 @@ mod tests {
     }
 
     #[test]
+    fn the_table_is_read_again_without_opening_it() {
+        let mut named = tempfile::NamedTempFile::new().unwrap();
+        std::io::Write::write_all(&mut named, b"1 0 8:1 / /a rw - ext4 /dev/a rw\n").unwrap();
+        let mut watch = Watch { file: Some(named.into_file()), unmounted: Vec::new() };
+        let table = BTreeMap::from([("/a".into(), 1)]);
+        assert_eq!([watch.read(), watch.read()], [table.clone(), table]);
+    }
+
+    #[test]
     fn only_paths_that_lead_into_what_was_unmounted_count() {
         let folder = tempfile::tempdir().unwrap();
         let at = |name: &str| folder.path().canonicalize().unwrap().join(name);
@@ -169,7 +201,7 @@ mod tests {
         let table = ["disk", "disk/other", "disk/source/a", "disk/source/a/b", "disk/source/run/c"];
         let table = table.map(|name| (at(name), 1)).into();
         let earlier = Mounts::within(table, at("disk"), Path::new("source"), &Filter::of(&[], &["run"]));
-        let found = earlier.unmounted_above(&earlier.source, || earlier.lacking_in(&MountTable::new()));
+        let found = earlier.unmounted_above(&earlier.source(), || earlier.lacking_in(&MountTable::new()));
         assert_eq!(found, ["disk", "disk/source/a", "disk/source/a/b"].map(at));
     }
 }
