@@ -105,16 +105,16 @@ pub fn slow_uploads(count: usize, cache_size: &str) -> Result<u64> {
     Ok(peak)
 }
 
-/// The page faults of one node in four uploads, each two seconds after another one. Its memory must shrink afterwards.
+/// The page faults of one node in eight uploads with a second between them, once its buffers have grown. Its memory must shrink afterwards.
 pub fn faults_after_pauses(cache_size: &str) -> Result<u64> {
     let cluster = Cluster::start(with_caches(Plan::new(Shape::Nodes(1)), cache_size))?;
     cluster.cli_json(&["mb", BUCKET])?;
     let (curl, file) = (Curl::new(&cluster)?, cluster.folder().join("file"));
     let pid = cluster.processes()?[0].pid.context("the node has ended")?;
     let mut faults = Vec::new();
-    for seed in 0..5 {
+    for seed in 0..12 {
         write(&file, &TestBody { seed, length: 32 << 20 })?;
-        std::thread::sleep(Duration::from_secs(2));
+        std::thread::sleep(Duration::from_secs(1));
         curl.put(GatewayApi::S3, &seed.to_string(), &file)?;
         faults.push(minor_faults(pid)?);
     }
@@ -125,7 +125,7 @@ pub fn faults_after_pauses(cache_size: &str) -> Result<u64> {
     };
     ensure!((0..60).any(has_shrunk), "it keeps {} MiB", busy >> 20);
     cluster.wipe()?;
-    Ok(faults[4] - faults[0])
+    Ok(faults[11] - faults[3])
 }
 
 fn with_caches(plan: Plan, size: &str) -> Plan {
