@@ -1,4 +1,4 @@
-//! How much memory the caches of a node get: those of the masters' state, of the indexes of its disks, and of its allocator.
+//! How much memory the caches of a node get: those of the masters' state, and of the indexes of its disks.
 
 use anyhow::bail;
 use cairn_common::membership::Roles;
@@ -9,16 +9,12 @@ const MASTER_MIN_BYTES: u64 = 24 << 20;
 const INDEXES_MIN_BYTES: u64 = 16 << 20;
 /// The default is one in so many bytes of memory. The kernel caches chunks with the rest, and the same blocks in their compressed form.
 const MEMORY_PARTS: u64 = 16;
-/// With caches of this size, and the memory to get them by default, a node can spare what its allocator keeps.
-const SPARE_MIN_BYTES: u64 = 256 << 20;
 
 /// The sizes of the caches. They fill as rows are read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct CacheSizes {
     pub(super) master_bytes: usize,
     pub(super) indexes_bytes: usize,
-    /// Whether the allocator keeps unused pages for the next buffers.
-    pub(super) keeps_pages: bool,
 }
 
 impl CacheSizes {
@@ -40,8 +36,7 @@ impl CacheSizes {
                 memory >> 20
             );
         }
-        let by_default = memory.unwrap_or(0) / MEMORY_PARTS;
-        let all = given.unwrap_or(by_default);
+        let all = given.unwrap_or(memory.unwrap_or(0) / MEMORY_PARTS);
         let indexes = match roles {
             Roles { chunkserver: false, .. } => 0,
             Roles { master: false, .. } => all,
@@ -51,7 +46,6 @@ impl CacheSizes {
         Ok(CacheSizes {
             master_bytes: size(all - indexes, MASTER_MIN_BYTES),
             indexes_bytes: size(indexes, INDEXES_MIN_BYTES),
-            keeps_pages: all.min(by_default) >= SPARE_MIN_BYTES,
         })
     }
 }
@@ -98,16 +92,6 @@ mod tests {
         }
         let refused = CacheSizes::within(Roles::default(), Some(2 * GIB), Some(GIB)).unwrap_err().to_string();
         assert!(refused.contains("2048 MiB") && refused.contains("1024 MiB"), "{refused}");
-    }
-
-    #[test]
-    fn pages_are_kept_only_if_both_memory_and_caches_are_large() {
-        let keeps = |given, memory| CacheSizes::within(Roles::default(), given, memory).unwrap().keeps_pages;
-        assert!(keeps(None, Some(4 * GIB)) && keeps(Some(GIB / 4), Some(80 * GIB)));
-        for (given, memory) in [(None, Some(3 * GIB)), (Some(GIB), Some(2 * GIB)), (Some(40 << 20), Some(80 * GIB))] {
-            assert!(!keeps(given, memory), "{given:?} of {memory:?}");
-        }
-        assert!(!keeps(None, None) && !keeps(Some(GIB), None));
     }
 
     #[test]

@@ -87,12 +87,6 @@ pub(super) async fn serve(mut settings: RoleSettings, shutdown: Shutdown, health
         cairn_common::stripe::is_parity_right(),
         "this machine computes wrong parity, so nothing is stored with it: check its processor and memory, and report this with their names"
     );
-    #[cfg(feature = "jemalloc")]
-    if settings.caches.keeps_pages
-        && let Err(error) = crate::memory::keep_unused_pages()
-    {
-        tracing::warn!(%error, "the allocator keeps no unused pages, so large transfers take a little more CPU time");
-    }
     cluster::check_required(&settings)?;
     hanging_disks::watch([&settings.data].into_iter().chain(&settings.disks).cloned().collect(), hanging_disks::log);
     let data = DataFolder::wait_for(&RealDisk, &settings.data, &*clock).await?;

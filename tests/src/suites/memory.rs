@@ -55,12 +55,12 @@ pub fn in_and_out(bytes: u64) -> Result<Vec<(String, u64)>> {
 
 /// So many uploads of compressible bytes trickle into a cluster with 4+2, over S3. A fast one gets through meanwhile, and all end
 /// well. The peak of the gateway's process in bytes.
-pub fn slow_uploads(count: usize, cache_size: &str) -> Result<u64> {
+pub fn slow_uploads(count: usize) -> Result<u64> {
     const HEAD_BYTES: usize = 256 << 10;
     const PIECE_BYTES: usize = 4096;
     const PIECES: usize = 40;
     const LENGTH: usize = 5 << 20;
-    let cluster = Cluster::start(with_caches(super::codes::plan(3, 2), cache_size))?;
+    let cluster = Cluster::start(super::codes::plan(3, 2))?;
     cluster.cli_json(&["mb", BUCKET])?;
     let (curl, fast) = (Curl::new(&cluster)?, cluster.folder().join("fast"));
     write(&fast, &TestBody { seed: 1, length: 32 << 20 })?;
@@ -103,33 +103,6 @@ pub fn slow_uploads(count: usize, cache_size: &str) -> Result<u64> {
     let peak = peak(cluster.processes()?[0].pid.context("the gateway has ended")?)?;
     cluster.wipe()?;
     Ok(peak)
-}
-
-/// The page faults of one node in eight uploads with a second between them, once its buffers have grown. Its memory must shrink afterwards.
-pub fn faults_after_pauses(cache_size: &str) -> Result<u64> {
-    let cluster = Cluster::start(with_caches(Plan::new(Shape::Nodes(1)), cache_size))?;
-    cluster.cli_json(&["mb", BUCKET])?;
-    let (curl, file) = (Curl::new(&cluster)?, cluster.folder().join("file"));
-    let pid = cluster.processes()?[0].pid.context("the node has ended")?;
-    let mut faults = Vec::new();
-    for seed in 0..12 {
-        write(&file, &TestBody { seed, length: 32 << 20 })?;
-        std::thread::sleep(Duration::from_secs(1));
-        curl.put(GatewayApi::S3, &seed.to_string(), &file)?;
-        faults.push(minor_faults(pid)?);
-    }
-    let busy = status_bytes(pid, "RssAnon:")?;
-    let has_shrunk = |_| {
-        std::thread::sleep(Duration::from_secs(1));
-        status_bytes(pid, "RssAnon:").is_ok_and(|now| now + (2 << 20) < busy)
-    };
-    ensure!((0..60).any(has_shrunk), "it keeps {} MiB", busy >> 20);
-    cluster.wipe()?;
-    Ok(faults[11] - faults[3])
-}
-
-fn with_caches(plan: Plan, size: &str) -> Plan {
-    Plan { config: format!("{}cache-size = \"{size}\"\n", plan.config).leak(), ..plan }
 }
 
 fn write(path: &Path, body: &TestBody) -> Result<()> {
@@ -199,18 +172,8 @@ fn run(command: &mut Command) -> Result<()> {
 
 /// Peak resident memory of a process, in bytes.
 fn peak(pid: u32) -> Result<u64> {
-    status_bytes(pid, "VmHWM:")
-}
-
-/// The tenth field of proc_pid_stat(5). The second is a name in parentheses.
-fn minor_faults(pid: u32) -> Result<u64> {
-    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat"))?;
-    Ok(stat.rsplit(") ").next().and_then(|fields| fields.split(' ').nth(7)).context("minflt")?.parse()?)
-}
-
-fn status_bytes(pid: u32, field: &'static str) -> Result<u64> {
     let status = std::fs::read_to_string(format!("/proc/{pid}/status"))?;
-    let line = status.lines().find_map(|line| line.strip_prefix(field)).context(field)?;
+    let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).context("VmHWM")?;
     let kib: u64 = line.trim().trim_end_matches(" kB").trim().parse()?;
     Ok(kib << 10)
 }
