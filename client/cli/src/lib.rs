@@ -33,6 +33,7 @@ mod platform;
 mod probe;
 mod profile;
 mod progress;
+mod read_ahead;
 #[cfg(test)]
 mod reference;
 mod relayed_s3;

@@ -1,6 +1,7 @@
 //! The files below a prefix, page after page.
 
 use crate::failure::Failure;
+use crate::read_ahead::read_ahead;
 use cairn_client::Client;
 use cairn_common::limits::LIST_MAX_KEYS;
 use cairn_common::name::BucketName;
@@ -30,15 +31,14 @@ pub(crate) fn files(
     files_up_to(client, bucket, prefix, None)
 }
 
-/// The same, each with its user metadata of these `names` if the listing shows it.
+/// The same, each with its user metadata of these `names` if the listing shows it. The next page is fetched while one is used.
 pub(crate) fn files_with_metadata(
     client: &Client,
     bucket: BucketName,
     prefix: String,
     names: &[&str],
 ) -> impl Stream<Item = Result<(ListedFile, ListedMetadata), Failure>> + use<> {
-    client
-        .list_pages_with_metadata(first_page(bucket, prefix, None), names)
+    read_ahead(client.list_pages_with_metadata(first_page(bucket, prefix, None), names), 1)
         .map_err(Failure::from)
         .map_ok(|(page, metadata)| futures::stream::iter(page.files.into_iter().zip(metadata).map(Ok)))
         .try_flatten()

@@ -1,6 +1,7 @@
 //! Merges two trees for `sync` and `diff`: the files of both, paired by name.
 //!
-//! Both sides come in the order of keys, so one pass with one file of each in hand is enough, whatever their number.
+//! Both sides come in the order of keys, so one pass is enough, whatever their number. Each is read a page or two ahead, so
+//! that the disk and the masters work at the same time.
 
 use crate::address::Remote;
 use crate::attributes::LocalAttributes;
@@ -10,6 +11,7 @@ use crate::files_above::{self, FilesAbove, PathStatus};
 use crate::filter::Filter;
 use crate::listing;
 use crate::local::is_partial;
+use crate::read_ahead::read_ahead;
 use crate::walk::{Links, WalkEntry, walk};
 use cairn_client::Client;
 use cairn_common::file::ETags;
@@ -20,6 +22,11 @@ use futures::stream::{self, BoxStream, StreamExt as _};
 use std::cmp::Ordering;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
+
+/// A walk hands over so many entries at a time, at most.
+const ENTRIES_PER_BATCH: usize = 256;
+/// Batches that are walked before they are asked for: about a page of the other side, for which the merge may wait meanwhile.
+const BATCHES_AHEAD: usize = 4;
 
 /// A file of one side.
 #[derive(Clone, Debug)]
@@ -120,7 +127,7 @@ pub(crate) fn local_with_partials(root: PathBuf, links: Links, filter: Filter, p
             }))),
         })
     });
-    seen.boxed()
+    read_ahead(seen.ready_chunks(ENTRIES_PER_BATCH), BATCHES_AHEAD).flat_map(stream::iter).boxed()
 }
 
 /// The files below an address. `metadata`: the names that [`TreeFile::stored`] is wanted of.

@@ -7,15 +7,13 @@ use crate::failure::Failure;
 use crate::file_state::FileState;
 use crate::hash_cache::HashCache;
 use crate::merge::{FileLocation, Pair};
+use crate::read_ahead::{joined, read_ahead};
 use cairn_common::limits::CHUNK_FIXED_BYTES;
 use cairn_common::seam::Pool;
 use futures::stream::{self, BoxStream, Stream, StreamExt as _};
 use std::fs::File;
 use std::io::Read as _;
-use std::pin::pin;
 use std::sync::Arc;
-use tokio::sync::mpsc;
-use tokio::task::JoinHandle;
 
 const PAIRS_PER_TURN: usize = 128;
 /// Turns that are begun before their pairs are asked for.
@@ -37,26 +35,11 @@ pub(super) fn sift(
             |pair: Pair| (size_only || !is_unchanged(&pair, cache.as_deref(), &mut buffer)).then_some(pair);
         Vec::from_iter(pairs.into_iter().map(|pair| pair.map(&mut remaining)))
     };
-    let (sender, mut turns) = mpsc::channel(TURNS_AHEAD);
-    let listing = tokio::spawn(async move {
-        let mut pairs = pin!(pairs.chunks(PAIRS_PER_TURN).take_until(sender.closed()));
-        while let Ok(place) = sender.reserve().await
-            && let Some(pairs) = pairs.next().await
-        {
-            let (pool, turn) = (pool.clone(), turn.clone());
-            place.send(tokio::spawn(async move { pool.run(move || turn(pairs)).await }));
-        }
-        Vec::new()
-    });
-    // The listing comes last, so that its panic is not taken for the end of the tree.
-    stream::poll_fn(move |context| turns.poll_recv(context))
-        .chain(stream::iter([listing]))
-        .then(joined)
-        .flat_map(stream::iter)
-}
-
-async fn joined<T>(task: JoinHandle<T>) -> T {
-    task.await.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()))
+    let begin = move |pairs| {
+        let (pool, turn) = (pool.clone(), turn.clone());
+        tokio::spawn(async move { pool.run(move || turn(pairs)).await })
+    };
+    read_ahead(pairs.chunks(PAIRS_PER_TURN).map(begin), TURNS_AHEAD).then(joined).flat_map(stream::iter)
 }
 
 /// Whether a local file has the bytes, the mode and the time that a listing has shown. `false` in every doubt: the pair then gets the
