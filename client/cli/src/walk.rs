@@ -7,7 +7,8 @@ use crate::filter::Filter;
 use crate::platform;
 use cairn_common::seam::Pool;
 use futures::stream::{self, Stream, StreamExt as _};
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsStr;
+use std::fs::DirEntry;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -126,9 +127,10 @@ impl TreeWalk {
             }
             Ok((identity, names)) => {
                 let above = Some(Arc::new(Ancestor { identity, above: folder.above.clone() }));
-                let entry = |name: OsString| {
-                    let mut place = name.as_encoded_bytes().to_owned();
-                    let entry = self.look(folder, &above, &name)?;
+                let entry = |listed: DirEntry| {
+                    let name = listed.file_name();
+                    let entry = self.look(folder, &above, &name, &listed)?;
+                    let mut place = name.into_encoded_bytes();
                     if matches!(entry, PendingEntry::Folder(_)) {
                         // Among keys a directory sorts as its name plus a slash: `a-b` before `a/b`.
                         place.push(b'/');
@@ -143,7 +145,13 @@ impl TreeWalk {
     }
 
     /// Classifies a directory entry; `None` if it is skipped.
-    fn look(&self, folder: &Folder, above: &Option<Arc<Ancestor>>, own: &OsStr) -> Option<PendingEntry> {
+    fn look(
+        &self,
+        folder: &Folder,
+        above: &Option<Arc<Ancestor>>,
+        own: &OsStr,
+        listed: &DirEntry,
+    ) -> Option<PendingEntry> {
         let path = folder.path.join(own);
         let text = own.to_string_lossy();
         let name = if folder.name.is_empty() { text.into_owned() } else { format!("{}/{text}", folder.name) };
@@ -155,7 +163,7 @@ impl TreeWalk {
             let failure = Failure::new(Exit::Other, "the name is not UTF-8, and keys are").at(path.display());
             WalkEntry::Unread(name, failure.advise("rename it and repeat"))
         };
-        let found = match self.kind(&path) {
+        let found = match self.kind(listed, &path) {
             Ok(DirEntryKind::Folder) if self.filter.leaves_out_folder(&name) => return None,
             Ok(DirEntryKind::Folder) if is_text => {
                 return Some(PendingEntry::Folder(Folder { path, name, above: above.clone() }));
@@ -173,8 +181,8 @@ impl TreeWalk {
         Some(PendingEntry::Item(found))
     }
 
-    fn kind(&self, path: &Path) -> std::io::Result<DirEntryKind> {
-        let mut metadata = std::fs::symlink_metadata(path)?;
+    fn kind(&self, listed: &DirEntry, path: &Path) -> std::io::Result<DirEntryKind> {
+        let mut metadata = platform::entry_metadata(listed)?;
         if metadata.is_symlink() {
             match self.links {
                 Links::Skip => return Ok(DirEntryKind::Link),
@@ -198,9 +206,9 @@ enum DirEntryKind {
     Other,
 }
 
-fn names_in(path: &Path) -> std::io::Result<((u64, u64), Vec<OsString>)> {
+fn names_in(path: &Path) -> std::io::Result<((u64, u64), Vec<DirEntry>)> {
     let identity = platform::folder_identity(path)?;
-    let names = std::fs::read_dir(path)?.map(|entry| Ok(entry?.file_name())).collect::<std::io::Result<Vec<_>>>()?;
+    let names = std::fs::read_dir(path)?.collect::<std::io::Result<Vec<_>>>()?;
     Ok((identity, names))
 }
 
@@ -217,6 +225,7 @@ fn is_above(mut above: Option<&Arc<Ancestor>>, identity: (u64, u64)) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::ffi::OsString;
     use std::os::unix::ffi::OsStringExt as _;
     use std::os::unix::fs::symlink;
 

@@ -64,6 +64,11 @@ pub(crate) fn folder_identity(path: &Path) -> io::Result<(u64, u64)> {
     Ok(identity(&path.metadata()?))
 }
 
+/// What an entry of a directory is now; a link is not followed. The directories above it are not searched again.
+pub(crate) fn entry_metadata(entry: &std::fs::DirEntry) -> io::Result<Metadata> {
+    entry.metadata()
+}
+
 /// Times that every change of a file moves.
 pub(crate) fn change_marks(file: &Metadata) -> [i64; 4] {
     [file.mtime(), file.mtime_nsec(), file.ctime(), file.ctime_nsec()]

@@ -40,6 +40,11 @@ pub(crate) fn folder_identity(path: &Path) -> io::Result<(u64, u64)> {
     Ok((u64::from_le_bytes(words[0]), u64::from_le_bytes(words[1])))
 }
 
+pub(crate) fn entry_metadata(entry: &std::fs::DirEntry) -> io::Result<Metadata> {
+    // The length and the times that NTFS keeps in a directory may be out of date.
+    entry.path().symlink_metadata()
+}
+
 pub(crate) fn change_marks(file: &Metadata) -> [i64; 4] {
     [file.last_write_time().cast_signed(), file.creation_time().cast_signed(), 0, 0]
 }
