@@ -196,7 +196,7 @@ fn a_sync_whose_source_is_unmounted_meanwhile_fails_and_removes_nothing() {
     done(&cluster, &["sync", text(&source), "cairn://abc"]);
     // A minute's worth at the rate below, and then more entries than are listed ahead.
     (0..120).for_each(|number| write(read.path().join(format!("f{number:03}")), number, 100_000));
-    (0..3_000).for_each(|number| symlink("nowhere", source.join(format!("m{number}"))).unwrap());
+    (0..5_000).for_each(|number| symlink("nowhere", source.join(format!("m{number}"))).unwrap());
     write(source.join("removed"), 0, 11);
     let slowly = ["--json", "sync", "--delete", "--links", "skip", "--jobs", "1", "--limit-rate", "200K"];
     let mut command = cluster.cli_command(&[&slowly[..], &[text(&source), "cairn://abc"]].concat());
@@ -250,6 +250,26 @@ fn a_sync_whose_source_is_unmounted_lazily_names_every_disk_and_replaces_nothing
     assert!(code == 5 && errors.lines().last().unwrap().contains(&wanted), "{code}: {errors}");
     for kept in ["cairn://abc/z/both", "cairn://abc/z/kept"] {
         assert_eq!(cluster.cli_command(&["cat", kept]).output().unwrap().stdout.len(), 20, "{kept}");
+    }
+    cluster.wipe().unwrap();
+}
+
+#[test]
+fn a_sync_that_deletes_says_if_it_cannot_see_mounts() {
+    let cluster = one_node();
+    let source = cluster.folder().join("source");
+    write(source.join("file"), 0, 10);
+    cluster.cli_json(&["mb", "abc"]).unwrap();
+    let hide = "mount -t tmpfs none /proc";
+    for (before, flags, warns) in [("true", &["--delete"][..], false), (hide, &["--delete"], true), (hide, &[], false)]
+    {
+        let sync = cluster.cli_command(&[&["sync", text(&source), "cairn://abc"], flags].concat());
+        let mut apart = Command::new("unshare");
+        apart.args(["--mount", "sh", "-c", &format!(r#"{before} && exec "$0" "$@""#)]);
+        apart.arg(sync.get_program()).args(sync.get_args());
+        let output = apart.envs(sync.get_envs().filter_map(|(name, value)| Some((name, value?)))).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        assert_eq!(String::from_utf8_lossy(&output.stderr).contains("/proc/self/mountinfo"), warns, "{output:?}");
     }
     cluster.wipe().unwrap();
 }

@@ -65,6 +65,12 @@ impl Mounts {
         Mounts { table, working_folder, root, below, watch: Mutex::default() }
     }
 
+    /// What to tell whoever relies on the checks, if they could be made on this system and are not.
+    pub(crate) fn warning(&self) -> Option<String> {
+        let unchecked = "the files of a disk that is unmounted meanwhile would be taken for removed";
+        (cfg!(target_os = "linux") && self.table.is_empty()).then(|| format!("cannot read {MOUNT_TABLE}: {unchecked}"))
+    }
+
     /// Fails if `path` is at or below a mount point that has been unmounted. While none has, it takes one system call. Cancel-safe.
     pub(crate) async fn check_file(self: &Arc<Self>, pool: &Pool, path: &Path) -> Result<(), Failure> {
         if self.unmounted().is_empty() {

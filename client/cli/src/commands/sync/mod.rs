@@ -104,7 +104,7 @@ pub(crate) async fn run(session: &CommandContext, args: SyncArgs) -> Result<Tall
     match &source {
         Tree::Remote(remote, client) if args.delete => switched::refuse_as_source(client, remote).await?,
         Tree::Remote(remote, client) => switched::note(session, client, remote).await?,
-        Tree::Local(_) => {}
+        Tree::Local(_) => mounts.warning().filter(|_| args.delete).iter().for_each(|text| session.out.note(text)),
     }
     if !args.delete {
         source.must_be_there().await?;
