@@ -67,7 +67,8 @@ impl Mounts {
 
     /// What to tell whoever relies on the checks, if they could be made on this system and are not.
     pub(crate) fn warning(&self) -> Option<String> {
-        let unchecked = "the files of a disk that is unmounted meanwhile would be taken for removed";
+        let unchecked =
+            "the files of a disk that is unmounted meanwhile would be taken for removed; mount /proc to prevent that";
         (cfg!(target_os = "linux") && self.table.is_empty()).then(|| format!("cannot read {MOUNT_TABLE}: {unchecked}"))
     }
 
