@@ -119,6 +119,17 @@ async fn digests_are_computed_for_those_who_want_them() {
     let part = send(&gateway, part).await;
     assert_eq!(part.header("content-digest"), "sha-256=:P3m7e0NbBTIWUdrv03TNxoHcBvqmXjdOODN7iMoEbeo=:");
     assert_eq!(send(&gateway, put.with("want-repr-digest", "sha-256=1")).await.header("repr-digest"), hello);
+    // It is read in several pieces.
+    let several = request("PUT", FILE).body(noise(1 << 20));
+    let digest =
+        send(&gateway, several.clone().with("want-repr-digest", "sha-256=1")).await.header("repr-digest").to_owned();
+    send(&gateway, several).await;
+    assert_eq!(send(&gateway, request("GET", FILE)).await.find("repr-digest"), None);
+    for name in ["repr-digest", "content-digest"] {
+        let wanted = send(&gateway, request("GET", FILE).with(&format!("want-{name}"), "sha-256=1")).await;
+        assert_eq!(wanted.header(name), digest);
+        assert!(wanted.body == noise(1 << 20));
+    }
     // Of a large file, it is known once it was wanted.
     let large = request("PUT", FILE).body(noise(3 << 20)).with("want-repr-digest", "sha-256=1");
     let digest = send(&gateway, large).await.header("repr-digest").to_owned();

@@ -9,6 +9,9 @@ use bytes::Bytes;
 use http::{HeaderMap, HeaderValue};
 use ring::digest::{SHA256, digest};
 
+/// Longest answer that is read before its head is sent, for its digest.
+const BODY_MAX_BYTES: u64 = 1 << 20;
+
 /// What an answer carries.
 pub(crate) struct Whole<'a> {
     /// Whether it is the whole file.
@@ -22,6 +25,11 @@ pub(crate) struct Whole<'a> {
 /// Whether a SHA-256 of the file is asked for.
 pub(crate) fn wants_repr(headers: &HeaderMap) -> bool {
     wants(headers, "want-repr-digest")
+}
+
+/// Whether an answer of so many `bytes` is to be read whole for [`show`]. `all`: it is the whole file.
+pub(crate) fn needs_body(asked: &HeaderMap, all: bool, bytes: u64) -> bool {
+    (1..=BODY_MAX_BYTES).contains(&bytes) && (all && wants_repr(asked) || wants(asked, "want-content-digest"))
 }
 
 /// Whether `sha-256` has a preference above 0. What is malformed asks for nothing: these fields are hints.

@@ -14,6 +14,7 @@ use crate::sse::{EncryptionRequest, NewObjectKey, OpenOutcome, must_encrypt};
 use crate::upload::{BodyInspector, ExpectedChecksum, IncomingBody, UploadBody, expects_continue};
 use axum::body::Body;
 use axum::response::{IntoResponse as _, Response};
+use bytes::Bytes;
 use cairn_client::{GetOptions, PutOptions};
 use cairn_common::chunk::Chunking;
 use cairn_common::content_type::attachment;
@@ -168,8 +169,17 @@ pub(crate) async fn get(call: Call, path: FilePath) -> Outcome<Response> {
     if call.query.has("as-stored") {
         show_as_stored(&mut response, &path);
     }
-    let first = reader.try_next().await?;
-    let whole = digest::Whole { all: end - start == reader.info().length, bytes: end - start, first: first.as_ref() };
+    let all = end - start == reader.info().length;
+    let first = if digest::needs_body(&call.headers, all, end - start) {
+        let append = |mut body: Vec<u8>, piece: Bytes| {
+            body.extend_from_slice(&piece);
+            std::future::ready(Ok(body))
+        };
+        Some(Bytes::from((&mut reader).try_fold(Vec::with_capacity((end - start) as usize), append).await?))
+    } else {
+        reader.try_next().await?
+    };
+    let whole = digest::Whole { all, bytes: end - start, first: first.as_ref() };
     digest::show(&call.headers, response.headers_mut(), &whole);
     let pieces = futures::stream::iter(first.map(Ok)).chain(reader).inspect_err(reading::report);
     *response.body_mut() = Body::from_stream(pieces);
