@@ -8,6 +8,7 @@ use crate::error::ConnectError;
 use crate::health::NodeHealth;
 use crate::md5::Md5Engine;
 use crate::options::ClientConfig;
+use crate::read_cache::ReadCache;
 use crate::relay::{DirectMode, Relay};
 use crate::session::Sessions;
 use arc_swap::ArcSwap;
@@ -60,6 +61,8 @@ pub struct Client {
     dry_run: bool,
     /// Where the keys of encrypted files come from; `None`: such files are refused.
     pub(crate) key_gateway: Option<Arc<KeyGateway>>,
+    /// What reads look into before they ask chunkservers.
+    pub(crate) read_cache: Option<Arc<ReadCache>>,
 }
 
 impl std::fmt::Debug for Client {
@@ -258,7 +261,17 @@ impl Client {
             origin: None,
             dry_run: false,
             key_gateway: None,
+            read_cache: None,
         })
+    }
+
+    /// The same client with a new cache of the chunks that it reads, which its clones share; with less than 64 KiB, without one. The cache takes up
+    /// to `bytes` of memory as it fills, beside [`ClientConfig::buffer_bytes`], and 0.5 % more for its index.
+    ///
+    /// Every read still asks the masters for the version and the right to read it. A read that succeeds no longer shows that chunkservers have
+    /// the bytes now.
+    pub fn with_read_cache(&self, bytes: usize) -> Client {
+        Client { read_cache: ReadCache::new(bytes), ..self.clone() }
     }
 
     /// The same client acting on behalf of `actor`. Only gateways may.

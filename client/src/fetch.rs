@@ -52,6 +52,8 @@ pub(crate) struct ChunkRead {
     /// Of which file, and where in it, for errors.
     pub(crate) path: Arc<FilePath>,
     pub(crate) file_offset: u64,
+    /// In bytes, for the read cache.
+    pub(crate) file_length: u64,
     /// To ask for more nodes with.
     pub(crate) ticket: Arc<OpenTicket>,
     pub(crate) range: ChunkRange,

@@ -5,6 +5,7 @@ use crate::client::{Asker, Client, ClientInner};
 use crate::error::GetError;
 use crate::fetch::{self, ChunkRange, ChunkRead, ChunkSources, Pieces};
 use crate::options::GetOptions;
+use crate::read_cache::ReadCache;
 use bytes::Bytes;
 use cairn_common::auth::OpenTicket;
 use cairn_common::chunk::ChunkId;
@@ -149,7 +150,7 @@ impl Client {
             FileContent::Inline { bytes, hash } => (None, inline(&path, &info, bytes, hash, range)?),
             FileContent::Chunks { ticket, head, page } => {
                 self.inner.directory.choose_route(&self.view()).await;
-                let reading = ManifestReader::new(Arc::clone(&self.inner), path, ticket, range, (page, stripes));
+                let reading = ManifestReader::new(self, path, info.length, ticket, range, (page, stripes));
                 (Some(head), reading.stream())
             }
         };
@@ -189,11 +190,24 @@ fn inline(
 ///
 /// Where every core has a reader, or little is read, tasks gain nothing. Then a piece that the page cache of this process has is read and verified here and now, and sent while
 /// the processor's cache has it.
-async fn fetch_apart(inner: Arc<ClientInner>, wanted: ChunkRead, is_short: bool) -> Result<Pieces, GetError> {
+async fn fetch_apart(
+    inner: Arc<ClientInner>,
+    cache: Option<Arc<ReadCache>>,
+    wanted: ChunkRead,
+    is_short: bool,
+) -> Result<Pieces, GetError> {
     let tries_here = inner.directory.has_local() && (is_short || READERS.load(Ordering::Relaxed) >= inner.cores);
     let mut fetching = Box::pin(async move {
         let _held = inner.budget.hold((wanted.range.end - wanted.range.start) as usize).await;
-        fetch::fetch(&inner, &wanted).await
+        let pieces = fetch::fetch(&inner, &wanted).await?;
+        let Some(admission) = cache.and_then(|cache| cache.admit(wanted.range, wanted.file_length)) else {
+            return Ok(pieces);
+        };
+        let filled = inner.pool.compute(admission.bytes(), move || {
+            admission.fill(&pieces);
+            pieces
+        });
+        Ok(filled.await)
     });
     if tries_here && let Poll::Ready(read) = futures::poll!(&mut fetching) {
         return read;
@@ -212,13 +226,26 @@ async fn fetch_apart(inner: Arc<ClientInner>, wanted: ChunkRead, is_short: bool)
 enum Piece {
     /// With the memory that it counts against until it is consumed, if it is large.
     Chunk(ChunkRead, Option<Arc<MemoryPermit>>),
+    Cached(Pieces),
     Hole(u64),
+}
+
+impl Piece {
+    fn length(&self) -> u64 {
+        match self {
+            Piece::Chunk(wanted, _) => u64::from(wanted.range.end - wanted.range.start),
+            Piece::Cached(pieces) => pieces.iter().map(|piece| piece.len() as u64).sum(),
+            Piece::Hole(length) => *length,
+        }
+    }
 }
 
 /// A cursor over a manifest.
 struct ManifestReader {
     inner: Arc<ClientInner>,
+    cache: Option<Arc<ReadCache>>,
     path: Arc<FilePath>,
+    file_length: u64,
     ticket: Arc<OpenTicket>,
     /// Next byte that no piece was made for yet.
     at: u64,
@@ -252,15 +279,18 @@ impl Drop for ActiveReader {
 
 impl ManifestReader {
     fn new(
-        inner: Arc<ClientInner>,
+        client: &Client,
         path: Arc<FilePath>,
+        file_length: u64,
         ticket: OpenTicket,
         range: (u64, u64),
         (page, stripes): (ManifestPage, PageStripes),
     ) -> ManifestReader {
         ManifestReader {
-            inner,
+            inner: Arc::clone(&client.inner),
+            cache: client.read_cache.clone(),
             path,
+            file_length,
             ticket: Arc::new(ticket),
             at: range.0,
             end: range.1,
@@ -273,7 +303,7 @@ impl ManifestReader {
     }
 
     fn stream(self) -> BoxStream<'static, Result<Bytes, GetError>> {
-        let inner = Arc::clone(&self.inner);
+        let (inner, cache) = (Arc::clone(&self.inner), self.cache.clone());
         let has_stripes = || inner.view().coding().and_then(|coding| coding.code).is_some_and(|code| !code.is_mirror());
         let ahead = match READERS.load(Ordering::Relaxed) {
             65.. => 1,
@@ -285,16 +315,18 @@ impl ManifestReader {
         let pieces = futures::stream::unfold(self, |mut reading| async move {
             let piece = reading.next().await.transpose()?;
             reading.failed = piece.is_err();
+            reading.at += piece.as_ref().map_or(0, Piece::length);
             Some((piece, reading))
         });
         let read = move |piece: Result<Piece, GetError>| {
-            let inner = Arc::clone(&inner);
+            let (inner, cache) = (Arc::clone(&inner), cache.clone());
             async move {
                 match piece? {
                     Piece::Hole(length) => Ok(Pieces::from([Bytes::from(vec![0; length as usize])])),
-                    Piece::Chunk(wanted, None) => fetch_apart(inner, wanted, is_short).await,
+                    Piece::Cached(pieces) => Ok(pieces),
+                    Piece::Chunk(wanted, None) => fetch_apart(inner, cache, wanted, is_short).await,
                     Piece::Chunk(wanted, Some(held)) => {
-                        let pieces = fetch_apart(inner, wanted, is_short).await?;
+                        let pieces = fetch_apart(inner, cache, wanted, is_short).await?;
                         Ok(pieces.into_iter().map(|piece| counted(piece, &held)).collect())
                     }
                 }
@@ -307,7 +339,7 @@ impl ManifestReader {
         pieces.map(read).buffered(ahead).flat_map(one_by_one).boxed()
     }
 
-    /// The next piece; `None` at the end of the range, and after an error.
+    /// The piece that begins at `at`; `None` at the end of the range, and after an error.
     async fn next(&mut self) -> Result<Option<Piece>, GetError> {
         if self.at >= self.end || self.failed {
             return Ok(None);
@@ -327,37 +359,37 @@ impl ManifestReader {
             Extent::Range { .. } => return Err(self.damaged()),
             Extent::Chunk { address, chunk_length, offset } => {
                 let start = u64::from(*offset) + (self.at - placed.offset);
+                if start + left > u64::from(*chunk_length) {
+                    return Err(self.damaged());
+                }
+                let (start, end) = (start as u32, (start + left) as u32);
+                let rest = ChunkRange { address: *address, chunk_length: *chunk_length, start, end };
+                // Pieces end at multiples of their size, so that no group is read twice.
+                let small = ChunkRange {
+                    end: end.min((start / LOCAL_PIECE_BYTES + 1).saturating_mul(LOCAL_PIECE_BYTES)),
+                    ..rest
+                };
+                if let Some(cached) =
+                    self.cache.as_ref().map(|cache| cache.get(small)).filter(|found| !found.is_empty())
+                {
+                    return Ok(Some(Piece::Cached(cached)));
+                }
                 let local = sources.replicas.iter().any(|(node, _)| self.inner.directory.is_local(*node));
-                let mut end = start + left;
                 // A node has too many readers to hold a whole stripe for each.
                 let is_large =
                     self.inner.is_node() && !sources.stripes.is_empty() && left > u64::from(LOCAL_PIECE_BYTES);
                 let held = (is_large && !local).then(|| self.inner.read_budget.try_hold(left as usize)).flatten();
-                if local || (is_large && held.is_none()) {
-                    // Pieces end at multiples of their size, so that no group is read twice.
-                    end = end.min((start / u64::from(LOCAL_PIECE_BYTES) + 1) * u64::from(LOCAL_PIECE_BYTES));
-                }
-                if end > u64::from(*chunk_length) {
-                    return Err(self.damaged());
-                }
+                let range = if local || (is_large && held.is_none()) { small } else { rest };
                 let wanted = ChunkRead {
                     path: Arc::clone(&self.path),
                     file_offset: self.at,
+                    file_length: self.file_length,
                     ticket: Arc::clone(&self.ticket),
-                    range: ChunkRange {
-                        address: *address,
-                        chunk_length: *chunk_length,
-                        start: start as u32,
-                        end: end as u32,
-                    },
+                    range,
                     sources: Arc::clone(sources),
                 };
                 Piece::Chunk(wanted, held.map(Arc::new))
             }
-        };
-        self.at += match &piece {
-            Piece::Hole(length) => *length,
-            Piece::Chunk(wanted, _) => u64::from(wanted.range.end - wanted.range.start),
         };
         Ok(Some(piece))
     }

@@ -60,6 +60,7 @@ mod previous_version;
 mod put;
 mod rate_limit;
 mod reachability;
+mod read_cache;
 mod recode;
 mod relay;
 mod replicas;

@@ -271,6 +271,11 @@ pub(super) struct RoleArgs {
     /// least 24M, a chunkserver 16M [default: a sixteenth of the memory of the machine or container]
     #[arg(long, env = "CAIRN_CACHE_SIZE", value_name = "BYTES", value_parser = parse_size)]
     pub(super) cache_size: Option<u64>,
+    /// Memory for the contents of files that were downloaded lately: bytes, or a size such as 4G; 0 for none
+    /// [default: a sixteenth of the memory of the machine or container beyond its first GiB]
+    #[arg(long, env = "CAIRN_READ_CACHE_SIZE", value_name = "BYTES", value_parser = parse_size)]
+    #[arg(help_heading = GATEWAYS)]
+    pub(super) read_cache_size: Option<u64>,
     /// Trust this machine's clock although it is months ahead of the last log entry. For a single master that was off
     /// that long
     #[arg(long, env = "CAIRN_BELIEVE_CLOCK", num_args = 0..=1, default_missing_value = "true")]

@@ -1,4 +1,4 @@
-//! How much memory the caches of a node get: those of the masters' state, and of the indexes of its disks.
+//! How much memory the caches of a node get: those of the masters' state, of the indexes of its disks, and of what its gateway reads.
 
 use anyhow::bail;
 use cairn_common::membership::Roles;
@@ -9,26 +9,37 @@ const MASTER_MIN_BYTES: u64 = 24 << 20;
 const INDEXES_MIN_BYTES: u64 = 16 << 20;
 /// The default is one in so many bytes of memory. The kernel caches chunks with the rest, and the same blocks in their compressed form.
 const MEMORY_PARTS: u64 = 16;
+/// What a node needs without its caches. The read cache, which it can do without, is a part of the rest.
+const NODE_BYTES: u64 = 1 << 30;
 
-/// The sizes of the caches. They fill as rows are read.
+/// The sizes of the caches. They fill as they are used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct CacheSizes {
     pub(super) master_bytes: usize,
     pub(super) indexes_bytes: usize,
+    /// 0 without a gateway.
+    pub(super) read_bytes: usize,
 }
 
 impl CacheSizes {
-    /// Shares out what was `given`, or else a part of this machine's memory. Fails if that is more than the process may have.
-    pub(super) fn new(roles: Roles, given: Option<u64>) -> anyhow::Result<CacheSizes> {
-        CacheSizes::within(roles, given, memory_bytes(Path::new("/")))
+    /// Shares out what was `given` for rows and `for_reads`, or else parts of this machine's memory. Fails if that is more than the process may have.
+    pub(super) fn new(roles: Roles, given: Option<u64>, for_reads: Option<u64>) -> anyhow::Result<CacheSizes> {
+        CacheSizes::within(roles, given, for_reads, memory_bytes(Path::new("/")))
     }
 
     /// What a node with these roles uses of them.
     pub(super) fn bytes_of(self, roles: Roles) -> usize {
-        usize::from(roles.master) * self.master_bytes + usize::from(roles.chunkserver) * self.indexes_bytes
+        usize::from(roles.master) * self.master_bytes
+            + usize::from(roles.chunkserver) * self.indexes_bytes
+            + self.read_bytes
     }
 
-    fn within(roles: Roles, given: Option<u64>, memory: Option<u64>) -> anyhow::Result<CacheSizes> {
+    fn within(
+        roles: Roles,
+        given: Option<u64>,
+        for_reads: Option<u64>,
+        memory: Option<u64>,
+    ) -> anyhow::Result<CacheSizes> {
         if let Some((given, memory)) = given.zip(memory).filter(|(given, memory)| given > memory) {
             bail!(
                 "--cache-size is {} MiB, and this process may have {} MiB of memory in all: give less, or leave it out for a sixteenth",
@@ -42,10 +53,25 @@ impl CacheSizes {
             Roles { master: false, .. } => all,
             _ => all / 5 * 2,
         };
+        // Unlike the others, this cache is soon full.
+        let taken = NODE_BYTES + if roles.master || roles.chunkserver { all } else { 0 };
+        let spare = memory.map(|memory| memory.saturating_sub(taken));
+        let reads = match (for_reads, spare) {
+            _ if !roles.gateway => 0,
+            (Some(reads), Some(spare)) if reads > spare => bail!(
+                "--read-cache-size is {} MiB, and this process has {} MiB of memory to spare beside 1 GiB and its other caches: \
+                 give less, or leave it out",
+                reads >> 20,
+                spare >> 20
+            ),
+            (Some(reads), _) => reads,
+            (None, _) => (memory.unwrap_or(0).saturating_sub(NODE_BYTES) / MEMORY_PARTS).min(spare.unwrap_or(0)),
+        };
         let size = |bytes: u64, least| usize::try_from(bytes.max(least)).unwrap_or(usize::MAX);
         Ok(CacheSizes {
             master_bytes: size(all - indexes, MASTER_MIN_BYTES),
             indexes_bytes: size(indexes, INDEXES_MIN_BYTES),
+            read_bytes: size(reads, 0),
         })
     }
 }
@@ -80,7 +106,7 @@ mod tests {
     #[test]
     fn caches_follow_memory_and_roles_and_have_a_least_size() {
         let mib = |(master, chunkserver), given, memory| {
-            let sizes = CacheSizes::within(Roles { master, chunkserver, gateway: true }, given, memory).unwrap();
+            let sizes = CacheSizes::within(Roles { master, chunkserver, gateway: true }, given, None, memory).unwrap();
             (sizes.master_bytes >> 20, sizes.indexes_bytes >> 20)
         };
         assert_eq!(mib((true, true), None, Some(80 * GIB)), (3072, 2048));
@@ -90,8 +116,29 @@ mod tests {
         for (given, memory) in [(None, Some(GIB / 2)), (None, None), (Some(0), Some(GIB)), (Some(40 << 20), None)] {
             assert_eq!(mib((true, true), given, memory), (24, 16), "{given:?} of {memory:?}");
         }
-        let refused = CacheSizes::within(Roles::default(), Some(2 * GIB), Some(GIB)).unwrap_err().to_string();
+        let refused = CacheSizes::within(Roles::default(), Some(2 * GIB), None, Some(GIB)).unwrap_err().to_string();
         assert!(refused.contains("2048 MiB") && refused.contains("1024 MiB"), "{refused}");
+    }
+
+    #[test]
+    fn the_read_cache_is_for_gateways_with_memory_to_spare() {
+        let all = Roles { master: true, chunkserver: true, gateway: true };
+        let mib = |roles, given, for_reads, memory| {
+            CacheSizes::within(roles, given, for_reads, memory).map(|sizes| sizes.read_bytes >> 20)
+        };
+        assert_eq!(mib(all, None, None, Some(17 * GIB)).unwrap(), 1024);
+        assert_eq!(mib(all, None, Some(3 * GIB), Some(17 * GIB)).unwrap(), 3072);
+        assert_eq!(mib(Roles { gateway: false, ..all }, None, Some(GIB), Some(17 * GIB)).unwrap(), 0);
+        for (given, for_reads, memory) in [
+            (None, Some(0), Some(17 * GIB)),
+            (None, None, Some(GIB)),
+            (None, None, None),
+            (Some(16 * GIB), None, Some(17 * GIB)),
+        ] {
+            assert_eq!(mib(all, given, for_reads, memory).unwrap(), 0, "{given:?}, {for_reads:?} of {memory:?}");
+        }
+        let refused = mib(all, Some(2 * GIB), Some(2 * GIB), Some(4 * GIB)).unwrap_err().to_string();
+        assert!(refused.contains("--read-cache-size is 2048 MiB") && refused.contains("1024 MiB"), "{refused}");
     }
 
     #[test]

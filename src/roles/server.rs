@@ -293,7 +293,7 @@ async fn run(
             metrics: Some(Arc::clone(&figures) as Arc<_>),
             ..GatewayOptions::default()
         };
-        let made = Gateway::new(client.clone(), options);
+        let made = Gateway::new(client.with_read_cache(shared.settings.caches.read_bytes), options);
         audit_log.set_gateway(&made);
         s3.set(made.s3_router());
         api.set(made.native_router().merge(of_api));

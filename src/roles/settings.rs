@@ -159,7 +159,7 @@ impl RoleSettings {
             },
             backup_pause: Some(args.backup_pause.unwrap_or(BACKUP_PAUSE_S)).filter(|s| *s > 0).map(Duration::from_secs),
             inline_budget: args.inline_budget,
-            caches: CacheSizes::new(roles, args.cache_size)?,
+            caches: CacheSizes::new(roles, args.cache_size, args.read_cache_size)?,
             room: RoomPolicy {
                 free_percent: args.free_space.unwrap_or(room.free_percent),
                 history_floor: args.history_floor.unwrap_or(room.history_floor),

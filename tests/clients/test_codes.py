@@ -18,6 +18,9 @@ KINDS = {
     "encrypted": {"ServerSideEncryption": "AES256"},
 }
 
+# Without a read cache, so that every read goes to the fragments.
+CODED = 'code = "auto"\nbackup-pause = 0\nread-cache-size = 0'
+
 
 def mixed(length, seed):
     """Text that compresses and noise that does not, by turns, with borders inside of groups and fragments."""
@@ -46,7 +49,7 @@ def converted(cluster):
 
 @pytest.fixture(scope="module")
 def coded(base):
-    cluster = Cluster(base / "coded", "--nodes", "3", "--disks", "2", settings='code = "auto"\nbackup-pause = 0')
+    cluster = Cluster(base / "coded", "--nodes", "3", "--disks", "2", settings=CODED)
     cluster.cli("mb", BUCKET)
     yield cluster
     cluster.close()
@@ -122,7 +125,7 @@ def test_readers_that_stall_do_not_hold_a_stripe_each(coded):
 
 
 def test_reads_stop_asking_a_node_that_hangs(base):
-    cluster = Cluster(base / "hanging", "--nodes", "3", "--disks", "2", settings='code = "auto"\nbackup-pause = 0')
+    cluster = Cluster(base / "hanging", "--nodes", "3", "--disks", "2", settings=CODED)
 
     def hedges():
         lines = cluster.curl("-f", f"{cluster.api}/metrics").stdout.decode().splitlines()
@@ -168,7 +171,7 @@ def test_ranges_copies_and_forks_are_right_with_and_without_a_machine(coded):
 
 
 def test_fragments_are_found_on_nodes_that_stood_in(base, tmp_path):
-    cluster = Cluster(base / "stand-in", "--nodes", "4", "--disks", "2", settings='code = "auto"\nbackup-pause = 0')
+    cluster = Cluster(base / "stand-in", "--nodes", "4", "--disks", "2", settings=CODED)
     try:
         cluster.cli("mb", BUCKET)
         cluster._script("kill", "node-4", "KILL")
@@ -181,7 +184,7 @@ def test_fragments_are_found_on_nodes_that_stood_in(base, tmp_path):
 
 
 def test_it_is_an_alarm_if_three_machines_do_not_survive_one(base):
-    cluster = Cluster(base / "unequal", "--nodes", "1", "--disks", "6", settings='code = "auto"\nbackup-pause = 0')
+    cluster = Cluster(base / "unequal", "--nodes", "1", "--disks", "6", settings=CODED)
     try:
         for _ in range(2):
             cluster._script("add", "node", "--disks", "1")

@@ -146,6 +146,8 @@ class Room:
         (folder / "bin").mkdir()
         (folder / "bin/cairn").symlink_to(program)
         self.environment = {"PATH": f"{folder}/bin:{os.environ['PATH']}", "HOME": str(folder)}
+        # Files are read to find out what the disks have.
+        self.environment |= {"CAIRN_READ_CACHE_SIZE": "0"}
         self.environment |= {"CAIRN_SEEDED_BUG": bug} if bug else {}
 
     def tell(self, text):

@@ -451,7 +451,8 @@ impl Cluster {
     fn script(&self, verb: &str) -> Command {
         let mut command = Command::new(script());
         command.arg(verb).arg(&self.folder).env("CAIRN_BIN", &self.program).stdin(Stdio::null());
-        command.env_remove("CAIRN_SEEDED_BUG");
+        // Suites read files to find out what the chunkservers have.
+        command.env("CAIRN_READ_CACHE_SIZE", "0").env_remove("CAIRN_SEEDED_BUG");
         if let Some(bug) = self.plan.bug {
             command.env("CAIRN_SEEDED_BUG", bug);
         }

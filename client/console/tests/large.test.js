@@ -16,6 +16,9 @@ const MIB = 2 ** 20;
 const [FILE_MIB, DROPPED, LISTED] = isShort ? [160, 300, 6000] : [5120, 50_000, 1_000_000];
 const LONG = { timeout: 0 };
 
+// A node's read cache would fill with a download, and hide what the transfer itself takes.
+process.env.CAIRN_READ_CACHE_SIZE = "0";
+
 /** A way to the API on which connections break, or stand still, after so many bytes. */
 async function relay(stage) {
   const state = { bytes: 0, breakAt: Infinity, holdAt: Infinity, sockets: [] };

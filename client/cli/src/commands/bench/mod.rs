@@ -217,7 +217,7 @@ async fn target(session: &CommandContext, args: &BenchArgs) -> Result<Target, Fa
                 .map_err(|error| Failure::new(Exit::Usage, error.to_string()).at(&args.bucket))?;
             let client = session.clients.current().await?;
             client.bucket(&bucket).await.at(&args.bucket)?;
-            Ok(Target::Direct(client, bucket))
+            Ok(Target::Direct(Box::new(client), bucket))
         }
     }
 }

@@ -15,7 +15,7 @@ pub(super) enum Target {
     /// Over S3.
     S3(Box<S3>),
     /// Through the library.
-    Direct(Client, BucketName),
+    Direct(Box<Client>, BucketName),
 }
 
 /// An S3 endpoint with a bucket.

@@ -1,0 +1,126 @@
+"""A gateway answers repeated downloads from memory, and nothing but its metrics and its speed shows that."""
+
+import base64
+import hashlib
+import os
+import random
+import urllib.error
+
+import pytest
+from conftest import Cluster
+from iam_accounts import refusal
+
+MIB = 1 << 20
+CACHE_MIB = 16
+# The read at which a file of more than 8 MiB enters.
+POPULAR = 8
+HITS, MISSES = "cairn_read_cache_hit_bytes_total", "cairn_read_cache_miss_bytes_total"
+
+
+@pytest.fixture(scope="module", params=["", 'code = "auto"'], ids=["replicas", "stripes"])
+def node(base, request):
+    settings = f'backup-pause = 0\nread-cache-size = "{CACHE_MIB}M"\n{request.param}'
+    cluster = Cluster(base / "read-cache", "--nodes", "1", "--disks", "6", settings=settings)
+    cluster.cli("mb", "files")
+    yield cluster
+    cluster.close()
+
+
+def read(s3, key, **more):
+    return s3.get_object(Bucket="files", Key=key, **more)["Body"].read()
+
+
+def cached(node, s3, key, body, reads=2):
+    """After so many reads, none of a file comes from a chunkserver. A full cache takes a small one at the second."""
+    for _ in range(reads):
+        assert read(s3, key) == body
+    before = node.metric(HITS), node.metric("cairn_chunk_bytes_read_total")
+    assert read(s3, key) == body
+    assert (node.metric(HITS), node.metric("cairn_chunk_bytes_read_total")) == (before[0] + len(body), before[1])
+
+
+@pytest.mark.parametrize("options", [{}, {"ServerSideEncryption": "AES256"}], ids=["plain", "encrypted"])
+def test_a_repeated_read_and_its_ranges_reach_no_chunkserver(node, options):
+    s3, body, dice = node.boto3(), os.urandom(2 * MIB) + b"text " * 400_001, random.Random(1)
+    s3.put_object(Bucket="files", Key="hot", Body=body, **options)
+    cached(node, s3, "hot", body)
+    misses = node.metric(MISSES)
+    for start in [0, 65_535, 65_536, len(body) - 1, *(dice.randrange(len(body)) for _ in range(20))]:
+        last = start + dice.choice([0, 1, 65_536, 3 * MIB])
+        assert read(s3, "hot", Range=f"bytes={start}-{last}") == body[start : last + 1]
+    assert node.curl("-f", f"{node.api}/v1/objects/files/hot").stdout == body
+    assert node.metric(MISSES) == misses
+
+
+def test_a_cached_file_comes_with_the_digest_that_is_wanted(node):
+    s3, body = node.boto3(), os.urandom(MIB - 1)
+    s3.put_object(Bucket="files", Key="digest", Body=body)
+    cached(node, s3, "digest", body)
+    answer = node.curl("-fi", "-H", "Want-Content-Digest: sha-256=1", f"{node.api}/v1/objects/files/digest").stdout
+    assert base64.b64encode(hashlib.sha256(body).digest()) in answer.removesuffix(body) != answer
+
+
+def test_the_first_read_after_a_write_comes_from_the_chunkservers(node):
+    s3, body = node.boto3(), os.urandom(3 * MIB)
+    s3.put_object(Bucket="files", Key="new", Body=body)
+    misses = node.metric(MISSES)
+    assert read(s3, "new") == body
+    assert node.metric(MISSES) == misses + len(body)
+
+
+def test_a_file_of_which_parts_are_cached_is_read_whole(node):
+    s3, body = node.boto3(), os.urandom(3 * MIB + 1)
+    s3.put_object(Bucket="files", Key="parts", Body=body)
+    for start in 2 * list(range(100_000, len(body), 700_000)):
+        assert read(s3, "parts", Range=f"bytes={start}-{start + 199_999}") == body[start : start + 200_000]
+    hits = node.metric(HITS)
+    assert read(s3, "parts", Range="bytes=140000-") == body[140_000:]
+    assert hits < node.metric(HITS) < hits + MIB
+
+
+def test_names_and_rights_are_looked_up_for_every_read(node):
+    s3, old, new = node.boto3(), os.urandom(MIB), os.urandom(MIB)
+    s3.put_object(Bucket="files", Key="changing", Body=old)
+    cached(node, s3, "changing", old)
+    with pytest.raises(urllib.error.HTTPError, match="403"):
+        node.urlopen(f"{node.s3}/files/changing")
+    # The command line writes past the gateway.
+    node.cli("put", "-", "cairn://files/changing", input=new, stdin=None)
+    cached(node, s3, "changing", new)
+    node.cli("rm", "cairn://files/changing")
+    assert refusal(s3.get_object, Bucket="files", Key="changing") == "NoSuchKey"
+
+
+def test_a_large_file_enters_when_it_is_popular(node):
+    s3, body = node.boto3(), os.urandom(9 * MIB)
+    s3.put_object(Bucket="files", Key="popular", Body=body)
+    hits = node.metric(HITS)
+    assert all(read(s3, "popular") == body for _ in range(POPULAR))
+    assert node.metric(HITS) == hits
+    cached(node, s3, "popular", body, reads=0)
+
+
+def test_a_file_larger_than_the_cache_displaces_nothing(node):
+    s3, hot, large = node.boto3(), os.urandom(MIB), os.urandom(3 * CACHE_MIB * MIB)
+    s3.put_object(Bucket="files", Key="small", Body=hot)
+    s3.put_object(Bucket="files", Key="large", Body=large)
+    cached(node, s3, "small", hot)
+    hits = node.metric(HITS)
+    assert all(read(s3, "large") == large for _ in range(POPULAR + 1))
+    assert node.metric(HITS) == hits
+    misses = node.metric(MISSES)
+    assert read(s3, "small") == hot
+    assert node.metric(MISSES) == misses
+
+
+def test_a_size_of_zero_turns_it_off(base):
+    cluster = Cluster(base / "no-read-cache", "--nodes", "1", settings="read-cache-size = 0")
+    try:
+        s3, body = cluster.boto3(), os.urandom(MIB)
+        cluster.cli("mb", "files")
+        s3.put_object(Bucket="files", Key="k", Body=body)
+        assert [read(s3, "k") for _ in range(3)] == 3 * [body]
+        assert cluster.metric("cairn_chunk_bytes_read_total") >= 3 * MIB
+        assert cluster.metric(HITS) == cluster.metric(MISSES) == 0
+    finally:
+        cluster.close()
