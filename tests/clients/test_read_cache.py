@@ -57,7 +57,9 @@ def test_a_cached_file_comes_with_the_digest_that_is_wanted(node):
     s3.put_object(Bucket="files", Key="digest", Body=body)
     cached(node, s3, "digest", body)
     answer = node.curl("-fi", "-H", "Want-Content-Digest: sha-256=1", f"{node.api}/v1/objects/files/digest").stdout
-    assert base64.b64encode(hashlib.sha256(body).digest()) in answer.removesuffix(body) != answer
+    head, _, sent = answer.partition(b"\r\n\r\n")
+    assert base64.b64encode(hashlib.sha256(body).digest()) in head
+    assert sent == body
 
 
 def test_the_first_read_after_a_write_comes_from_the_chunkservers(node):
@@ -111,6 +113,27 @@ def test_a_file_larger_than_the_cache_displaces_nothing(node):
     misses = node.metric(MISSES)
     assert read(s3, "small") == hot
     assert node.metric(MISSES) == misses
+
+
+def test_stalled_downloads_stay_right_while_groups_are_displaced_and_a_node_dies(base):
+    settings = 'backup-pause = 0\nread-cache-size = "8M"\ncode = "auto"'
+    cluster = Cluster(base / "displacing", "--nodes", "3", "--disks", "2", settings=settings)
+    try:
+        s3, bodies = cluster.boto3(), {key: os.urandom(7 * MIB) for key in "abc"}
+        cluster.cli("mb", "files")
+        for key, body in bodies.items():
+            s3.put_object(Bucket="files", Key=key, Body=body)
+        cached(cluster, s3, "a", bodies["a"], reads=1)
+        stalled = [s3.get_object(Bucket="files", Key="a")["Body"] for _ in range(4)]
+        cluster._script("kill", "node-3")
+        for key in "bc":
+            assert all(read(s3, key) == bodies[key] for _ in range(2))
+            hits = cluster.metric(HITS)
+            assert read(s3, key) == bodies[key]
+            assert cluster.metric(HITS) > hits
+        assert all(download.read() == bodies["a"] for download in stalled)
+    finally:
+        cluster.close()
 
 
 def test_a_size_of_zero_turns_it_off(base):
