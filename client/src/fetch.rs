@@ -9,7 +9,7 @@ use crate::error::GetError;
 use crate::stripes;
 use bytes::Bytes;
 use cairn_common::auth::{OpenTicket, ReadToken};
-use cairn_common::chunk::ChunkAddress;
+use cairn_common::chunk::{ChunkAddress, GroupRange};
 use cairn_common::error::ErrorKind;
 use cairn_common::ids::NodeId;
 use cairn_common::name::FilePath;
@@ -37,6 +37,14 @@ pub(crate) struct ChunkRange {
     pub(crate) chunk_length: u32,
     pub(crate) start: u32,
     pub(crate) end: u32,
+}
+
+impl ChunkRange {
+    /// The groups that it touches. These are what is read and verified for it.
+    pub(crate) fn whole_groups(self) -> ChunkRange {
+        let groups = GroupRange::covering(self.start..self.end, self.chunk_length);
+        groups.map_or(self, |GroupRange { start, end }| ChunkRange { start, end, ..self })
+    }
 }
 
 /// Where a chunk should be.

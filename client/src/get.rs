@@ -5,7 +5,7 @@ use crate::client::{Asker, Client, ClientInner};
 use crate::error::GetError;
 use crate::fetch::{self, ChunkRange, ChunkRead, ChunkSources, Pieces};
 use crate::options::GetOptions;
-use crate::read_cache::ReadCache;
+use crate::read_cache::{self, ReadCache};
 use bytes::Bytes;
 use cairn_common::auth::OpenTicket;
 use cairn_common::chunk::ChunkId;
@@ -193,21 +193,21 @@ fn inline(
 async fn fetch_apart(
     inner: Arc<ClientInner>,
     cache: Option<Arc<ReadCache>>,
-    wanted: ChunkRead,
+    mut wanted: ChunkRead,
     is_short: bool,
 ) -> Result<Pieces, GetError> {
     let tries_here = inner.directory.has_local() && (is_short || READERS.load(Ordering::Relaxed) >= inner.cores);
     let mut fetching = Box::pin(async move {
         let _held = inner.budget.hold((wanted.range.end - wanted.range.start) as usize).await;
-        let pieces = fetch::fetch(&inner, &wanted).await?;
-        let Some(admission) = cache.and_then(|cache| cache.admit(wanted.range, wanted.file_length)) else {
-            return Ok(pieces);
-        };
-        let filled = inner.pool.compute(admission.bytes(), move || {
-            admission.fill(&pieces);
-            pieces
-        });
-        Ok(filled.await)
+        let Some(cache) = cache else { return fetch::fetch(&inner, &wanted).await };
+        let asked = wanted.range;
+        wanted.range = asked.whole_groups();
+        let groups = fetch::fetch(&inner, &wanted).await?;
+        let pieces = read_cache::cut(asked, &groups);
+        if let Some(admission) = cache.admit(asked, wanted.file_length) {
+            inner.pool.compute(admission.bytes(), move || admission.fill(&groups)).await;
+        }
+        Ok(pieces)
     });
     if tries_here && let Poll::Ready(read) = futures::poll!(&mut fetching) {
         return read;

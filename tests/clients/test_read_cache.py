@@ -77,7 +77,20 @@ def test_a_file_of_which_parts_are_cached_is_read_whole(node):
         assert read(s3, "parts", Range=f"bytes={start}-{start + 199_999}") == body[start : start + 200_000]
     hits = node.metric(HITS)
     assert read(s3, "parts", Range="bytes=140000-") == body[140_000:]
-    assert hits < node.metric(HITS) < hits + MIB
+    assert hits < node.metric(HITS) < hits + 2 * MIB
+
+
+@pytest.mark.parametrize("options", [{}, {"ServerSideEncryption": "AES256"}], ids=["plain", "encrypted"])
+def test_repeated_ranges_hit_wherever_they_begin_and_end(node, options):
+    """As a reader of Parquet asks: for a footer, and for columns."""
+    s3, body = node.boto3(), os.urandom(2 * MIB) + os.urandom(MIB).hex().encode()
+    s3.put_object(Bucket="files", Key="columns", Body=body, **options)
+    ranges = [(len(body) - 8, len(body)), (1000, 900_000), (MIB + 1, MIB + 2), (3 * MIB - 7, 3 * MIB + 70_000)]
+    for _ in range(3):
+        misses = node.metric(MISSES)
+        for start, end in ranges:
+            assert read(s3, "columns", Range=f"bytes={start}-{end - 1}") == body[start:end]
+    assert node.metric(MISSES) == misses
 
 
 def test_names_and_rights_are_looked_up_for_every_read(node):

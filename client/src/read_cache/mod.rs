@@ -100,16 +100,15 @@ impl ReadCache {
         Some(bytes)
     }
 
-    /// Notes that a range of a file of `file_length` bytes was read from the chunkservers. `None`: none of the groups that lie wholly within it is to be cached.
-    pub(crate) fn admit(self: &Arc<Self>, read: ChunkRange, file_length: u64) -> Option<Admission> {
+    /// Notes that a range of a file of `file_length` bytes was read from the chunkservers. `None`: none of the groups that it touches is to be cached.
+    pub(crate) fn admit(self: &Arc<Self>, asked: ChunkRange, file_length: u64) -> Option<Admission> {
         let reads_needed = if file_length <= SMALL_FILE_BYTES { 1 } else { LARGE_FILE_READS };
-        metrics::counter!("cairn_read_cache_miss_bytes_total").increment(u64::from(read.end - read.start));
-        let touched = (read.start - read.start % GROUP_BYTES..read.end).step_by(GROUP_BYTES as usize);
-        let whole =
-            touched.map(|at| GroupKey::at(read, at)).filter(|key| read.start <= key.start && key.end() <= read.end);
+        metrics::counter!("cairn_read_cache_miss_bytes_total").increment(u64::from(asked.end - asked.start));
+        let read = asked.whole_groups();
+        let touched = (read.start..read.end).step_by(GROUP_BYTES as usize).map(|at| GroupKey::at(read, at));
         let mut index = self.index();
         // First, or a chunk that has lost its beginning would get it back at the cost of its rest.
-        let absent: Vec<_> = whole.filter(|key| index.cached.get(key).is_none()).collect();
+        let absent: Vec<_> = touched.filter(|key| index.cached.get(key).is_none()).collect();
         let groups: Vec<_> =
             absent.into_iter().filter_map(|key| Some((key, self.room_for(&mut index, key, reads_needed)?))).collect();
         (!groups.is_empty()).then(|| Admission { cache: Arc::clone(self), range_start: read.start, groups })
@@ -143,14 +142,14 @@ impl Admission {
         self.groups.len() * GROUP_BYTES as usize
     }
 
-    /// Copies the groups out of `pieces`, which are the verified bytes of the whole range, and so keeps none of their buffers.
+    /// Copies the groups out of `pieces`, which are the verified bytes of [`ChunkRange::whole_groups`], and so keeps none of their buffers.
     pub(crate) fn fill(self, pieces: &[Bytes]) {
         for (key, mut slot) in self.groups {
             let mut crc = crc32fast::Hasher::new();
             let within = (key.start - self.range_start) as usize..(key.end() - self.range_start) as usize;
             for part in parts(pieces, within) {
-                crc.update(part);
-                slot.append(part);
+                crc.update(&part);
+                slot.append(&part);
             }
             let group = CachedGroup { bytes: Bytes::from_owner(slot), crc: crc.finalize() };
             self.cache.index().cached.put(key, group);
@@ -158,14 +157,20 @@ impl Admission {
     }
 }
 
-/// A range of the bytes that `pieces` are together.
-fn parts(pieces: &[Bytes], range: Range<usize>) -> impl Iterator<Item = &[u8]> {
+/// The bytes that were `asked` for, out of those of its [`ChunkRange::whole_groups`].
+pub(crate) fn cut(asked: ChunkRange, groups: &[Bytes]) -> Pieces {
+    let first = asked.whole_groups().start;
+    parts(groups, (asked.start - first) as usize..(asked.end - first) as usize).collect()
+}
+
+/// A range of the bytes that `pieces` are together, in parts that are not empty.
+fn parts(pieces: &[Bytes], range: Range<usize>) -> impl Iterator<Item = Bytes> {
     let mut offset = 0;
-    pieces.iter().map(move |piece| {
+    pieces.iter().filter_map(move |piece| {
         let within = |at: usize| at.saturating_sub(offset).min(piece.len());
-        let part = &piece[within(range.start)..within(range.end)];
+        let part = within(range.start)..within(range.end);
         offset += piece.len();
-        part
+        (!part.is_empty()).then(|| piece.slice(part))
     })
 }
 
@@ -226,14 +231,30 @@ mod tests {
                     let stored = bytes.slice(start..end.min((start / GROUP + found.len()) * GROUP));
                     held.push_front((found, stored));
                     held.truncate(3);
-                } else if let Some(admission) = cache.admit(range, SMALL_FILE_BYTES) {
-                    admission.fill(&bytes[start..end].chunks(piece).map(Bytes::copy_from_slice).collect::<Vec<_>>());
+                } else {
+                    let read = range.whole_groups();
+                    let groups = bytes[read.start as usize..read.end as usize].chunks(piece);
+                    let groups: Vec<_> = groups.map(Bytes::copy_from_slice).collect();
+                    let asked = cut(range, &groups);
+                    prop_assert!(asked.concat() == bytes[start..end] && asked.iter().all(|part| !part.is_empty()));
+                    if let Some(admission) = cache.admit(range, SMALL_FILE_BYTES) {
+                        admission.fill(&groups);
+                    }
                 }
                 prop_assert!(held.iter().all(|(found, stored)| found.concat() == *stored));
                 let index = cache.index();
                 prop_assert!(index.cached.len() <= capacity && index.refused.len() <= capacity);
             }
         }
+    }
+
+    #[test]
+    fn a_range_brings_in_every_group_that_it_touches() {
+        let cache = ReadCache::new(4 * GROUP).unwrap();
+        let chunk = Chunk::new(0, GROUP + 100);
+        let across = ChunkRange { start: GROUP_BYTES - 1, end: GROUP_BYTES + 1, ..chunk.whole };
+        cache.admit(across, SMALL_FILE_BYTES).unwrap().fill(std::slice::from_ref(&chunk.bytes));
+        assert!(chunk.is_in(&cache));
     }
 
     #[test]
