@@ -88,6 +88,12 @@ groups:
         annotations:
           summary: Disk {{ $labels.disk }} of {{ $labels.node }} returned damaged data
           description: "The replicas are restored from others. If it happens again, replace the disk: type `cairn admin disk drain {{ $labels.node }} {{ $labels.disk }}`."
+      - alert: CairnMemoryDamaged
+        expr: increase(cairn_read_cache_damaged_total[1d]) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: Bytes have changed in the memory of {{ $labels.instance }}
+          description: They were read again, but faulty memory can also damage uploads before they are hashed. Send clients to other gateways, and test that machine's memory. Type `journalctl -k -g 'EDAC|mce'` there to see whether the kernel knows the module.
       - alert: CairnScrubLate
         expr: time() - (max by (job, node, disk) (cairn_disk_verified_timestamp_seconds) > 0) > 60 * 86400
         for: 1d

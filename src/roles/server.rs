@@ -126,8 +126,9 @@ pub(super) async fn serve(mut settings: RoleSettings, shutdown: Shutdown, health
         // Now it is known whom the cluster trusts.
         shared.trust.renew(&shared.settings, &data)?;
     }
-    let (name, cache_mib) = (&shared.settings.name, shared.settings.caches.bytes_of(shared.settings.roles) >> 20);
-    tracing::info!(cluster = %identity.cluster, node = %identity.node, name, cache_mib, "starting");
+    let (name, caches) = (&shared.settings.name, shared.settings.caches);
+    let (cache_mib, read_cache_mib) = (caches.bytes_of(shared.settings.roles) >> 20, caches.read_bytes >> 20);
+    tracing::info!(cluster = %identity.cluster, node = %identity.node, name, cache_mib, read_cache_mib, "starting");
     let files = shared.settings.tls.as_ref().zip(slots.public.as_ref());
     let stopping = tokio::select! {
         biased;

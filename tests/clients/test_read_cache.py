@@ -15,6 +15,7 @@ CACHE_MIB = 16
 # The read at which a file of more than 8 MiB enters.
 POPULAR = 8
 HITS, MISSES = "cairn_read_cache_hit_bytes_total", "cairn_read_cache_miss_bytes_total"
+SIZE, USED = "cairn_read_cache_size_bytes", "cairn_read_cache_used_bytes"
 
 
 @pytest.fixture(scope="module", params=["", 'code = "auto"'], ids=["replicas", "stripes"])
@@ -149,6 +150,26 @@ def test_stalled_downloads_stay_right_while_groups_are_displaced_and_a_node_dies
         cluster.close()
 
 
+def test_it_fills_up_to_its_size_and_the_process_grows_no_further(base):
+    cluster = Cluster(base / "filling", "--nodes", "1", settings='backup-pause = 0\nread-cache-size = "8M"')
+    try:
+        s3, keys = cluster.boto3(), [str(number) for number in range(40)]
+        cluster.cli("mb", "files")
+        for key in keys:
+            s3.put_object(Bucket="files", Key=key, Body=os.urandom(4 * MIB))
+        assert (cluster.metric(SIZE), cluster.metric(USED)) == (8 * MIB, 0)
+        read(s3, keys[0])
+        assert 4 * MIB <= cluster.metric(USED) < 5 * MIB
+        resident = cluster.metric("process_resident_memory_bytes")
+        assert all(read(s3, key) == read(s3, key) for key in keys)
+        cached(cluster, s3, keys[-1], read(s3, keys[-1]), reads=0)
+        assert cluster.metric(USED) == 8 * MIB
+        # 160 MiB have passed through it.
+        assert cluster.metric("process_resident_memory_bytes") < resident + 80 * MIB
+    finally:
+        cluster.close()
+
+
 def test_a_size_of_zero_turns_it_off(base):
     cluster = Cluster(base / "no-read-cache", "--nodes", "1", settings="read-cache-size = 0")
     try:
@@ -157,6 +178,6 @@ def test_a_size_of_zero_turns_it_off(base):
         s3.put_object(Bucket="files", Key="k", Body=body)
         assert [read(s3, "k") for _ in range(3)] == 3 * [body]
         assert cluster.metric("cairn_chunk_bytes_read_total") >= 3 * MIB
-        assert cluster.metric(HITS) == cluster.metric(MISSES) == 0
+        assert cluster.metric(HITS) == cluster.metric(MISSES) == cluster.metric(SIZE) == 0
     finally:
         cluster.close()

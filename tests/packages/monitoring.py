@@ -67,6 +67,7 @@ def check_alerts_fire(folder):
     cases = {
         "CairnErrors": {'cairn_gateway_requests_total{job="cairn",instance="a",status="503"}': "0+60x30"},
         "CairnGone": {'up{job="cairn/space/name",instance="a"}': "1x5 stale"},
+        "CairnMemoryDamaged": {"cairn_read_cache_damaged_total": "0x10 1x20"},
         "CairnMasterDiskFull": {"cairn_master_disk_free_bytes": "1000000x30", "cairn_master_disk_size_bytes": "1000000000x30"},
     }
     tests = [

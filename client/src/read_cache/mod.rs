@@ -70,6 +70,12 @@ impl ReadCache {
     /// Takes up to `bytes` of memory as it fills. `None`: that is less than a group.
     pub(crate) fn new(bytes: usize) -> Option<Arc<ReadCache>> {
         let capacity = bytes / GROUP_BYTES as usize;
+        metrics::gauge!("cairn_read_cache_size_bytes").set((capacity * GROUP_BYTES as usize) as f64);
+        metrics::gauge!("cairn_read_cache_used_bytes").set(0.0);
+        // `increase()` misses the first event of a counter that appears with it.
+        metrics::counter!("cairn_read_cache_hit_bytes_total").increment(0);
+        metrics::counter!("cairn_read_cache_miss_bytes_total").increment(0);
+        metrics::counter!("cairn_read_cache_damaged_total").increment(0);
         let index = Mutex::new(Index { cached: LruCache::unbounded(), refused: LruCache::unbounded() });
         (capacity > 0).then(|| Arc::new(ReadCache { capacity, slots: Slots::new(capacity), index }))
     }

@@ -47,6 +47,7 @@ impl Unused {
             #[cfg(target_os = "linux")]
             prefer_huge_pages(self.region.spare_capacity_mut());
         }
+        metrics::gauge!("cairn_read_cache_used_bytes").increment(f64::from(GROUP_BYTES));
         let rest = self.region.split_off(SLOT_BYTES);
         Some(std::mem::replace(&mut self.region, rest))
     }

@@ -150,8 +150,10 @@ pub const METRICS: &[Metric] = {
         row("cairn_gateway_vault_missing_keys", GAUGE, &[], "Named keys that Vault has not unwrapped, so that their objects cannot be read or written"),
         row("cairn_client_hedged_reads_total", COUNTER, &[], "Reads that a second node was asked for because the first was slow"),
         row("cairn_client_damaged_reads_total", COUNTER, &[], "Replicas that failed verification when they were read, and were read elsewhere"),
+        row("cairn_read_cache_size_bytes", GAUGE, &[], "Memory that the read cache may take; 0 if it is off"),
+        row("cairn_read_cache_used_bytes", GAUGE, &[], "Memory that the read cache has taken so far"),
         row("cairn_read_cache_hit_bytes_total", COUNTER, &[], "Bytes that were read from the read cache"),
-        row("cairn_read_cache_miss_bytes_total", COUNTER, &[], "Bytes that the read cache lacked, and that were read from chunkservers"),
+        row("cairn_read_cache_miss_bytes_total", COUNTER, &[], "Bytes that were asked for and that the read cache lacked"),
         row("cairn_read_cache_damaged_total", COUNTER, &[], "Groups that had changed in the read cache, and were read again: the machine's memory is faulty"),
 
         // Chunkservers.
