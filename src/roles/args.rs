@@ -1,6 +1,7 @@
 //! Flags of the roles, their environment variables, and the same names in a TOML file.
 
 use super::audit_log::Destination;
+use super::caches::parse_read_cache_size;
 use anyhow::{Context as _, anyhow, bail};
 use cairn_cli::{parse_age, parse_size};
 use cairn_common::limits::REPLICAS_MAX;
@@ -273,7 +274,7 @@ pub(super) struct RoleArgs {
     pub(super) cache_size: Option<u64>,
     /// Memory for the contents of files that were downloaded lately: bytes, or a size such as 4G; 0 for none
     /// [default: a sixteenth of the memory of the machine or container beyond its first GiB]
-    #[arg(long, env = "CAIRN_READ_CACHE_SIZE", value_name = "BYTES", value_parser = parse_size)]
+    #[arg(long, env = "CAIRN_READ_CACHE_SIZE", value_name = "BYTES", value_parser = parse_read_cache_size)]
     #[arg(help_heading = GATEWAYS)]
     pub(super) read_cache_size: Option<u64>,
     /// Trust this machine's clock although it is months ahead of the last log entry. For a single master that was off

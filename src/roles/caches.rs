@@ -1,12 +1,15 @@
 //! How much memory the caches of a node get: those of the masters' state, of the indexes of its disks, and of what its gateway reads.
 
 use anyhow::bail;
+use cairn_cli::parse_size;
 use cairn_common::membership::Roles;
 use std::path::Path;
 
 /// The least of each, whatever is given.
 const MASTER_MIN_BYTES: u64 = 24 << 20;
 const INDEXES_MIN_BYTES: u64 = 16 << 20;
+/// The smallest read cache that may be asked for.
+const READ_MIN_BYTES: u64 = 1 << 20;
 /// The default is one in so many bytes of memory. The kernel caches chunks with the rest, and the same blocks in their compressed form.
 const MEMORY_PARTS: u64 = 16;
 /// What a node needs without its caches. The read cache, which it can do without, is a part of the rest.
@@ -59,9 +62,11 @@ impl CacheSizes {
         let reads = match (for_reads, spare) {
             _ if !roles.gateway => 0,
             (Some(reads), Some(spare)) if reads > spare => bail!(
-                "--read-cache-size is {} MiB, and this process has {} MiB of memory to spare beside 1 GiB and its other caches: \
-                 give less, or leave it out",
+                "--read-cache-size is {} MiB. This process may have {} MiB of memory, and needs 1 GiB and {} MiB for --cache-size first: \
+                 set it to {}M or less, or leave it out, or give the process more memory",
                 reads >> 20,
+                memory.unwrap_or(0) >> 20,
+                (taken - NODE_BYTES) >> 20,
                 spare >> 20
             ),
             (Some(reads), _) => reads,
@@ -73,6 +78,15 @@ impl CacheSizes {
             indexes_bytes: size(indexes, INDEXES_MIN_BYTES),
             read_bytes: size(reads, 0),
         })
+    }
+}
+
+/// Parses `--read-cache-size`. So few bytes that nothing fits are a forgotten unit.
+pub(super) fn parse_read_cache_size(text: &str) -> Result<u64, String> {
+    match parse_size(text) {
+        Ok(bytes @ 1..READ_MIN_BYTES) => Err(format!("that is {bytes} bytes: write 1M or more, or 0 for none")),
+        Ok(bytes) => Ok(bytes),
+        Err(problem) => Err(format!("{problem}; 0 turns the cache off")),
     }
 }
 
@@ -138,7 +152,24 @@ mod tests {
             assert_eq!(mib(all, given, for_reads, memory).unwrap(), 0, "{given:?}, {for_reads:?} of {memory:?}");
         }
         let refused = mib(all, Some(2 * GIB), Some(2 * GIB), Some(4 * GIB)).unwrap_err().to_string();
-        assert!(refused.contains("--read-cache-size is 2048 MiB") && refused.contains("1024 MiB"), "{refused}");
+        assert!(refused.contains("--read-cache-size is 2048 MiB") && refused.contains("4096 MiB"), "{refused}");
+    }
+
+    #[test]
+    fn the_size_that_a_refusal_advises_is_taken() {
+        let all = Roles { master: true, chunkserver: true, gateway: true };
+        for memory in [GIB / 2, GIB, 3 * GIB + 12_345] {
+            let refused = CacheSizes::within(all, None, Some(4 * GIB), Some(memory)).unwrap_err().to_string();
+            let advised = refused.split_once("set it to ").unwrap().1.split(' ').next().unwrap();
+            CacheSizes::within(all, None, Some(parse_read_cache_size(advised).unwrap()), Some(memory)).unwrap();
+        }
+    }
+
+    #[test]
+    fn a_read_cache_without_a_unit_is_refused() {
+        assert_eq!(["0", "1M", "1048576"].map(parse_read_cache_size), [Ok(0), Ok(1 << 20), Ok(1 << 20)]);
+        assert!(parse_read_cache_size("512").unwrap_err().contains("512 bytes"));
+        assert!(parse_read_cache_size("off").unwrap_err().contains("0 turns the cache off"));
     }
 
     #[test]
