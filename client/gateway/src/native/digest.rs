@@ -28,8 +28,9 @@ pub(crate) fn wants_repr(headers: &HeaderMap) -> bool {
 }
 
 /// Whether an answer of so many `bytes` is to be read whole for [`show`]. `all`: it is the whole file.
-pub(crate) fn needs_body(asked: &HeaderMap, all: bool, bytes: u64) -> bool {
-    (1..=BODY_MAX_BYTES).contains(&bytes) && (all && wants_repr(asked) || wants(asked, "want-content-digest"))
+pub(crate) fn needs_body(asked: &HeaderMap, shown: &HeaderMap, all: bool, bytes: u64) -> bool {
+    let is_wanted = all && wants_repr(asked) || wants(asked, "want-content-digest");
+    is_wanted && !(all && shown.contains_key(REPR)) && (1..=BODY_MAX_BYTES).contains(&bytes)
 }
 
 /// Whether `sha-256` has a preference above 0. What is malformed asks for nothing: these fields are hints.
@@ -102,6 +103,14 @@ mod tests {
         let large = Whole { bytes: 4, ..small };
         assert!(shown(&both, None, &large).is_empty());
         assert_eq!(shown(&both, Some(EMPTY), &large)[CONTENT], EMPTY);
+    }
+
+    #[test]
+    fn a_file_is_not_read_ahead_for_a_digest_that_is_stored() {
+        let one = |name, value| HeaderMap::from_iter([(name, HeaderValue::from_static(value))]);
+        let (asked, stored) = (one(HeaderName::from_static("want-content-digest"), "sha-256=1"), one(REPR, ABC));
+        assert!(!needs_body(&asked, &stored, true, 3));
+        assert!(needs_body(&asked, &stored, false, 2) && needs_body(&asked, &HeaderMap::new(), true, 3));
     }
 
     #[test]

@@ -170,7 +170,7 @@ pub(crate) async fn get(call: Call, path: FilePath) -> Outcome<Response> {
         show_as_stored(&mut response, &path);
     }
     let all = end - start == reader.info().length;
-    let first = if digest::needs_body(&call.headers, all, end - start) {
+    let first = if digest::needs_body(&call.headers, response.headers(), all, end - start) {
         let append = |mut body: Vec<u8>, piece: Bytes| {
             body.extend_from_slice(&piece);
             std::future::ready(Ok(body))
