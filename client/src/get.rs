@@ -256,10 +256,9 @@ struct ManifestReader {
     /// The rest of the entry that pieces are being made of, and what they share.
     current: Option<(PlacedEntry, Arc<ChunkSources>)>,
     failed: bool,
-    _counted: ActiveReader,
 }
 
-/// Readers of a process; each reads less far ahead when there are many.
+/// Readers of more than one small piece in a process, until their streams are dropped; each reads less far ahead when there are many.
 static READERS: AtomicUsize = AtomicUsize::new(0);
 
 struct ActiveReader;
@@ -298,20 +297,20 @@ impl ManifestReader {
             stripes,
             current: None,
             failed: false,
-            _counted: ActiveReader::new(),
         }
     }
 
     fn stream(self) -> BoxStream<'static, Result<Bytes, GetError>> {
         let (inner, cache) = (Arc::clone(&self.inner), self.cache.clone());
         let has_stripes = || inner.view().coding().and_then(|coding| coding.code).is_some_and(|code| !code.is_mirror());
+        let is_short = self.end - self.at <= u64::from(LOCAL_PIECE_BYTES);
+        let active = (!is_short).then(ActiveReader::new);
         let ahead = match READERS.load(Ordering::Relaxed) {
             65.. => 1,
             3.. if inner.directory.has_local() && has_stripes() => AHEAD_OF_STRIPES,
             _ if inner.directory.has_local() => AHEAD,
             readers => (2 * AHEAD_ALONE / readers.max(1)).clamp(AHEAD, AHEAD_ALONE),
         };
-        let is_short = self.end - self.at <= u64::from(LOCAL_PIECE_BYTES);
         let pieces = futures::stream::unfold(self, |mut reading| async move {
             let piece = reading.next().await.transpose()?;
             reading.failed = piece.is_err();
@@ -319,6 +318,8 @@ impl ManifestReader {
             Some((piece, reading))
         });
         let read = move |piece: Result<Piece, GetError>| {
+            // The cursor ends as soon as the last piece is begun, but the pieces stay in memory until they are consumed.
+            let _ = &active;
             let (inner, cache) = (Arc::clone(&inner), cache.clone());
             async move {
                 match piece? {
@@ -375,9 +376,8 @@ impl ManifestReader {
                     return Ok(Some(Piece::Cached(cached)));
                 }
                 let local = sources.replicas.iter().any(|(node, _)| self.inner.directory.is_local(*node));
-                // A node has too many readers to hold a whole stripe for each.
-                let is_large =
-                    self.inner.is_node() && !sources.stripes.is_empty() && left > u64::from(LOCAL_PIECE_BYTES);
+                // A node has too many readers to hold a whole chunk for each.
+                let is_large = self.inner.is_node() && left > u64::from(LOCAL_PIECE_BYTES);
                 let held = (is_large && !local).then(|| self.inner.read_budget.try_hold(left as usize)).flatten();
                 let range = if local || (is_large && held.is_none()) { small } else { rest };
                 let wanted = ChunkRead {
