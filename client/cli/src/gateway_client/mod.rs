@@ -314,9 +314,10 @@ async fn refused(answer: http::Response<BodyStream>) -> Failure {
     }
     let kind = problem.as_ref().and_then(|problem| problem.r#type.as_deref()).unwrap_or_default();
     let is_about_key = matches!(kind, "urn:cairn:problem:unauthorized" | "urn:cairn:problem:forbidden");
+    let exit = if kind == "urn:cairn:problem:file-damaged" { Exit::Corrupt } else { exit_of(status) };
     let said = problem.and_then(|problem| problem.detail.or(problem.title)).unwrap_or_default();
     let message = format!("the HTTP API answers {status}: {said}{id}");
-    Failure { is_about_key, ..Failure::new(exit_of(status), message) }
+    Failure { is_about_key, ..Failure::new(exit, message) }
 }
 
 fn exit_of(status: StatusCode) -> Exit {
@@ -360,6 +361,13 @@ mod tests {
         let answer = http::Response::builder().status(403).header("x-request-id", "7f").body(body).unwrap();
         let failure = refused(answer).await;
         assert_eq!(failure.message, "the HTTP API answers 403 Forbidden: No. (request 7f)");
+    }
+
+    #[tokio::test]
+    async fn a_damaged_file_is_no_trouble_of_the_network() {
+        let problem = Bytes::from_static(br#"{"type":"urn:cairn:problem:file-damaged"}"#);
+        let body: BodyStream = futures::stream::iter([Ok(problem)]).boxed();
+        assert_eq!(refused(http::Response::builder().status(500).body(body).unwrap()).await.exit, Exit::Corrupt);
     }
 
     #[test]
