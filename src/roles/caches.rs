@@ -90,12 +90,17 @@ pub(super) fn parse_read_cache_size(text: &str) -> Result<u64, String> {
     }
 }
 
-/// The memory of the machine whose files are below `root`, or the lowest limit of this process's control groups; `None`: it cannot be read.
+/// The memory of the machine whose files are below `root`, or the lowest limit of this process or its control groups; `None`: it cannot be read.
 fn memory_bytes(root: &Path) -> Option<u64> {
     let read = |path: &Path| std::fs::read_to_string(root.join(path)).unwrap_or_default();
     let meminfo = read(Path::new("proc/meminfo"));
     let total = meminfo.lines().find_map(|line| line.strip_prefix("MemTotal:")?.split_whitespace().next());
     let mut limits = vec![total?.parse::<u64>().ok()?.saturating_mul(1024)];
+    // `ulimit -v` and `-d`: beyond them an allocation fails, and that ends the process.
+    limits.extend(read(Path::new("proc/self/limits")).lines().filter_map(|line| {
+        let values = line.strip_prefix("Max address space").or_else(|| line.strip_prefix("Max data size"))?;
+        values.split_whitespace().next()?.parse::<u64>().ok()
+    }));
     for line in read(Path::new("proc/self/cgroup")).lines() {
         let (mount, files, group): (_, &[&str], _) = match line.splitn(3, ':').collect::<Vec<_>>()[..] {
             [_, "", group] => ("sys/fs/cgroup", &["memory.max", "memory.high"], group),
@@ -194,6 +199,12 @@ mod tests {
             with(&[container, ("sys/fs/cgroup/memory/memory.limit_in_bytes", "9223372036854771712\n")]),
             Some(8 * GIB)
         );
+        for limits in [
+            "Max data size      unlimited    unlimited   bytes\nMax address space  1073741824   unlimited   bytes\n",
+            "Max data size      1073741824   2147483648  bytes\nMax stack size     8388608      unlimited   bytes\n",
+        ] {
+            assert_eq!(with(&[("proc/self/limits", limits)]), Some(GIB));
+        }
         assert_eq!(with(&[("proc/meminfo", "")]), None);
     }
 }
