@@ -274,6 +274,11 @@ impl Client {
         Client { read_cache: ReadCache::new(bytes), ..self.clone() }
     }
 
+    /// The same client, whose reads neither use nor fill [its read cache](Client::with_read_cache).
+    pub fn without_read_cache(&self) -> Client {
+        Client { read_cache: None, ..self.clone() }
+    }
+
     /// The same client acting on behalf of `actor`. Only gateways may.
     pub fn acting_as(&self, actor: Actor) -> Client {
         let mut context = CallContext::from(Some(actor));

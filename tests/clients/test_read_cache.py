@@ -14,6 +14,8 @@ MIB = 1 << 20
 CACHE_MIB = 16
 # The read at which a file of more than 8 MiB enters.
 POPULAR = 8
+# Exit code of the command line.
+CORRUPT = 9
 HITS, MISSES = "cairn_read_cache_hit_bytes_total", "cairn_read_cache_miss_bytes_total"
 SIZE, USED = "cairn_read_cache_size_bytes", "cairn_read_cache_used_bytes"
 
@@ -146,6 +148,31 @@ def test_stalled_downloads_stay_right_while_groups_are_displaced_and_a_node_dies
             assert read(s3, key) == bodies[key]
             assert cluster.metric(HITS) > hits
         assert all(download.read() == bodies["a"] for download in stalled)
+    finally:
+        cluster.close()
+
+
+@pytest.mark.parametrize("offset", [100_000, 3 * MIB + 100_000], ids=["before the answer", "in its middle"])
+def test_the_command_line_looks_past_the_cache_of_the_gateway_that_decrypts(base, offset):
+    cluster = Cluster(base / "verified", "--nodes", "1", settings="backup-pause = 0")
+    try:
+        s3, body = cluster.boto3(), os.urandom(4 * MIB)
+        cluster.cli("mb", "files")
+        s3.put_object(Bucket="files", Key="secret", Body=body, ServerSideEncryption="AES256")
+        cached(cluster, s3, "secret", body)
+        address = "--endpoint", cluster.api, "cairn://files/secret"
+        hits = cluster.metric(HITS)
+        cluster.cli("verify", *address)
+        url = f"{cluster.api}/v1/objects/files/secret"
+        assert cluster.curl("-f", "-H", "Cache-Control: max-age=0, No-Cache", url).stdout == body
+        assert cluster.metric(HITS) == hits
+        for pack in cluster.folder.rglob("*.pack"):
+            with pack.open("r+b") as file:
+                file.seek(offset)
+                file.write(b"damage")
+        for verb in ["verify"], ["cat"], ["checksum", "-a", "sha256"]:
+            assert cluster.cli(*verb, *address, check=False).returncode == CORRUPT, verb
+        assert read(s3, "secret") == body
     finally:
         cluster.close()
 

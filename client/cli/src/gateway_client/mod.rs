@@ -116,7 +116,12 @@ impl GatewayClient {
         from: u64,
         etag: &str,
     ) -> Result<BodyStream, Failure> {
-        let headers = named([("range", format!("bytes={from}-")), ("if-match", format!("\"{etag}\""))]);
+        let headers = named([
+            ("range", format!("bytes={from}-")),
+            ("if-match", format!("\"{etag}\"")),
+            // As on the direct path, a read that succeeds shows that the chunkservers have the bytes.
+            ("cache-control", "no-cache".to_owned()),
+        ]);
         let at = client.as_of_stamp().map_or_else(String::new, |at| format!("&at={at}"));
         let target = format!("{}{at}", target("objects", path));
         let answer = self.call(Method::GET, &target, &headers, Bytes::new()).await?;

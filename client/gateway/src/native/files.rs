@@ -157,8 +157,9 @@ pub(crate) async fn get(call: Call, path: FilePath) -> Outcome<Response> {
     let condition = ConditionHeaders::HTTP.of_read(&call.headers)?;
     let (range, version) = (conditions::range(&call.headers), version(&call)?.into());
     let options = GetOptions { range, version, condition, sealed: true };
-    let (opened, range) =
-        reading::open(&call.features.keyring, &call.client, &path, options, None, &call.headers).await?;
+    let uncached = forbids_caches(&call.headers).then(|| call.client.without_read_cache());
+    let client = uncached.as_ref().unwrap_or(&call.client);
+    let (opened, range) = reading::open(&call.features.keyring, client, &path, options, None, &call.headers).await?;
     let mut reader = match opened {
         OpenOutcome::File(reader) => reader,
         OpenOutcome::NotModified(info) => return Ok(not_modified(&info)),
@@ -184,6 +185,12 @@ pub(crate) async fn get(call: Call, path: FilePath) -> Outcome<Response> {
     let pieces = futures::stream::iter(first.map(Ok)).chain(reader).inspect_err(reading::report);
     *response.body_mut() = Body::from_stream(pieces);
     Ok(response)
+}
+
+/// Whether a request has `Cache-Control: no-cache` (RFC 9111, 5.2.1.4).
+fn forbids_caches(headers: &http::HeaderMap) -> bool {
+    let lists = headers.get_all(http::header::CACHE_CONTROL).iter().filter_map(|value| value.to_str().ok());
+    lists.flat_map(|list| list.split(',')).any(|directive| directive.trim().eq_ignore_ascii_case("no-cache"))
 }
 
 /// As `get`, without the bytes.
