@@ -10,6 +10,7 @@ use crate::api::Api;
 use crate::bucket_log::{BucketLogs, FinishedRequest, RequestNotes};
 use crate::context::GatewayContext;
 use crate::credentials::AccessKey;
+use crate::limits::{LARGE_ANSWER_BYTES, LARGE_ANSWERS_MAX, SMALL_ANSWER_BYTES};
 use crate::request_ids::RequestIds;
 use crate::request_metrics::RequestMetrics;
 use crate::shares::{SharePermit, Sharer, Shares};
@@ -18,9 +19,10 @@ use axum::body::Body;
 use axum::extract::Request;
 use axum::response::Response;
 use bytes::Bytes;
+use cairn_common::held_bytes::with_permit;
 use cairn_common::listen::Peer;
 use cairn_common::wire::figures::Traffic;
-use http::{HeaderValue, Method};
+use http::{HeaderValue, Method, header};
 use http_body::{Frame, SizeHint};
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -41,13 +43,16 @@ pub(crate) struct AccessLog {
     running: Arc<Shares>,
     /// The same, shared among access keys.
     signed: Arc<Shares>,
+    /// One permit per large answer that is not sent yet, shared among client addresses.
+    large_answers: Arc<Shares>,
     ids: RequestIds,
 }
 
 impl AccessLog {
     pub(crate) fn new(context: Arc<GatewayContext>, bucket_logs: Arc<BucketLogs>) -> AccessLog {
         let (running, signed) = (Shares::new(context.options.requests_max), Shares::new(context.options.requests_max));
-        AccessLog { context, bucket_logs, metrics: RequestMetrics::new(), running, signed, ids: RequestIds::default() }
+        let (metrics, large_answers) = (RequestMetrics::new(), Shares::new(LARGE_ANSWERS_MAX));
+        AccessLog { context, bucket_logs, metrics, running, signed, large_answers, ids: RequestIds::default() }
     }
 
     /// The requests for files that have ended.
@@ -138,7 +143,7 @@ impl RequestLog {
     }
 }
 
-/// Serves a request with `serve`, or answers with `busy` if too many are running.
+/// Serves a request with `serve`, or answers with `busy` if too many are running, or too many large answers are on their way.
 pub(crate) async fn observe<F>(
     access_log: &Arc<AccessLog>,
     api: Api,
@@ -149,7 +154,7 @@ pub(crate) async fn observe<F>(
 where
     F: Future<Output = Response>,
 {
-    let AccessLog { context, bucket_logs, running, ids, .. } = &**access_log;
+    let AccessLog { context, bucket_logs, running, large_answers, ids, .. } = &**access_log;
     let begun = context.clock.monotonic();
     let notes = bucket_logs.are_wanted(begun).then(|| Box::new(RequestNotes::new(&request, context.clock.wall_ms())));
     let log = Arc::new(RequestLog::new(ids.take(context.random.as_ref()), notes));
@@ -160,10 +165,15 @@ where
     let path = if is_plain { path.to_owned() } else { path.escape_debug().to_string() };
     let peer = request.extensions().get::<Peer>().copied();
     let place = running.try_acquire(Sharer::at(peer));
-    let mut response = match place {
-        Some(_) => serve(request, Arc::clone(&log)).instrument(span).await,
-        None => busy(&log),
+    let served = match place {
+        Some(_) => Some(serve(request, Arc::clone(&log)).instrument(span).await),
+        None => None,
     };
+    let bytes = served.as_ref().map_or(0, document_bytes);
+    // Other methods have had their effect.
+    let is_large = method == Method::GET && bytes > LARGE_ANSWER_BYTES;
+    let large = is_large.then(|| large_answers.try_acquire(Sharer::at(peer))).flatten();
+    let mut response = served.filter(|_| !is_large || large.is_some()).unwrap_or_else(|| busy(&log));
     if let Ok(id) = HeaderValue::from_str(&log.id) {
         response.headers_mut().insert(api.id_header(), id);
     }
@@ -172,7 +182,18 @@ where
     }
     let (status, access_log) = (response.status().as_u16(), Arc::clone(access_log));
     let line = AccessLogLine { api, peer, method, path, status, begun, access_log, log, bytes_out: 0, whole: false };
-    response.map(|body| Body::new(ObservedBody { inner: body, line, _place: place }))
+    let (places, is_held_until_sent) = ([place, large], bytes > SMALL_ANSWER_BYTES);
+    response.map(|body| Body::new(ObservedBody { inner: body, line, places, is_held_until_sent }))
+}
+
+/// The length of an answer that is an XML or JSON document in memory; else 0. Files of these types are streamed, and have an ETag.
+fn document_bytes(response: &Response) -> u64 {
+    let headers = response.headers();
+    let is_document = |kind: &HeaderValue| kind == "application/xml" || kind == "application/json";
+    if headers.contains_key(header::ETAG) || !headers.get(header::CONTENT_TYPE).is_some_and(is_document) {
+        return 0;
+    }
+    http_body::Body::size_hint(response.body()).exact().unwrap_or(0)
 }
 
 /// The line of a request in the access log, written when it is dropped.
@@ -243,7 +264,10 @@ impl Drop for AccessLogLine {
 struct ObservedBody {
     inner: Body,
     line: AccessLogLine,
-    _place: Option<SharePermit>,
+    /// Among the running requests, and among the large answers.
+    places: [Option<SharePermit>; 2],
+    /// The connection takes a document whole and drops the body, however slow the client is. So the places go with its bytes.
+    is_held_until_sent: bool,
 }
 
 impl http_body::Body for ObservedBody {
@@ -266,6 +290,10 @@ impl http_body::Body for ObservedBody {
             }
             Poll::Ready(None) => this.line.whole = true,
             Poll::Pending => {}
+        }
+        if this.is_held_until_sent && this.line.whole {
+            let places = std::mem::take(&mut this.places);
+            return polled.map_ok(|frame| frame.map_data(|bytes| with_permit(bytes, places)));
         }
         polled
     }

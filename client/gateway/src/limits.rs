@@ -62,6 +62,12 @@ pub const CDATA_GROWTH_MAX_BYTES: u64 = 64 << 10;
 pub const LARGE_XML_BYTES: u64 = 256 << 10;
 /// Large XML bodies that are held in memory at a time.
 pub const LARGE_XML_MAX: usize = 8;
+/// An XML or JSON answer above this counts as a running request until it is sent, not only until the connection has taken it.
+pub const SMALL_ANSWER_BYTES: u64 = 64 << 10;
+/// One above this is large: a page of 1,000 long keys has up to 4 MiB.
+pub const LARGE_ANSWER_BYTES: u64 = 512 << 10;
+/// Large answers to GET that are on their way at a time; more become 503.
+pub const LARGE_ANSWERS_MAX: usize = 64;
 /// Body of a request to IAM or STS: a policy and 50 tags, each byte percent-encoded.
 pub const QUERY_FORM_MAX_BYTES: usize = 128 << 10;
 /// JSON body of the native API.
