@@ -7,6 +7,7 @@ use crate::encryption::KeyGateway;
 use crate::error::ConnectError;
 use crate::health::NodeHealth;
 use crate::md5::Md5Engine;
+use crate::membership;
 use crate::options::ClientConfig;
 use crate::read_cache::ReadCache;
 use crate::relay::{DirectMode, Relay};
@@ -27,7 +28,7 @@ use cairn_common::wire::command::{Command, CommandOutput, Origin, Refusal};
 use cairn_common::wire::feature_level;
 use cairn_common::wire::master::{
     Actor, Call, CallContext, Caller, ListingDetails, Master, MasterCall, MasterError, MasterReply, MasterRequest,
-    ReplyNotes, Subject, call, newer_membership,
+    ReplyNotes, Subject, call,
 };
 use cairn_common::wire::switch::UnseenObject;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -225,8 +226,7 @@ impl Client {
         directory: ChunkserverConnections,
         config: &ClientConfig,
     ) -> Result<Client, ConnectError> {
-        let membership = newer_membership(master.as_ref(), &caller, None).await?;
-        let membership = membership.ok_or_else(MasterError::wrong_reply)?;
+        let membership = membership::first(master.as_ref(), &caller, clock.as_ref()).await?;
         let view = ClusterView::new(membership, None).map_err(|error| ConnectError::Config(error.to_string()))?;
         let pool = Pool::for_computing();
         let inner = Arc::new(ClientInner {
@@ -529,9 +529,7 @@ impl ClientInner {
                 // Who asks for too much must wait itself: a gateway that did would keep the whole flood.
                 answer @ Err(MasterError::Refused(Refusal::Iam(IamFault::Throttling, _))) => return answer,
                 Err(error) if error.kind().is_retryable() && patience.wait().await => {}
-                // Sending it again does no harm, so nothing is unknown.
-                Err(MasterError::Unknown) => return Err(MasterError::Unavailable("the answer was lost".to_owned())),
-                answer => return answer,
+                answer => return answer.map_err(of_repeatable_call),
             }
         }
     }
@@ -543,7 +541,7 @@ impl ClientInner {
     /// Fetches the membership if there is a newer one.
     pub(crate) async fn refresh(&self) -> Result<(), MasterError> {
         let before = self.view();
-        let newer = newer_membership(self.master.as_ref(), &self.caller, Some(before.known())).await?;
+        let newer = membership::newer(self.master.as_ref(), &self.caller, &before).await?;
         let Some(newer) = newer else { return Ok(()) };
         match ClusterView::new(newer, Some(&before)) {
             Ok(view) => {
@@ -623,6 +621,11 @@ impl<'a> Backoff<'a> {
         self.pause = (self.pause * 2).min(PAUSE_MAX);
         true
     }
+}
+
+/// The error of a call that does no harm if it is sent again, so that a lost answer leaves nothing unknown.
+pub(crate) fn of_repeatable_call(error: MasterError) -> MasterError {
+    if error == MasterError::Unknown { MasterError::Unavailable("the answer was lost".to_owned()) } else { error }
 }
 
 /// Whether an error says that nothing was done and trying again may help.

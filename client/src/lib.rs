@@ -52,6 +52,7 @@ mod get;
 mod health;
 mod iam;
 mod md5;
+mod membership;
 mod old_names;
 mod old_store;
 mod options;

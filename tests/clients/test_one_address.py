@@ -1,5 +1,6 @@
 """The command line through one address: nginx at its defaults, below a path, in front of two gateways; Caddy; a company's proxy."""
 
+import contextlib
 import http.server
 import io
 import itertools
@@ -192,23 +193,43 @@ def test_accidents_during_an_upload_are_named(laptop, behind, tmp_path):
         assert upload.returncode == code and words in told and b"proxy" not in told, told
 
 
-def test_a_first_answer_that_is_cut_off_is_asked_for_again(behind, tmp_path):
-    class Cutting(http.server.BaseHTTPRequestHandler):
-        answers = itertools.count()
+@contextlib.contextmanager
+def behind_a_faulty_proxy(cluster, folder, fault_of):
+    """A laptop whose calls, numbered from 0, are answered as `fault_of` says: "cut" off, "busy", or by the gateway."""
+
+    class Faulty(http.server.BaseHTTPRequestHandler):
+        calls = itertools.count()
 
         def do_POST(self):
-            body = self.rfile.read(int(self.headers["content-length"]))
-            request = urllib.request.Request(behind.api + self.path, body, {"Authorization": self.headers["authorization"]})
-            with urllib.request.urlopen(request) as answer:
-                body = answer.read()
-            self.send_response(200)
-            self.send_header("Content-Type", answer.headers["content-type"])
-            self.send_header("Content-Length", str(len(body)))
+            body, fault = self.rfile.read(int(self.headers["content-length"])), fault_of(next(self.calls))
+            status, headers, answered = 503, {"X-Request-Id": "1", "Retry-After": "1"}, b""
+            if fault != "busy":
+                request = urllib.request.Request(cluster.api + self.path, body, {"Authorization": self.headers["authorization"]})
+                with urllib.request.urlopen(request) as answer:
+                    status, headers, answered = 200, {"Content-Type": answer.headers["content-type"]}, answer.read()
+            self.send_response(status)
+            for name, value in (headers | {"Content-Length": str(len(answered))}).items():
+                self.send_header(name, value)
             self.end_headers()
-            self.wfile.write(body if next(self.answers) else body[:10])
+            self.wfile.write(answered[:10] if fault == "cut" else answered)
 
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Cutting) as proxy:
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Faulty) as proxy:
         threading.Thread(target=proxy.serve_forever, daemon=True).start()
-        key = {"CAIRN_ACCESS_KEY": behind.access, "CAIRN_SECRET_KEY": behind.secret}
-        Laptop(tmp_path, "", CAIRN_ENDPOINT=f"http://127.0.0.1:{proxy.server_port}", **key).run("ls")
-        proxy.shutdown()
+        key = {"CAIRN_ACCESS_KEY": cluster.access, "CAIRN_SECRET_KEY": cluster.secret}
+        try:
+            yield Laptop(folder, "", CAIRN_ENDPOINT=f"http://127.0.0.1:{proxy.server_port}", **key)
+        finally:
+            proxy.shutdown()
+
+
+@pytest.mark.parametrize("faults", [["cut"], ["busy"] * 3])
+def test_a_first_call_that_is_cut_off_or_finds_the_gateway_busy_is_repeated(behind, tmp_path, faults):
+    with behind_a_faulty_proxy(behind, tmp_path, dict(enumerate(faults)).get) as laptop:
+        laptop.run("ls")
+
+
+@pytest.mark.parametrize("answered", [0, 1])
+def test_a_read_that_finds_the_gateway_busy_for_long_says_so(behind, tmp_path, answered):
+    with behind_a_faulty_proxy(behind, tmp_path, lambda call: "busy" if call >= answered else None) as laptop:
+        told = b" ".join(laptop.run("ls", code=3).stderr.split())
+    assert b"answers 503" in told and b"nothing was changed" in told, told

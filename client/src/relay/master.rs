@@ -1,6 +1,7 @@
 //! The masters and the keys of files, through a relay.
 
 use super::{Relay, RelayError};
+use crate::client::{ASK_PATIENCE, Backoff};
 use async_trait::async_trait;
 use cairn_common::wire::master::{Caller, Master, MasterCall, MasterError, MasterReply, MasterRequest};
 use cairn_common::wire::{encode, relay};
@@ -13,15 +14,8 @@ impl Relay {
     /// Asks for the key of a file. Repeating it is harmless.
     pub(crate) async fn key(&self, call: &relay::KeyCall) -> Result<Option<relay::FileKey>, MasterError> {
         let _turn = self.calls.acquire().await.expect("it is never closed");
-        self.post(http::Request::post(relay::KEY), encode(call).into(), MARGIN).await.unwrap_or_else(|error| {
-            Err(match error {
-                RelayError::Denied => MasterError::Denied,
-                RelayError::TooLarge(reason) => MasterError::BadRequest(reason),
-                RelayError::Unavailable(reason) | RelayError::Lost(reason) | RelayError::Broken(reason) => {
-                    MasterError::Unavailable(reason)
-                }
-            })
-        })
+        let answer = self.post(http::Request::post(relay::KEY), encode(call).into(), MARGIN).await;
+        answer.map_err(RelayError::into_master_error)?
     }
 }
 
@@ -32,26 +26,40 @@ impl Master for Relay {
         let _turn = self.calls.acquire().await.expect("it is never closed");
         let patience = Duration::from_millis(call.request.answer_ms()) + MARGIN;
         let post = || self.post(http::Request::post(relay::MASTER), encode(&call).into(), patience);
+        let mut backoff = Backoff::new(self.clock.as_ref(), ASK_PATIENCE);
         let mut answer = post().await;
-        // The first call of a client is repeated nowhere else, and Caddy now and then cuts off an answer that comes very fast.
-        if matches!(call.request, MasterRequest::Membership { .. }) && matches!(answer, Err(RelayError::Broken(_))) {
-            answer = post().await;
-        }
-        match answer {
-            Ok(result) => result,
-            Err(RelayError::Denied) => Err(MasterError::Denied),
-            Err(RelayError::TooLarge(reason)) => Err(MasterError::BadRequest(reason)),
-            Err(RelayError::Unavailable(reason)) => Err(MasterError::Unavailable(reason)),
-            Err(RelayError::Lost(reason) | RelayError::Broken(reason))
-                if matches!(call.request, MasterRequest::Membership { .. }) =>
-            {
-                // The first call of every client, whose user needs the reason.
-                Err(MasterError::Unavailable(reason))
+        // The first call of a client is repeated nowhere else.
+        if matches!(call.request, MasterRequest::Membership { revision: 0 }) {
+            // Caddy now and then cuts off an answer that comes very fast.
+            if matches!(answer, Err(RelayError::Broken(_))) {
+                answer = post().await;
             }
-            Err(RelayError::Lost(reason) | RelayError::Broken(reason)) => {
+            while matches!(answer, Err(RelayError::Busy(_))) && backoff.wait().await {
+                answer = post().await;
+            }
+        }
+        answer.unwrap_or_else(|error| match error {
+            RelayError::Lost(reason) | RelayError::Broken(reason) | RelayError::Busy(reason)
+                if !call.request.is_idempotent() =>
+            {
                 tracing::debug!(reason, "a call through the relay was lost");
                 Err(MasterError::Unknown)
             }
+            error => Err(error.into_master_error()),
+        })
+    }
+}
+
+impl RelayError {
+    /// For a call that was not sent, or that does no harm if it is sent again.
+    fn into_master_error(self) -> MasterError {
+        match self {
+            RelayError::Denied => MasterError::Denied,
+            RelayError::TooLarge(reason) => MasterError::BadRequest(reason),
+            RelayError::Unavailable(reason)
+            | RelayError::Lost(reason)
+            | RelayError::Broken(reason)
+            | RelayError::Busy(reason) => MasterError::Unavailable(reason),
         }
     }
 }
