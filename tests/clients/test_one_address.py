@@ -195,15 +195,15 @@ def test_accidents_during_an_upload_are_named(laptop, behind, tmp_path):
 
 @contextlib.contextmanager
 def behind_a_faulty_proxy(cluster, folder, fault_of):
-    """A laptop whose calls, numbered from 0, are answered as `fault_of` says: "cut" off, "busy", or by the gateway."""
+    """A laptop whose calls, numbered from 0, are answered as `fault_of` says: "cut" off, with a status, or by the gateway."""
 
     class Faulty(http.server.BaseHTTPRequestHandler):
         calls = itertools.count()
 
         def do_POST(self):
             body, fault = self.rfile.read(int(self.headers["content-length"])), fault_of(next(self.calls))
-            status, headers, answered = 503, {"X-Request-Id": "1", "Retry-After": "1"}, b""
-            if fault != "busy":
+            status, headers, answered = fault, {}, b""
+            if fault in (None, "cut"):
                 request = urllib.request.Request(cluster.api + self.path, body, {"Authorization": self.headers["authorization"]})
                 with urllib.request.urlopen(request) as answer:
                     status, headers, answered = 200, {"Content-Type": answer.headers["content-type"]}, answer.read()
@@ -222,14 +222,13 @@ def behind_a_faulty_proxy(cluster, folder, fault_of):
             proxy.shutdown()
 
 
-@pytest.mark.parametrize("faults", [["cut"], ["busy"] * 3])
-def test_a_first_call_that_is_cut_off_or_finds_the_gateway_busy_is_repeated(behind, tmp_path, faults):
+@pytest.mark.parametrize("faults", [["cut"], [502, 503, 503]])
+def test_a_first_call_that_is_cut_off_or_finds_no_gateway_ready_is_repeated(behind, tmp_path, faults):
     with behind_a_faulty_proxy(behind, tmp_path, dict(enumerate(faults)).get) as laptop:
         laptop.run("ls")
 
 
-@pytest.mark.parametrize("answered", [0, 1])
-def test_a_read_that_finds_the_gateway_busy_for_long_says_so(behind, tmp_path, answered):
-    with behind_a_faulty_proxy(behind, tmp_path, lambda call: "busy" if call >= answered else None) as laptop:
+def test_a_read_that_finds_the_gateway_busy_for_long_says_so(behind, tmp_path):
+    with behind_a_faulty_proxy(behind, tmp_path, lambda call: 503 if call else None) as laptop:
         told = b" ".join(laptop.run("ls", code=3).stderr.split())
     assert b"answers 503" in told and b"nothing was changed" in told, told

@@ -158,8 +158,8 @@ async fn connect_through(endpoint: &str, direct: Direct, config: ClientConfig) -
             // What the relay passes on from the masters does not name it.
             let has_answered = reason.contains(" answers 5") || !reason.contains(endpoint.trim_end_matches('/'));
             let unready = has_answered.then_some(
-                "the address is reached, but its node does not serve, or lacks a majority of the masters. Ask a master's own port, \
-                 from the cluster's network: cairn doctor --masters http://HOST:7070 (https:// if nodes use TLS)",
+                "the address is reached, but its node is too busy, does not serve, or lacks a majority of the masters. Ask a master's own \
+                 port, from the cluster's network: cairn doctor --masters http://HOST:7070 (https:// if nodes use TLS)",
             );
             let advice = certificate_advice(&reason).or(plain).or(unready).unwrap_or(general);
             Failure::new(Exit::Network, reason).advise(advice)

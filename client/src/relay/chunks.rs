@@ -74,10 +74,9 @@ impl From<RelayError> for ChunkError {
             RelayError::Denied => ChunkError::Denied,
             RelayError::TooLarge(reason) => ChunkError::BadRequest(reason),
             // No call of a chunkserver is the worse for being repeated.
-            RelayError::Unavailable(reason)
-            | RelayError::Lost(reason)
-            | RelayError::Broken(reason)
-            | RelayError::Busy(reason) => ChunkError::Unavailable(reason),
+            RelayError::Unavailable(reason) | RelayError::Lost(reason) | RelayError::Broken(reason) => {
+                ChunkError::Unavailable(reason)
+            }
         }
     }
 }

@@ -34,14 +34,13 @@ impl Master for Relay {
             if matches!(answer, Err(RelayError::Broken(_))) {
                 answer = post().await;
             }
-            while matches!(answer, Err(RelayError::Busy(_))) && backoff.wait().await {
+            // A gateway is busy, or restarts behind its proxy.
+            while matches!(answer, Err(RelayError::Lost(_))) && backoff.wait().await {
                 answer = post().await;
             }
         }
         answer.unwrap_or_else(|error| match error {
-            RelayError::Lost(reason) | RelayError::Broken(reason) | RelayError::Busy(reason)
-                if !call.request.is_idempotent() =>
-            {
+            RelayError::Lost(reason) | RelayError::Broken(reason) if call.request.has_dry_run() => {
                 tracing::debug!(reason, "a call through the relay was lost");
                 Err(MasterError::Unknown)
             }
@@ -51,15 +50,14 @@ impl Master for Relay {
 }
 
 impl RelayError {
-    /// For a call that was not sent, or that does no harm if it is sent again.
+    /// For a call that was not sent, or that changes nothing.
     fn into_master_error(self) -> MasterError {
         match self {
             RelayError::Denied => MasterError::Denied,
             RelayError::TooLarge(reason) => MasterError::BadRequest(reason),
-            RelayError::Unavailable(reason)
-            | RelayError::Lost(reason)
-            | RelayError::Broken(reason)
-            | RelayError::Busy(reason) => MasterError::Unavailable(reason),
+            RelayError::Unavailable(reason) | RelayError::Lost(reason) | RelayError::Broken(reason) => {
+                MasterError::Unavailable(reason)
+            }
         }
     }
 }

@@ -108,8 +108,6 @@ enum RelayError {
     Lost(String),
     /// The same, and the connection broke.
     Broken(String),
-    /// The same, and a gateway asks to try again. A proxy may have tried another one before.
-    Busy(String),
 }
 
 impl Relay {
@@ -212,9 +210,6 @@ impl Relay {
                     "a proxy at {url} refuses a request of {length} bytes; in nginx, raise client_max_body_size"
                 );
                 return Err(RelayError::TooLarge(reason));
-            }
-            StatusCode::SERVICE_UNAVAILABLE if is_of_gateway && headers.contains_key(header::RETRY_AFTER) => {
-                return Err(RelayError::Busy(format!("{url} answers {status}")));
             }
             // A proxy says so whether or not the gateway has got the request.
             _ if status.is_server_error() => return Err(RelayError::Lost(format!("{url} answers {status}"))),
