@@ -523,13 +523,17 @@ impl ClientInner {
 
     async fn send_with_retries(&self, asker: &Asker, request: MasterRequest) -> Result<MasterReply, MasterError> {
         let mut patience = Backoff::new(self.clock.as_ref(), ASK_PATIENCE);
+        let mut maybe_changed = false;
         loop {
-            match self.send(asker, request.clone()).await {
+            let answer = self.send(asker, request.clone()).await;
+            maybe_changed |= matches!(answer, Err(MasterError::Unknown)) && request.has_dry_run();
+            match answer {
                 Err(MasterError::Unknown) if !request.is_idempotent() => return Err(MasterError::Unknown),
                 // Who asks for too much must wait itself: a gateway that did would keep the whole flood.
                 answer @ Err(MasterError::Refused(Refusal::Iam(IamFault::Throttling, _))) => return answer,
                 Err(error) if error.kind().is_retryable() && patience.wait().await => {}
-                answer => return answer.map_err(of_repeatable_call),
+                Err(error) if error.kind().is_retryable() && maybe_changed => return Err(MasterError::Unknown),
+                answer => return answer.map_err(without_effect),
             }
         }
     }
@@ -623,8 +627,8 @@ impl<'a> Backoff<'a> {
     }
 }
 
-/// The error of a call that does no harm if it is sent again, so that a lost answer leaves nothing unknown.
-pub(crate) fn of_repeatable_call(error: MasterError) -> MasterError {
+/// The error of a call that changes nothing for its user, so that a lost answer leaves nothing unknown.
+pub(crate) fn without_effect(error: MasterError) -> MasterError {
     if error == MasterError::Unknown { MasterError::Unavailable("the answer was lost".to_owned()) } else { error }
 }
 

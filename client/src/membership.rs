@@ -1,6 +1,6 @@
 //! Asking the masters for the membership. That changes nothing, so it never fails with `Unknown`.
 
-use crate::client::{ASK_PATIENCE, Backoff, of_repeatable_call};
+use crate::client::{ASK_PATIENCE, Backoff, without_effect};
 use crate::cluster::ClusterView;
 use cairn_common::coding::Coding;
 use cairn_common::membership::Membership;
@@ -18,7 +18,7 @@ pub(crate) async fn first(
     loop {
         match newer_membership(master, caller, None).await {
             Err(MasterError::Unknown | MasterError::Overloaded) if patience.wait().await => {}
-            answer => return answer.map_err(of_repeatable_call)?.ok_or_else(MasterError::wrong_reply),
+            answer => return answer.map_err(without_effect)?.ok_or_else(MasterError::wrong_reply),
         }
     }
 }
@@ -29,7 +29,7 @@ pub(crate) async fn newer(
     caller: &Caller,
     view: &ClusterView,
 ) -> Result<Option<(Membership, Option<Arc<Coding>>)>, MasterError> {
-    newer_membership(master, caller, Some(view.known())).await.map_err(of_repeatable_call)
+    newer_membership(master, caller, Some(view.known())).await.map_err(without_effect)
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 //! window, so that a small file costs one commit and nothing before it.
 
 use crate::abandoned::Abandoned;
-use crate::client::{Asker, Backoff, ClientInner, is_transient, of_repeatable_call};
+use crate::client::{Asker, Backoff, ClientInner, is_transient, without_effect};
 use cairn_common::auth::WriteToken;
 use cairn_common::chunk::ChunkAddress;
 use cairn_common::ids::{Domain, Epoch, NodeId, SessionId, WindowId};
@@ -291,7 +291,7 @@ impl Sessions {
                 Ok(_) => return Err(MasterError::wrong_reply()),
                 // A session whose reply was lost expires automatically.
                 Err(error) if error.kind().is_retryable() && patience.wait().await => {}
-                Err(error) => return Err(of_repeatable_call(error)),
+                Err(error) => return Err(without_effect(error)),
             }
         }
     }

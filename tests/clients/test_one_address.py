@@ -232,3 +232,9 @@ def test_a_read_that_finds_the_gateway_busy_for_long_says_so(behind, tmp_path):
     with behind_a_faulty_proxy(behind, tmp_path, lambda call: 503 if call else None) as laptop:
         told = b" ".join(laptop.run("ls", code=3).stderr.split())
     assert b"answers 503" in told and b"nothing was changed" in told, told
+
+
+def test_a_change_whose_answers_are_lost_is_not_called_undone(behind, tmp_path):
+    with behind_a_faulty_proxy(behind, tmp_path, lambda call: 504 if call else None) as laptop:
+        told = b" ".join(laptop.run("admin", "upgrade", "hold", "--undo", code=3).stderr.split())
+    assert b"may or may not" in told and b"nothing was changed" not in told, told
