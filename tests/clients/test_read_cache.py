@@ -177,6 +177,22 @@ def test_the_command_line_looks_past_the_cache_of_the_gateway_that_decrypts(base
         cluster.close()
 
 
+@pytest.mark.parametrize("length", [MIB, 4 * MIB])
+def test_a_plain_file_that_breaks_off_at_the_gateway_is_called_damaged(base, tmp_path, length):
+    cluster = Cluster(base / "broken-off", "--nodes", "1", settings="backup-pause = 0")
+    try:
+        cluster.cli("mb", "files")
+        cluster.boto3().put_object(Bucket="files", Key="plain", Body=os.urandom(length), ChecksumAlgorithm="SHA256")
+        for pack in cluster.folder.rglob("*.pack"):
+            with pack.open("r+b") as file:
+                file.seek(length - 100_000)
+                file.write(b"damage")
+        got = cluster.cli("get", "--direct", "never", "--endpoint", cluster.api, "cairn://files/plain", tmp_path, check=False)
+        assert got.returncode == CORRUPT, got.stderr
+    finally:
+        cluster.close()
+
+
 def test_it_fills_up_to_its_size_and_the_process_grows_no_further(base):
     cluster = Cluster(base / "filling", "--nodes", "1", settings='backup-pause = 0\nread-cache-size = "8M"')
     try:

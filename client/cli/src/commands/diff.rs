@@ -1,12 +1,13 @@
 //! `diff`: differences between two trees. Sizes and roots decide; bytes are read only for stored files that were chunked
 //! differently.
 
-use super::reading::{FileBody, read};
+use super::reading::read;
 use super::records::address;
 use super::trees::{CompareOptions, Tree};
 use crate::compare::{LocalFile, is_same};
 use crate::context::CommandContext;
 use crate::failure::{Exit, Failure};
+use crate::gateway_client::FileBody;
 use crate::merge::{FileLocation, Pair, TreeFile, pairs};
 use crate::output::OutputRecord;
 use crate::time_spec::TimeSpec;

@@ -4,22 +4,16 @@
 use crate::address::Remote;
 use crate::context::CommandContext;
 use crate::failure::{Exit, Failure};
-use bytes::Bytes;
+use crate::gateway_client::FileBody;
 use cairn_client::{Client, GetError, GetOptions};
-use cairn_common::file::{Condition, ETagCondition, FileInfo};
+use cairn_common::file::{Condition, FileInfo};
 use cairn_common::name::FilePath;
 use cairn_common::system_attributes::ObjectInfo;
 use cairn_common::text::shell_word;
 use cairn_common::version::VersionSelector;
-use cairn_common::wire::master::{GetRange, ReadOutcome};
-use futures::stream::{self, BoxStream, StreamExt as _};
-use futures::{TryStreamExt as _, future};
-
-/// How much a gateway may have sent or buffered beyond what arrived, when it breaks off.
-const UNDELIVERED_MAX_BYTES: u64 = 32 << 20;
-
-/// The bytes of a version in order. An error before the last means that the rest is missing.
-pub(super) type FileBody = BoxStream<'static, Result<Bytes, Failure>>;
+use cairn_common::wire::master::ReadOutcome;
+use futures::TryStreamExt as _;
+use futures::stream::{self, StreamExt as _};
 
 /// The current version of a file.
 pub(super) async fn current(client: &Client, path: &FilePath) -> Result<FileInfo, Failure> {
@@ -77,31 +71,6 @@ pub(super) async fn decrypted(
     if info.length == 0 {
         return Ok((info, stream::empty().boxed()));
     }
-    let etag = info.tags.native();
-    let body = relay.get(client, path, 0, &etag).await?;
-    let start = (body, 0, (client.clone(), path.clone(), etag));
-    let body = stream::try_unfold(start, |(mut body, at, version)| async move {
-        match body.try_next().await {
-            Ok(None) => Ok(None),
-            Ok(Some(piece)) => {
-                let at = at + piece.len() as u64;
-                Ok(Some((piece, (body, at, version))))
-            }
-            Err(error) => {
-                let damage = Box::pin(damage_after(version, at)).await;
-                Err(damage.unwrap_or_else(|| Failure::new(Exit::Network, error.to_string())))
-            }
-        }
-    });
-    Ok((info, body.boxed()))
-}
-
-/// A gateway that meets damage can only break its answer off, as the network would. The stored bytes from `at` on tell which it was, if the
-/// chunkservers can be reached.
-async fn damage_after((client, path, etag): (Client, FilePath, String), at: u64) -> Option<Failure> {
-    let condition = Condition { if_match: Some(ETagCondition::OneOf(vec![etag])), ..Condition::default() };
-    let range = GetRange::FromTo(at, at + UNDELIVERED_MAX_BYTES);
-    let stored = client.get(&path, GetOptions { range, condition, sealed: true, ..GetOptions::default() }).await;
-    let error = stored.ok()?.into_file().ok()?.try_for_each(|_| future::ok(())).await.err()?;
-    Some(Failure::from(error)).filter(|failure| failure.exit == Exit::Corrupt)
+    let body = relay.get(client, path, 0, &info.tags.native()).await?;
+    Ok((info, body))
 }

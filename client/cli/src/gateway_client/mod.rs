@@ -4,6 +4,7 @@
 //! chunk, against the masters' manifest. A partial chunk has no known hash: there the gateway is trusted. What is sent carries its
 //! SHA-256, which the gateway compares before anything is visible.
 
+mod download;
 mod link;
 mod new_file;
 pub(crate) mod resume_file;
@@ -12,6 +13,7 @@ mod stream;
 mod unbounded;
 mod verified;
 
+pub(crate) use download::FileBody;
 pub(crate) use new_file::NewFile;
 pub(crate) use sign_in::Provider;
 pub(crate) use verified::verified;
@@ -22,7 +24,7 @@ use crate::s3_client::S3Body;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use cairn_client::{Client, authorization_of, endpoint_transport, keeps_secrets};
+use cairn_client::{authorization_of, endpoint_transport, keeps_secrets};
 use cairn_common::name::FilePath;
 use cairn_common::seam::{BodyStream, CallError, Clock as _, HttpTransport, SystemClock, TlsTrust, Transport as _};
 use cairn_common::wire::command::Committed;
@@ -106,26 +108,6 @@ impl GatewayClient {
         let authorization = credential.map(|(access, secret)| authorization_of(&access, &secret));
         let endpoint = endpoint.trim_end_matches('/').to_owned();
         Ok(GatewayClient { transport, clock: SystemClock::new(), endpoint, authorization })
-    }
-
-    /// Reads a file as `client` sees it, from byte `from` on, if that is still the version with tag `etag`. The bytes are as the gateway says: see [`verified()`].
-    pub(crate) async fn get(
-        &self,
-        client: &Client,
-        path: &FilePath,
-        from: u64,
-        etag: &str,
-    ) -> Result<BodyStream, Failure> {
-        let headers = named([
-            ("range", format!("bytes={from}-")),
-            ("if-match", format!("\"{etag}\"")),
-            // As on the direct path, a read that succeeds shows that the chunkservers have the bytes.
-            ("cache-control", "no-cache".to_owned()),
-        ]);
-        let at = client.as_of_stamp().map_or_else(String::new, |at| format!("&at={at}"));
-        let target = format!("{}{at}", target("objects", path));
-        let answer = self.call(Method::GET, &target, &headers, Bytes::new()).await?;
-        Ok(answer.into_body())
     }
 
     /// Stores a body of at most [`PIECE_BYTES`].

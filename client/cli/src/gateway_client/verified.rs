@@ -1,14 +1,14 @@
 //! Checks a body that came through a gateway against the manifest that the masters gave.
 
-use super::PATIENCE;
+use super::{FileBody, PATIENCE};
 use crate::failure::{Exit, Failure};
 use bytes::{Bytes, BytesMut};
 use cairn_client::Client;
 use cairn_common::chunk::ChunkId;
 use cairn_common::manifest::{Entry, Extent, Root};
 use cairn_common::name::FilePath;
-use cairn_common::seam::{BodyStream, Clock as _, SystemClock};
-use futures::stream::{BoxStream, StreamExt as _};
+use cairn_common::seam::{Clock as _, SystemClock};
+use futures::StreamExt as _;
 use std::collections::VecDeque;
 
 /// The bytes of a version from `at` on, each chunk handed on when its hash is right. Of an entry that is part of a chunk no hash is known:
@@ -17,8 +17,8 @@ pub(crate) fn verified(
     client: Client,
     path: FilePath,
     (root, length, at): (Root, u64, u64),
-    body: BodyStream,
-) -> BoxStream<'static, Result<Bytes, Failure>> {
+    body: FileBody,
+) -> FileBody {
     let (entries, buffer, clock) = (VecDeque::new(), BytesMut::new(), SystemClock::new());
     let check = Check { client, path, root, length, at, body, entries, buffer, clock };
     futures::stream::try_unfold(check, |mut check| async move {
@@ -34,7 +34,7 @@ struct Check {
     root: Root,
     length: u64,
     at: u64,
-    body: BodyStream,
+    body: FileBody,
     entries: VecDeque<(u64, Entry)>,
     buffer: BytesMut,
     clock: SystemClock,
@@ -59,12 +59,11 @@ impl Check {
         while (self.buffer.len() as u64) < enough {
             let piece = tokio::select! {
                 biased;
-                piece = self.body.next() => piece.transpose(),
+                piece = self.body.next() => piece.transpose()?,
                 () = self.clock.sleep(PATIENCE) => {
                     return Err(Failure::new(Exit::Network, "the response of the HTTP API stalled"));
                 }
             };
-            let piece = piece.map_err(|error| Failure::new(Exit::Network, error.to_string()))?;
             let cut = || {
                 Failure::new(
                     Exit::Network,
