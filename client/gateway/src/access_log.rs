@@ -292,7 +292,8 @@ impl http_body::Body for ObservedBody {
             Poll::Pending => {}
         }
         if this.is_held_until_sent && this.line.whole {
-            let places = std::mem::take(&mut this.places);
+            // The log has the place among the requests of the access key.
+            let places = (std::mem::take(&mut this.places), Arc::clone(&this.line.log));
             return polled.map_ok(|frame| frame.map_data(|bytes| with_permit(bytes, places)));
         }
         polled
