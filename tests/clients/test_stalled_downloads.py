@@ -11,13 +11,15 @@ from conftest import Cluster
 MIB = 1 << 20
 READERS = 200
 LARGE_OF_ONE_ADDRESS = 48
+REQUESTS_OF_ONE_KEY = 768
 
 
-def stall(readers, url):
+def stall(readers, url, source="127.0.0.1"):
     """Asks, and reads only the status. The connection stays open until `readers` is left."""
     url, reader = urllib.parse.urlparse(url), readers.enter_context(socket.socket())
     reader.settimeout(60)
     reader.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+    reader.bind((source, 0))
     reader.connect((url.hostname, url.port))
     reader.sendall(f"GET {url.path}?{url.query} HTTP/1.1\r\nHost: {url.netloc}\r\n\r\n".encode())
     return int(reader.recv(12).removeprefix(b"HTTP/1.1 "))
@@ -61,5 +63,21 @@ def test_large_listings_that_nobody_reads_are_few(base):
                 time.sleep(0.2)
         # One that is read gives its place back too.
         assert all(len(cluster.urlopen(url).read()) > 900_000 for _ in range(LARGE_OF_ONE_ADDRESS + 2))
+    finally:
+        cluster.close()
+
+
+def test_unread_listings_count_against_their_key_from_any_address(base):
+    cluster = Cluster(base / "stalled-key", "--nodes", "1")
+    try:
+        s3 = cluster.boto3()
+        cluster.cli("mb", "files")
+        # Too much for a socket's buffer, and not yet a large answer.
+        for number in range(160):
+            s3.put_object(Bucket="files", Key=f"{number}{'é' * 500}")
+        url = s3.generate_presigned_url("list_objects_v2", Params={"Bucket": "files", "EncodingType": "url"})
+        with contextlib.ExitStack() as readers:
+            statuses = [stall(readers, url, f"127.0.0.{2 + number % 2}") for number in range(REQUESTS_OF_ONE_KEY + 2)]
+        assert statuses == REQUESTS_OF_ONE_KEY * [200] + 2 * [503]
     finally:
         cluster.close()
