@@ -193,6 +193,28 @@ def test_accidents_during_an_upload_are_named(laptop, behind, tmp_path):
         assert upload.returncode == code and words in told and b"proxy" not in told, told
 
 
+def test_a_download_ends_when_the_masters_lose_their_majority(base, tmp_path):
+    cluster = Cluster(base / "outvoted", "--nodes", "3", "--disks", "2")
+    try:
+        cluster.cli("admin", "code", "set", "4+2")
+        cluster.cli("mb", "box")
+        (tmp_path / "file").write_bytes(os.urandom(100 << 20))
+        cluster.cli("put", tmp_path / "file", "cairn://box/file")
+        Laptop(tmp_path, cluster.api).log_in(cluster)
+        command = [PROGRAM, "--direct", "never", "cat", "box/file"]
+        with subprocess.Popen(command, env={"HOME": str(tmp_path)}, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as download:
+            try:
+                download.stdout.read(1)
+                for node in ("node-2", "node-3"):
+                    cluster._script("kill", node)
+                told = download.communicate(timeout=120)[1]
+            finally:
+                download.kill()
+        assert download.returncode == 3 and b"answers 503" in b" ".join(told.split()), told
+    finally:
+        cluster.close()
+
+
 @contextlib.contextmanager
 def behind_a_faulty_proxy(cluster, folder, fault_of):
     """A laptop whose calls, numbered from 0, are answered as `fault_of` says: "cut" off, with a status, or by the gateway."""

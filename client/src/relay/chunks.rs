@@ -102,6 +102,9 @@ fn wrong_reply<T>() -> Result<T, ChunkError> {
 impl ChunkService for RelayedChunkserver {
     async fn get(&self, request: GetChunk) -> Result<ChunkSlice, ChunkError> {
         let _turn = self.relay.transfers.acquire().await.expect("never closed");
+        if let Some(reason) = self.relay.outage().reason() {
+            return Err(ChunkError::Unavailable(reason.to_owned()));
+        }
         let NodeReply::Slice(slice) = self.call(NodeCall::Get(self.node, request)).await? else { return wrong_reply() };
         Ok(slice)
     }

@@ -6,6 +6,7 @@
 mod buffers;
 mod chunks;
 mod master;
+mod outage;
 mod serve;
 
 pub(crate) use chunks::RelayedChunkserver;
@@ -24,10 +25,11 @@ use cairn_common::wire::relay::{LOCAL_NODE, MEDIA_TYPE};
 use cairn_common::wire::{DecodeError, decode};
 use futures::StreamExt as _;
 use http::{HeaderValue, StatusCode, header, request};
+use outage::Outage;
 use serde::de::DeserializeOwned;
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::{OnceCell, Semaphore};
 
@@ -93,6 +95,7 @@ pub(crate) struct Relay {
     probed: OnceCell<()>,
     /// The chunkserver beside the gateway that has answered a read last.
     local_node: Mutex<Option<NodeId>>,
+    outage: Mutex<Outage>,
     buffers: Buffers,
 }
 
@@ -133,6 +136,7 @@ impl Relay {
             url: url.trim_end_matches('/').to_owned(),
             authorization,
             transport: endpoint_transport(&config.tls).map_err(ConnectError::Config)?,
+            outage: Mutex::new(Outage::ended_at(clock.monotonic())),
             clock,
             transfers: Semaphore::new(TRANSFERS_MAX),
             calls: Semaphore::new(CALLS_MAX),
@@ -195,6 +199,22 @@ impl Relay {
         body: Bytes,
         patience: Duration,
     ) -> Result<Bytes, RelayError> {
+        let answer = self.exchange(head, body, patience).await;
+        let now = self.clock.monotonic();
+        match &answer {
+            Err(RelayError::Unavailable(reason) | RelayError::Lost(reason) | RelayError::Broken(reason)) => {
+                self.outage().note_failure(reason, now);
+            }
+            Ok(_) | Err(RelayError::Denied | RelayError::TooLarge(_)) => *self.outage() = Outage::ended_at(now),
+        }
+        answer
+    }
+
+    fn outage(&self) -> MutexGuard<'_, Outage> {
+        self.outage.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    async fn exchange(&self, head: request::Builder, body: Bytes, patience: Duration) -> Result<Bytes, RelayError> {
         let (url, length) = (&self.url, body.len());
         let request = head.method(http::Method::POST).header(header::AUTHORIZATION, &self.authorization).body(body);
         let request = request.map_err(|error| RelayError::Unavailable(error.to_string()))?;
