@@ -6,6 +6,7 @@ import io
 import itertools
 import json
 import os
+import socketserver
 import subprocess
 import threading
 import urllib.request
@@ -244,10 +245,29 @@ def behind_a_faulty_proxy(cluster, folder, fault_of):
             proxy.shutdown()
 
 
-@pytest.mark.parametrize("faults", [["cut"], [502, 503, 503]])
+@pytest.mark.parametrize("faults", [["cut", "cut", "cut"], [502, 503, 503], [429]])
 def test_a_first_call_that_is_cut_off_or_finds_no_gateway_ready_is_repeated(behind, tmp_path, faults):
     with behind_a_faulty_proxy(behind, tmp_path, dict(enumerate(faults)).get) as laptop:
         laptop.run("ls")
+
+
+def test_a_server_of_another_protocol_is_asked_once(tmp_path):
+    calls = []
+
+    class Greeter(socketserver.StreamRequestHandler):
+        def handle(self):
+            calls.append(self.rfile.readline())
+            self.wfile.write(b"220 mail is welcome\r\n")
+            self.rfile.read()
+
+    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Greeter) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        endpoint = f"http://127.0.0.1:{server.server_address[1]}"
+        try:
+            told = Laptop(tmp_path, "", CAIRN_ENDPOINT=endpoint, CAIRN_ACCESS_KEY="ada", CAIRN_SECRET_KEY="secret").run("ls", code=3).stderr
+        finally:
+            server.shutdown()
+    assert len(calls) == 1 and b"check the address" in told, told
 
 
 def test_a_read_that_finds_the_gateway_busy_for_long_says_so(behind, tmp_path):

@@ -156,7 +156,7 @@ async fn connect_through(endpoint: &str, direct: Direct, config: ClientConfig) -
             let plain =
                 reason.contains("InvalidContentType").then_some("it does not speak TLS: write http:// in front");
             // What the relay passes on from the masters does not name it.
-            let has_answered = reason.contains(" answers 5") || !reason.contains(endpoint.trim_end_matches('/'));
+            let has_answered = reason.contains(" answers 5") || reason.contains(" answers 429") || !reason.contains(endpoint.trim_end_matches('/'));
             let unready = has_answered.then_some(
                 "the address is reached, but its node is too busy, does not serve, or lacks a majority of the masters. Ask a master's own \
                  port, from the cluster's network: cairn doctor --masters http://HOST:7070 (https:// if nodes use TLS)",

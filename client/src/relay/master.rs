@@ -29,15 +29,9 @@ impl Master for Relay {
         let mut backoff = Backoff::new(self.clock.as_ref(), ASK_PATIENCE);
         let mut answer = post().await;
         // The first call of a client is repeated nowhere else.
-        if matches!(call.request, MasterRequest::Membership { revision: 0 }) {
-            // Caddy now and then cuts off an answer that comes very fast.
-            if matches!(answer, Err(RelayError::Broken(_))) {
-                answer = post().await;
-            }
-            // A gateway is busy, or restarts behind its proxy.
-            while matches!(answer, Err(RelayError::Lost(_))) && backoff.wait().await {
-                answer = post().await;
-            }
+        let is_first = matches!(call.request, MasterRequest::Membership { revision: 0 });
+        while is_first && answer.as_ref().is_err_and(RelayError::may_pass) && backoff.wait().await {
+            answer = post().await;
         }
         answer.unwrap_or_else(|error| match error {
             RelayError::Lost(reason) | RelayError::Broken(reason) if call.request.has_dry_run() => {
@@ -50,6 +44,16 @@ impl Master for Relay {
 }
 
 impl RelayError {
+    /// Whether it may come from a gateway that is busy or restarts, or from its proxy. Who typed a wrong address wants to know at once.
+    fn may_pass(&self) -> bool {
+        match self {
+            RelayError::Lost(_) => true,
+            // Hyper's words for the greeting of another protocol.
+            RelayError::Broken(reason) => !reason.contains("invalid HTTP"),
+            RelayError::Denied | RelayError::TooLarge(_) | RelayError::Unavailable(_) => false,
+        }
+    }
+
     /// For a call that was not sent, or that changes nothing.
     fn into_master_error(self) -> MasterError {
         match self {

@@ -232,7 +232,9 @@ impl Relay {
                 return Err(RelayError::TooLarge(reason));
             }
             // A proxy says so whether or not the gateway has got the request.
-            _ if status.is_server_error() => return Err(RelayError::Lost(format!("{url} answers {status}"))),
+            _ if status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS => {
+                return Err(RelayError::Lost(format!("{url} answers {status}")));
+            }
             _ => {
                 let moved = headers.get(header::LOCATION).and_then(|to| to.to_str().ok());
                 let moved = moved.map_or_else(String::new, |to| format!(" to {to}"));
