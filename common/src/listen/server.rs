@@ -21,7 +21,11 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use tokio::time::Instant;
 use tower::ServiceExt as _;
+
+/// Least time between two warnings of a listener about closed connections.
+const QUIET: Duration = Duration::from_secs(60);
 
 /// Returns the router for the next request. Must not block.
 pub type ChooseRouter = Arc<dyn Fn() -> axum::Router + Send + Sync>;
@@ -186,6 +190,7 @@ impl Listener {
         let Listener { listener, tls, options } = self;
         let permits = Arc::new(Semaphore::new(options.connections_max));
         let peers = ConnectionLimiter::new(options.connections_per_peer_max);
+        let mut warned: Option<Instant> = None;
         loop {
             let accepted = tokio::select! {
                 biased;
@@ -208,7 +213,14 @@ impl Listener {
             let is_proxy = is_trusted(&options.trusted_proxies, peer.address);
             let admitted = if is_proxy { None } else { peers.admit(peer) };
             if admitted.is_none() && !is_proxy {
-                tracing::debug!(%address, "a peer has too many connections; this one is closed");
+                if warned.is_none_or(|warned| warned.elapsed() >= QUIET) {
+                    warned = Some(Instant::now());
+                    tracing::warn!(
+                        peer = %peer.address,
+                        limit = options.connections_per_peer_max,
+                        "one address has too many connections, and further ones are closed. If it is a proxy of a gateway, name it by --trusted-proxy"
+                    );
+                }
                 continue;
             }
             let permit = Arc::clone(&permits).acquire_owned().await.expect("never closed");
