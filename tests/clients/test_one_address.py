@@ -9,6 +9,7 @@ import os
 import socketserver
 import subprocess
 import threading
+import time
 import urllib.request
 
 import pytest
@@ -237,6 +238,7 @@ def behind_a_faulty_proxy(cluster, folder, fault_of):
             self.wfile.write(answered[:10] if fault == "cut" else answered)
 
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Faulty) as proxy:
+        proxy.socket.listen(256)
         threading.Thread(target=proxy.serve_forever, daemon=True).start()
         key = {"CAIRN_ACCESS_KEY": cluster.access, "CAIRN_SECRET_KEY": cluster.secret}
         try:
@@ -249,6 +251,23 @@ def behind_a_faulty_proxy(cluster, folder, fault_of):
 def test_a_first_call_that_is_cut_off_or_finds_no_gateway_ready_is_repeated(behind, tmp_path, faults):
     with behind_a_faulty_proxy(behind, tmp_path, dict(enumerate(faults)).get) as laptop:
         laptop.run("ls")
+
+
+def test_asking_where_a_file_is_takes_no_more_connections_than_a_small_gateway_allows(behind, tmp_path):
+    behind.cli("mb", "spread")
+    (tmp_path / "file").write_bytes(os.urandom(64 << 20))
+    behind.cli("put", tmp_path / "file", "cairn://spread/file")
+    waiting, counts = set(), []
+
+    def delay(call):
+        waiting.add(call)
+        counts.append(len(waiting))
+        time.sleep(1)
+        waiting.remove(call)
+
+    with behind_a_faulty_proxy(behind, tmp_path, delay) as laptop:
+        assert b"readable" in laptop.relayed("where", "--what-if", "lose:node-3", "cairn://spread/file").stdout
+    assert len(counts) > 96 and max(counts) <= 85
 
 
 def test_a_server_of_another_protocol_is_asked_once(tmp_path):

@@ -110,11 +110,13 @@ impl ChunkService for RelayedChunkserver {
     }
 
     async fn stat(&self, request: StatChunk) -> Result<ChunkStat, ChunkError> {
+        let _turn = self.relay.calls.acquire().await.expect("never closed");
         let NodeReply::Stat(stat) = self.call(NodeCall::Stat(self.node, request)).await? else { return wrong_reply() };
         Ok(stat)
     }
 
     async fn report_bad(&self, request: StatChunk) -> Result<(), ChunkError> {
+        let _turn = self.relay.calls.acquire().await.expect("never closed");
         self.call(NodeCall::ReportBad(self.node, request)).await.map(drop)
     }
 

@@ -35,7 +35,7 @@ use tokio::sync::{OnceCell, Semaphore};
 
 /// Chunks that are on their way through the relay at a time. With more, each would crawl on a slow line.
 const TRANSFERS_MAX: usize = 12;
-/// Calls to the masters at a time. Each takes a connection, and a gateway that may open 1,024 files allows a peer 85.
+/// Other calls at a time. Each takes a connection, and a gateway that may open 1,024 files allows a peer 85.
 const CALLS_MAX: usize = 64;
 /// Slowest that one of them may be sent, in bytes a second.
 const PACE_BYTES: u64 = 2 << 10;
