@@ -6,6 +6,7 @@ import io
 import itertools
 import json
 import os
+import socket
 import socketserver
 import subprocess
 import threading
@@ -13,7 +14,7 @@ import time
 import urllib.request
 
 import pytest
-from conftest import Cluster, eventually
+from conftest import TOP, Cluster, eventually
 from laptop import PROGRAM, Laptop, free_port, serving
 
 NGINX = """
@@ -268,6 +269,21 @@ def test_asking_where_a_file_is_takes_no_more_connections_than_a_small_gateway_a
     with behind_a_faulty_proxy(behind, tmp_path, delay) as laptop:
         assert b"readable" in laptop.relayed("where", "--what-if", "lose:node-3", "cairn://spread/file").stdout
     assert len(counts) > 96 and max(counts) <= 85
+
+
+def test_an_address_at_its_limit_of_connections_is_named_once_in_the_log(base):
+    cluster = Cluster(base / "crowded", "--nodes", "1")
+    try:
+        cluster._script("kill", "node-1", "TERM")
+        subprocess.run(["prlimit", "--nofile=1024", TOP / "scripts/cluster", "start", cluster.folder, "node-1"], check=True)
+        address = ("127.0.0.1", int(cluster.api.rpartition(":")[2]))
+        with contextlib.ExitStack() as connections:
+            held = [connections.enter_context(socket.create_connection(address, 60, ("127.0.0.2", 0))) for _ in range(90)]
+            assert held[-1].recv(1) == b""
+        warnings = [line for line in (cluster.folder / "node-1/log").read_text().splitlines() if "too many connections" in line]
+        assert len(warnings) == 1 and "127.0.0.2" in warnings[0] and "--trusted-proxy" in warnings[0], warnings
+    finally:
+        cluster.close()
 
 
 def test_a_server_of_another_protocol_is_asked_once(tmp_path):
