@@ -342,6 +342,21 @@ def eventually(look, seconds=120):
     return found
 
 
+def record(cluster, kind, *words):
+    lines = map(json.loads, cluster.cli("--json", *words).stdout.splitlines())
+    return next(line for line in lines if line["type"] == kind)
+
+
+def converted(cluster):
+    """The status of the code, once chunks are stored in it: a writer that meets a slow node, or knows an earlier code, makes other forms."""
+
+    def look():
+        status = record(cluster, "code", "admin", "code", "status")
+        return status["chunks_to_convert"] == 0 and status
+
+    return eventually(look)
+
+
 def import_bucket(stores, *options, check=True):
     """Runs `cairn import` on the new store; returns its exit code and what it printed."""
     old, new = stores

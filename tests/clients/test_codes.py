@@ -2,14 +2,13 @@
 
 import contextlib
 import hashlib
-import json
 import random
 import socket
 import urllib.parse
 from pathlib import Path
 
 import pytest
-from conftest import SEED, Cluster, eventually
+from conftest import SEED, Cluster, converted, eventually, record
 
 MIB = 1 << 20
 BUCKET = "coded"
@@ -30,21 +29,6 @@ def mixed(length, seed):
         pieces += [text.encode(), dice.randbytes(dice.randrange(300_000))]
         size += len(pieces[-1]) + len(pieces[-2])
     return b"".join(pieces)[:length]
-
-
-def record(cluster, kind, *words):
-    lines = map(json.loads, cluster.cli("--json", *words).stdout.splitlines())
-    return next(line for line in lines if line["type"] == kind)
-
-
-def converted(cluster):
-    """The status of the code, once chunks are stored in it: a writer that meets a slow node, or knows an earlier code, makes other forms."""
-
-    def look():
-        status = record(cluster, "code", "admin", "code", "status")
-        return status["chunks_to_convert"] == 0 and status
-
-    return eventually(look)
 
 
 @pytest.fixture(scope="module")

@@ -7,7 +7,7 @@ import random
 import urllib.error
 
 import pytest
-from conftest import Cluster
+from conftest import Cluster, converted
 from iam_accounts import refusal
 
 MIB = 1 << 20
@@ -17,6 +17,7 @@ POPULAR = 8
 # Exit code of the command line.
 CORRUPT = 9
 HITS, MISSES = "cairn_read_cache_hit_bytes_total", "cairn_read_cache_miss_bytes_total"
+CHUNKS_READ = "cairn_chunk_bytes_read_total"
 SIZE, USED = "cairn_read_cache_size_bytes", "cairn_read_cache_used_bytes"
 
 
@@ -34,25 +35,27 @@ def read(s3, key, **more):
 
 
 def cached(node, s3, key, body, reads=2):
-    """After so many reads, none of a file comes from a chunkserver. A full cache takes a small one at the second."""
+    """After so many reads, all of a file comes from the cache. A full cache takes a small one at the second."""
     for _ in range(reads):
         assert read(s3, key) == body
-    before = node.metric(HITS), node.metric("cairn_chunk_bytes_read_total")
+    before = node.metric(HITS), node.metric(MISSES)
     assert read(s3, key) == body
-    assert (node.metric(HITS), node.metric("cairn_chunk_bytes_read_total")) == (before[0] + len(body), before[1])
+    assert (node.metric(HITS), node.metric(MISSES)) == (before[0] + len(body), before[1])
 
 
 @pytest.mark.parametrize("options", [{}, {"ServerSideEncryption": "AES256"}], ids=["plain", "encrypted"])
 def test_a_repeated_read_and_its_ranges_reach_no_chunkserver(node, options):
     s3, body, dice = node.boto3(), os.urandom(2 * MIB) + b"text " * 400_001, random.Random(1)
     s3.put_object(Bucket="files", Key="hot", Body=body, **options)
+    # A conversion reads from chunkservers too.
+    converted(node)
     cached(node, s3, "hot", body)
-    misses = node.metric(MISSES)
+    before = node.metric(MISSES), node.metric(CHUNKS_READ)
     for start in [0, 65_535, 65_536, len(body) - 1, *(dice.randrange(len(body)) for _ in range(20))]:
         last = start + dice.choice([0, 1, 65_536, 3 * MIB])
         assert read(s3, "hot", Range=f"bytes={start}-{last}") == body[start : last + 1]
     assert node.curl("-f", f"{node.api}/v1/objects/files/hot").stdout == body
-    assert node.metric(MISSES) == misses
+    assert (node.metric(MISSES), node.metric(CHUNKS_READ)) == before
 
 
 def test_a_cached_file_comes_with_the_digest_that_is_wanted(node):
@@ -139,6 +142,8 @@ def test_stalled_downloads_stay_right_while_groups_are_displaced_and_a_node_dies
         cluster.cli("mb", "files")
         for key, body in bodies.items():
             s3.put_object(Bucket="files", Key=key, Body=body)
+        # The gateway may have known only its own node, and then the death of another would not matter.
+        assert converted(cluster)["code"] == "4+2"
         cached(cluster, s3, "a", bodies["a"], reads=1)
         stalled = [s3.get_object(Bucket="files", Key="a")["Body"] for _ in range(4)]
         cluster._script("kill", "node-3")
@@ -220,7 +225,7 @@ def test_a_size_of_zero_turns_it_off(base):
         cluster.cli("mb", "files")
         s3.put_object(Bucket="files", Key="k", Body=body)
         assert [read(s3, "k") for _ in range(3)] == 3 * [body]
-        assert cluster.metric("cairn_chunk_bytes_read_total") >= 3 * MIB
+        assert cluster.metric(CHUNKS_READ) >= 3 * MIB
         assert cluster.metric(HITS) == cluster.metric(MISSES) == cluster.metric(SIZE) == 0
     finally:
         cluster.close()
