@@ -44,8 +44,18 @@ fn the_files_of_a_replaced_disk_are_named_and_a_sync_heals_them() {
         let said = String::from_utf8_lossy(&read.stderr);
         assert!(read.status.code() == Some(9) && said.contains("is damaged") && !said.contains("try again"), "{said}");
 
+        let empty = cluster.folder().join("empty");
+        std::fs::create_dir(&empty)?;
+        for local in [&folder, &empty] {
+            let compared = cluster.cli(&["diff", local.to_str().unwrap(), "cairn://abc/tree"])?;
+            let said = String::from_utf8_lossy(&compared.stderr);
+            assert!(!compared.status.success() && said.matches("it is damaged").count() == named.len(), "{said}");
+        }
+        cluster.cli_json(&["diff", "cairn://abc/tree", "cairn://abc/tree"])?;
+
         let sent = sync()?.iter().filter(|record| record["type"] == "put").count();
         assert_eq!((sent, damaged()?.len()), (named.len(), 0));
+        cluster.cli_json(&["diff", folder.to_str().unwrap(), "cairn://abc/tree"])?;
         cluster.cli_json(&["verify", "-r", "cairn://abc"])?;
         assert!(comes("good").await?);
         std::fs::remove_dir_all(&folder)?;

@@ -1,6 +1,7 @@
 //! `diff`: differences between two trees. Sizes and roots decide; bytes are read only for stored files that were chunked
 //! differently.
 
+use super::damaged_files::{DamagedFiles, damaged_failure};
 use super::reading::read;
 use super::records::address;
 use super::trees::{CompareOptions, Tree};
@@ -17,7 +18,7 @@ use cairn_client::Client;
 use cairn_common::file::ETags;
 use cairn_common::name::FilePath;
 use clap::Args;
-use futures::TryStreamExt as _;
+use futures::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use serde::Serialize;
 use std::ffi::OsString;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -116,15 +117,16 @@ pub(super) async fn compare(
     let CompareOptions { size_only, links, filter } = compared;
     let filter = other.rooted(one.rooted(filter.build(session)?));
     let both = pairs(one.files(session, links, &filter), other.files(session, links, &filter));
+    let both = with_damage(both.boxed(), &one, &other);
     let differences = AtomicU64::new(0);
     let compared = Comparison { session, one: &one, other: &other, client: &client, size_only };
     let (differences, compared) = (&differences, &compared);
-    let mut tally = each(session, both, |pair| async move {
+    let mut tally = each(session, both, |(pair, damage)| async move {
         if let Some(record) = compared.difference(pair).await? {
             differences.fetch_add(1, Ordering::Relaxed);
             session.out.record(&record)?;
         }
-        Ok(ItemOutcome::Done(0))
+        damage.map_or(Ok(ItemOutcome::Done(0)), Err)
     })
     .await?;
     if tally.is_nothing() {
@@ -136,6 +138,52 @@ pub(super) async fn compare(
         tally.differs();
     }
     Ok(tally)
+}
+
+/// Each pair, with a failure if one of its files is known to be damaged: who finds no difference may remove the other one. Trees of one
+/// cluster share their chunks, and damage is known of current files only.
+fn with_damage<'a>(
+    pairs: impl Stream<Item = Result<Pair, Failure>> + Unpin,
+    one: &'a Tree,
+    other: &'a Tree,
+) -> impl Stream<Item = Result<(Pair, Option<Failure>), Failure>> {
+    let share_chunks =
+        matches!((one, other), (Tree::Remote(one, _), Tree::Remote(other, _)) if one.profile == other.profile);
+    let sides = [one, other].map(|tree| match tree {
+        Tree::Remote(root, client) if !share_chunks && client.as_of_stamp().is_none() => {
+            Some((tree, DamagedFiles::below(root, client)))
+        }
+        _ => None,
+    });
+    stream::unfold((pairs, sides), |(mut pairs, mut sides)| async move {
+        let checked = match pairs.next().await? {
+            Ok(pair) => damage_of(&pair, &mut sides).await.map(|damage| (pair, damage)),
+            Err(failure) => Err(failure),
+        };
+        Some((checked, (pairs, sides)))
+    })
+}
+
+async fn damage_of(pair: &Pair, sides: &mut [Option<(&Tree, DamagedFiles)>; 2]) -> Result<Option<Failure>, Failure> {
+    let files = match pair {
+        Pair::Both(one, other) => [Some(one), Some(other)],
+        Pair::Left(one) => [Some(one), None],
+        Pair::Right(other) => [None, Some(other)],
+        Pair::Skipped(..) | Pair::Unread(..) => return Ok(None),
+    };
+    let mut names = Vec::new();
+    for (side, file) in sides.iter_mut().zip(files) {
+        if let (Some((tree, damaged)), Some(file)) = (side, file)
+            && damaged.has(file).await?
+        {
+            names.push(tree.shown(file));
+        }
+    }
+    Ok(match &names[..] {
+        [] => None,
+        [name] => Some(damaged_failure("it is damaged".to_owned()).at(name)),
+        [name, other, ..] => Some(damaged_failure(format!("it is damaged, and so is {other}")).at(name)),
+    })
 }
 
 struct Comparison<'a> {

@@ -12,6 +12,7 @@ pub(crate) mod console;
 mod copy_file;
 mod copy_plan;
 pub(crate) mod cp;
+mod damaged_files;
 pub(crate) mod diff;
 pub(crate) mod doctor;
 pub(crate) mod du;

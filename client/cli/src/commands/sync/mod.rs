@@ -7,11 +7,11 @@
 //! which directories had to make way, and the reverse.
 
 mod attributes;
-mod damaged;
 mod delete;
 mod unchanged;
 
 use super::copy_file::{CopyEndpoints, copy};
+use super::damaged_files::DamagedFiles;
 use super::get;
 use super::put;
 use super::reading::{current, read};
@@ -40,7 +40,6 @@ use cairn_common::manifest::Root;
 use cairn_common::name::FilePath;
 use cairn_common::seam::{Clock as _, SystemClock};
 use clap::Args;
-use damaged::DamagedFiles;
 use futures::future::{self, Either};
 use futures::stream::{StreamExt as _, TryStreamExt as _};
 use std::ffi::OsString;

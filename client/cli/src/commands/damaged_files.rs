@@ -1,7 +1,7 @@
-//! Which files of the destination are damaged. They have the right root, and must be sent all the same.
+//! Which files of a stored tree are known to be damaged. They have the right root, so a comparison takes them for sound.
 
 use crate::address::Remote;
-use crate::failure::Failure;
+use crate::failure::{Exit, Failure};
 use crate::merge::{FileLocation, Pair, TreeFile};
 use cairn_client::Client;
 use cairn_common::error::ErrorKind;
@@ -10,7 +10,12 @@ use cairn_common::wire::damage::{DamagedFile, FindDamage};
 use futures::stream::{self, Stream, StreamExt as _};
 use std::collections::VecDeque;
 
-/// The damaged files below a prefix, fetched as the sync reaches them. In a sound cluster that is one call.
+/// The failure of an item that is known to be damaged.
+pub(super) fn damaged_failure(message: String) -> Failure {
+    Failure::new(Exit::Corrupt, message).advise("keep every other copy of it: uploading a sound one heals it")
+}
+
+/// The damaged files below a prefix, fetched as a comparison reaches them. In a sound cluster that is one call.
 pub(super) struct DamagedFiles {
     client: Client,
     files: VecDeque<DamagedFile>,
@@ -42,7 +47,8 @@ impl DamagedFiles {
         })
     }
 
-    async fn has(&mut self, stored: &TreeFile) -> Result<bool, Failure> {
+    /// Files must be asked about in the order of their names. Not cancel-safe.
+    pub(super) async fn has(&mut self, stored: &TreeFile) -> Result<bool, Failure> {
         let FileLocation::Remote(path, _) = &stored.place else { return Ok(false) };
         loop {
             let passed = self.files.partition_point(|file| file.path.key.as_str() < path.key.as_str());
