@@ -94,3 +94,46 @@ fn the_files_that_need_a_dead_node_are_those_that_its_removal_loses() {
     })
     .unwrap();
 }
+
+#[test]
+fn a_file_that_would_depend_on_a_node_that_does_not_answer_is_not_called_lost() {
+    let shape = Shape::Split { masters: 1, chunkservers: 2, gateways: 0 };
+    let cluster = Cluster::start(Plan { replicas: Some(2), ..Plan::new(shape) }).unwrap();
+    let file = cluster.folder().join("file");
+    std::fs::write(&file, TestBody { seed: 1, length: 20_000 }.bytes()).unwrap();
+    cluster.cli_json(&["mb", "abc"]).unwrap();
+    cluster.cli_json(&["put", file.to_str().unwrap(), "cairn://abc/file"]).unwrap();
+    cluster.kill("chunkserver-2", "KILL").unwrap();
+
+    let asked = cluster.cli(&["where", "cairn://abc/file", "--what-if", "lose:chunkserver-1"]).unwrap();
+    let (shown, said) = (String::from_utf8_lossy(&asked.stdout), String::from_utf8_lossy(&asked.stderr));
+    assert!(
+        asked.status.code() == Some(3) && shown.contains("unknown") && said.contains("chunkserver-2"),
+        "{shown}{said}"
+    );
+
+    let left = cluster.cli_json(&["where", "cairn://abc/file", "--what-if", "lose:chunkserver-2"]).unwrap().remove(0);
+    assert!(left["readable"] == true && left["short"] == 1 && left["unanswered"].is_null(), "{left}");
+    cluster.wipe().unwrap();
+}
+
+#[test]
+fn the_loss_of_a_node_that_is_down_leaves_short_only_what_it_should_have() {
+    let shape = Shape::Split { masters: 1, chunkservers: 3, gateways: 0 };
+    let cluster = Cluster::start(Plan { replicas: Some(2), ..Plan::new(shape) }).unwrap();
+    let file = cluster.folder().join("file");
+    std::fs::write(&file, TestBody { seed: 1, length: 20_000 }.bytes()).unwrap();
+    cluster.cli_json(&["mb", "abc"]).unwrap();
+    cluster.cli_json(&["put", file.to_str().unwrap(), "cairn://abc/file"]).unwrap();
+    let chunk = || cluster.cli_json(&["where", "cairn://abc/file"]).unwrap().remove(1);
+    let owners = chunk()["owners"].to_string();
+    let other =
+        ["chunkserver-1", "chunkserver-2", "chunkserver-3"].into_iter().find(|node| !owners.contains(node)).unwrap();
+    cluster.kill(other, "KILL").unwrap();
+    // It has stood in if an owner was slow.
+    let has_replica = chunk()["misplaced"].to_string().contains(other);
+    let left =
+        cluster.cli_json(&["where", "cairn://abc/file", "--what-if", &format!("lose:{other}")]).unwrap().remove(0);
+    assert_eq!(left["short"], u64::from(has_replica), "{left}");
+    cluster.wipe().unwrap();
+}

@@ -61,6 +61,12 @@ struct LossRecord {
     /// Replicas that would be left of the chunk with the fewest, where k fragments count as one and each further one as another; absent: the masters keep the bytes.
     fewest_copies: Option<usize>,
     readable: bool,
+    /// Other nodes that did not answer. What they hold is not counted as left.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    unanswered: BTreeSet<String>,
+    /// Whether a chunk would be gone whatever those hold.
+    #[serde(skip)]
+    is_lost: bool,
 }
 
 impl OutputRecord for LossRecord {
@@ -74,7 +80,12 @@ impl OutputRecord for LossRecord {
             self.short.to_string(),
             self.gone.to_string(),
             self.fewest_copies.map_or_else(|| "-".to_owned(), |copies| copies.to_string()),
-            if self.readable { "readable" } else { "LOST" }.to_owned(),
+            match (self.readable, self.is_lost) {
+                (true, _) => "readable",
+                (false, false) => "unknown",
+                (false, true) => "LOST",
+            }
+            .to_owned(),
             printable(&self.path),
         ]
     }
@@ -83,14 +94,29 @@ impl OutputRecord for LossRecord {
 impl LossRecord {
     fn new(path: &Remote, lost: &str) -> LossRecord {
         let (path, lost) = (path.to_string(), lost.to_owned());
-        LossRecord { path, lost, chunks: 0, short: 0, gone: 0, fewest_copies: None, readable: true }
+        LossRecord {
+            path,
+            lost,
+            chunks: 0,
+            short: 0,
+            gone: 0,
+            fewest_copies: None,
+            readable: true,
+            unanswered: BTreeSet::new(),
+            is_lost: false,
+        }
     }
 
     /// Counts a chunk by the replicas that its nodes report.
     fn count(&mut self, chunk: &ChunkRecord) {
-        let left = chunk.copies_without(Some(&self.lost));
+        let stays = |copy: &CopyRecord| copy.node != self.lost;
+        let left = chunk.copies_among(|copy| stays(copy) && copy.is_present());
+        self.is_lost |= chunk.copies_among(|copy| stays(copy) && (copy.is_present() || copy.is_unknown())) == 0;
+        let unanswered = chunk.answers().filter(|copy| stays(copy) && copy.is_unknown());
+        self.unanswered.extend(unanswered.map(|copy| copy.node.clone()));
         self.chunks += 1;
-        self.short += u64::from(left < chunk.copies_without(None));
+        // The node in question is often one that is down.
+        self.short += u64::from(left < chunk.copies_among(CopyRecord::is_present) || chunk.is_presumed_on(&self.lost));
         self.gone += u64::from(left == 0);
         self.fewest_copies = Some(self.fewest_copies.map_or(left, |fewest| fewest.min(left)));
         self.readable &= left > 0;
@@ -189,6 +215,16 @@ struct CopyRecord {
     reason: Option<String>,
 }
 
+impl CopyRecord {
+    fn is_present(&self) -> bool {
+        self.state == "present"
+    }
+
+    fn is_unknown(&self) -> bool {
+        self.state == "unknown"
+    }
+}
+
 impl OutputRecord for ChunkRecord {
     const KIND: &'static str = "chunk";
     const COLUMNS: &'static str = ">OFFSET, >LENGTH, CHUNK, READ BACK, COPIES";
@@ -212,16 +248,25 @@ impl OutputRecord for ChunkRecord {
 }
 
 impl ChunkRecord {
-    /// The oldest verification time among the replicas; `None`: one was not verified since it was written.
-    fn read_back(&self) -> Option<&str> {
+    /// What nodes say about its replicas and fragments.
+    fn answers(&self) -> impl Iterator<Item = &CopyRecord> {
         let fragments = self.stripes.iter().flat_map(|stripe| &stripe.fragments).map(|fragment| &fragment.copy);
-        let present = self.copies.iter().chain(fragments).filter(|copy| copy.state == "present");
-        present.map(|copy| copy.verified.as_deref()).min().flatten()
+        self.copies.iter().chain(fragments)
     }
 
-    /// How many losses it takes to lose the chunk, once a node is gone.
-    fn copies_without(&self, lost: Option<&str>) -> usize {
-        let is_left = |copy: &CopyRecord| copy.state == "present" && Some(copy.node.as_str()) != lost;
+    /// Whether a node that does not answer should have a replica or a fragment. Other nodes are asked for replicas too.
+    fn is_presumed_on(&self, node: &str) -> bool {
+        let should_have = self.copies.is_empty() || self.owners.iter().chain(&self.misplaced).any(|name| name == node);
+        should_have && self.answers().any(|copy| copy.node == node && copy.is_unknown())
+    }
+
+    /// The oldest verification time among the replicas; `None`: one was not verified since it was written.
+    fn read_back(&self) -> Option<&str> {
+        self.answers().filter(|copy| copy.is_present()).map(|copy| copy.verified.as_deref()).min().flatten()
+    }
+
+    /// How many losses it takes to lose the chunk, if only those replicas and fragments are left.
+    fn copies_among(&self, is_left: impl Fn(&CopyRecord) -> bool) -> usize {
         let of_stripe = |stripe: &StripeRecord| {
             let numbers: BTreeSet<u8> =
                 stripe.fragments.iter().filter(|it| is_left(&it.copy)).map(|it| it.number).collect();
@@ -297,12 +342,19 @@ async fn without(session: &CommandContext, remote: &Remote, lost: &str) -> Resul
             None => break,
         }
     }
-    let readable = left.readable;
     session.out.record(&left)?;
-    if readable {
-        Ok(ItemOutcome::Done(page.info.length))
+    let unanswered = printable(&Vec::from_iter(left.unanswered).join(", "));
+    if left.is_lost {
+        let advice = "this counts what is missing already: cairn where shows that without --what-if, and cairn admin status shows missing disks";
+        Err(Failure::new(Exit::Corrupt, "it would be lost").at(remote).advise(advice))
+    } else if !left.readable {
+        let failure = Failure::new(Exit::Network, format!("it would depend on nodes that do not answer: {unanswered}"));
+        Err(failure.at(remote).advise(format!("keep {} until they do; see: cairn admin node ls", printable(lost))))
     } else {
-        Err(Failure::new(Exit::Corrupt, "it would be lost").at(remote))
+        if !unanswered.is_empty() {
+            session.out.note(&format!("{remote}: copies on nodes that do not answer are not counted: {unanswered}"));
+        }
+        Ok(ItemOutcome::Done(page.info.length))
     }
 }
 
