@@ -315,3 +315,16 @@ def test_a_change_whose_answers_are_lost_is_not_called_undone(behind, tmp_path):
     with behind_a_faulty_proxy(behind, tmp_path, lambda call: 504 if call else None) as laptop:
         told = b" ".join(laptop.run("admin", "upgrade", "hold", "--undo", code=3).stderr.split())
     assert b"may or may not" in told and b"nothing was changed" not in told, told
+
+
+def test_a_backup_whose_answers_are_lost_tells_of_its_holds(behind, tmp_path):
+    with behind_a_faulty_proxy(behind, tmp_path, lambda call: 504 if call else None) as laptop:
+        told = b" ".join(laptop.run("admin", "backup", "/dev/null", code=3).stderr.split())
+    assert b"no new backup" in told and b"collect status" in told and b"nothing was changed" not in told, told
+
+
+def test_a_backup_whose_hold_is_not_confirmed_says_how_long_it_lasts(behind, tmp_path):
+    file = tmp_path / "backup"
+    with behind_a_faulty_proxy(behind, tmp_path, lambda call: 504 if file.exists() else None) as laptop:
+        told = b" ".join(laptop.run("admin", "backup", file, code=3).stderr.split())
+    assert b"the backup is written" in told and b"only 6 hours" in told, told

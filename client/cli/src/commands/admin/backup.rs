@@ -9,8 +9,9 @@ use crate::sink::{is_sink, is_standard_output, write_into};
 use crate::transfer::Tally;
 use crate::units::{moment, parse_age, printable, size};
 use cairn_admin::Operation as _;
-use cairn_admin::backup::{self, BegunBackup};
+use cairn_admin::backup::{self, BegunBackup, PendingHold};
 use cairn_client::{Backup, Client};
+use cairn_common::limits::BACKUP_BEGUN_HOLD_MS;
 use clap::Args;
 use futures::{StreamExt as _, TryStreamExt as _};
 use serde::Serialize;
@@ -19,6 +20,8 @@ use std::time::Duration;
 
 /// Times that a backup is begun when the leader changes under it.
 const TRIES: u32 = 5;
+/// How long the masters hold the data of a backup that is not confirmed.
+const BEGUN_HOLD_HOURS: u64 = BACKUP_BEGUN_HOLD_MS / (60 * 60_000);
 
 /// Arguments of `admin backup`.
 #[derive(Args, Debug)]
@@ -66,19 +69,37 @@ pub(super) async fn run(session: &CommandContext, args: BackupArgs) -> Result<Ta
     }
     // A pipe cannot take back what it has got.
     let mut tries = if is_sink(&args.file) { TRIES } else { 0 };
-    let record = loop {
+    let (record, hold) = loop {
         match fetch(session, &client, &args).await {
             Err(failure) if failure.exit == Exit::Network && tries < TRIES => tries += 1,
+            Err(failure) if failure.exit == Exit::Network => {
+                return Err(failure.advise(format!(
+                    "there is no new backup; look at cairn admin status, and try again. These tries may keep the data of removed files for {BEGUN_HOLD_HOURS} hours: \
+                     cairn admin collect status lists such holds"
+                )));
+            }
             result => break result?,
         }
     };
+    let name = args.file.file_name().map(|name| printable(&name.to_string_lossy())).unwrap_or_default();
+    let purpose: String = format!("backup {name}").chars().take(60).collect();
+    hold.confirm(&purpose).await.map_err(|error| {
+        Failure::from(error).advise(format!(
+            "the backup is written, but the data of files that are removed after it may be kept for only {BEGUN_HOLD_HOURS} hours; \
+             make another one"
+        ))
+    })?;
     let bytes = record.bytes;
     session.out.record(&record)?;
     session.out.flush()?;
     Ok(Tally::one(bytes))
 }
 
-async fn fetch(session: &CommandContext, client: &Client, args: &BackupArgs) -> Result<BackupRecord, Failure> {
+async fn fetch(
+    session: &CommandContext,
+    client: &Client,
+    args: &BackupArgs,
+) -> Result<(BackupRecord, PendingHold), Failure> {
     let BegunBackup { backup, hold } = backup::Backup { hold: args.hold }.run(client).await?;
     let header = backup.header().clone();
     let file = args.file.as_path();
@@ -90,10 +111,7 @@ async fn fetch(session: &CommandContext, client: &Client, args: &BackupArgs) -> 
             return Err(failure);
         }
     };
-    let name = file.file_name().map(|name| printable(&name.to_string_lossy())).unwrap_or_default();
-    let purpose: String = format!("backup {name}").chars().take(60).collect();
-    hold.confirm(&purpose).await?;
-    Ok(BackupRecord {
+    let record = BackupRecord {
         file: file.display().to_string(),
         bytes,
         stamp: header.stamp.0,
@@ -101,7 +119,8 @@ async fn fetch(session: &CommandContext, client: &Client, args: &BackupArgs) -> 
         hold_seconds: args.hold.as_secs(),
         generation: header.generation.0,
         cluster: header.cluster.to_string(),
-    })
+    };
+    Ok((record, hold))
 }
 
 /// Writes a backup into a file; how many bytes it has.
