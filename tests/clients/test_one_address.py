@@ -317,6 +317,12 @@ def test_a_change_whose_answers_are_lost_is_not_called_undone(behind, tmp_path):
     assert b"may or may not" in told and b"nothing was changed" not in told, told
 
 
+def test_the_rate_limit_of_a_proxy_is_named(behind, tmp_path):
+    with behind_a_faulty_proxy(behind, tmp_path, lambda call: 429) as laptop:
+        told = b" ".join(laptop.run("ls", code=3).stderr.split())
+    assert b"rate limit of a proxy" in told and b"majority" not in told, told
+
+
 def test_a_backup_whose_answers_are_lost_tells_of_its_holds(behind, tmp_path):
     with behind_a_faulty_proxy(behind, tmp_path, lambda call: 504 if call else None) as laptop:
         told = b" ".join(laptop.run("admin", "backup", "/dev/null", code=3).stderr.split())

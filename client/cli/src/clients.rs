@@ -161,7 +161,8 @@ async fn connect_through(endpoint: &str, direct: Direct, config: ClientConfig) -
                 "the address is reached, but its node is too busy, does not serve, or lacks a majority of the masters. Ask a master's own \
                  port, from the cluster's network: cairn doctor --masters http://HOST:7070 (https:// if nodes use TLS)",
             );
-            let advice = certificate_advice(&reason).or(plain).or(unready).unwrap_or(general);
+            let limited = reason.contains("rate limit of a proxy").then_some("try again later, or raise that limit (in nginx: limit_req)");
+            let advice = certificate_advice(&reason).or(plain).or(limited).or(unready).unwrap_or(general);
             Failure::new(Exit::Network, reason).advise(advice)
         }
         error => error.into(),

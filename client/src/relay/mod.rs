@@ -231,6 +231,9 @@ impl Relay {
                 );
                 return Err(RelayError::TooLarge(reason));
             }
+            StatusCode::TOO_MANY_REQUESTS if !is_of_gateway => {
+                return Err(RelayError::Lost(format!("{url} answers {status}, by the rate limit of a proxy")));
+            }
             // A proxy says so whether or not the gateway has got the request.
             _ if status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS => {
                 return Err(RelayError::Lost(format!("{url} answers {status}")));
