@@ -282,6 +282,7 @@ def test_an_address_at_its_limit_of_connections_is_named_once_in_the_log(base):
             assert held[-1].recv(1) == b""
         warnings = [line for line in (cluster.folder / "node-1/log").read_text().splitlines() if "too many connections" in line]
         assert len(warnings) == 1 and "127.0.0.2" in warnings[0] and "--trusted-proxy" in warnings[0], warnings
+        assert f"port={address[1]}" in warnings[0], warnings
     finally:
         cluster.close()
 

@@ -217,6 +217,7 @@ impl Listener {
                     warned = Some(Instant::now());
                     tracing::warn!(
                         peer = %peer.address,
+                        port = listener.local_addr().map(|address| address.port()).ok(),
                         limit = options.connections_per_peer_max,
                         "one address has too many connections, and further ones are closed. If it is a proxy of a gateway, name it by --trusted-proxy"
                     );
