@@ -391,7 +391,7 @@ pub(super) fn without_empty_variables(command: clap::Command) -> clap::Command {
 }
 
 /// The settings of a file as flags, but for those that were given otherwise.
-fn flags_of_file(file: &Path, role: &clap::Command, given: &ArgMatches) -> anyhow::Result<Vec<OsString>> {
+pub(super) fn flags_of_file(file: &Path, role: &clap::Command, given: &ArgMatches) -> anyhow::Result<Vec<OsString>> {
     let text = read_text(file)?;
     let table: toml::Table = toml::from_str(&text).map_err(|error| match curly_quotes(&text) {
         Some(cause) => anyhow::Error::new(error).context(cause),
@@ -429,7 +429,7 @@ fn flags_of_file(file: &Path, role: &clap::Command, given: &ArgMatches) -> anyho
 }
 
 /// The error from clap without the usage, which does not apply here.
-fn in_one_line(error: &clap::Error) -> String {
+pub(super) fn in_one_line(error: &clap::Error) -> String {
     let told = error.to_string();
     let first = told.split("\n\n").next().unwrap_or_default();
     first.trim_start_matches("error: ").split_whitespace().collect::<Vec<_>>().join(" ")

@@ -29,6 +29,7 @@ mod modes;
 mod node_keys;
 mod node_metrics;
 mod open_files;
+mod origins;
 mod outages;
 #[cfg(test)]
 mod packaged;
@@ -73,39 +74,43 @@ pub(crate) fn main(arguments: Vec<OsString>) -> ExitCode {
     // A role takes flags only, so a word after it is a verb.
     let is_restore =
         arguments.get(1).is_some_and(|role| role == "master") && arguments.get(2).is_some_and(|verb| verb == "restore");
+    let origins = |error: &str| {
+        let role = || command().find_subcommand(arguments.get(1)?).cloned();
+        match is_restore {
+            true => origins::of_flags_in(error, restore::RestoreArgs::command(), &arguments[2..]),
+            false => role().map(|role| origins::of_flags_in(error, role, &arguments[1..])).unwrap_or_default(),
+        }
+    };
     let ended = if is_restore {
         let command = args::without_empty_variables(restore::RestoreArgs::command());
         let matches = command.try_get_matches_from(&arguments[2..]);
-        parsed(matches.and_then(|matches| restore::RestoreArgs::from_arg_matches(&matches))).map(restore::run)
+        matches.and_then(|matches| restore::RestoreArgs::from_arg_matches(&matches)).map(restore::run)
     } else {
-        parsed(args::parse(arguments)).map(|command| {
+        args::parse(arguments.clone()).map(|command| {
             let (roles, arguments) = command?.role.split();
             settings::RoleSettings::new(roles, arguments).and_then(process::run)
         })
     };
-    let ended = match ended {
-        Ok(ended) => ended,
-        Err(code) => return code,
-    };
     match ended {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            logging::complain(&format!("cairn: {error:#}\n"));
+        Ok(Ok(())) => ExitCode::SUCCESS,
+        Ok(Err(error)) => {
+            let error = format!("{error:#}");
+            logging::complain(&format!("cairn: {error}\n{}", origins(&error)));
             ExitCode::FAILURE
         }
-    }
-}
-
-/// The arguments, or the exit code after help, version, or a complaint.
-fn parsed<T>(arguments: Result<T, clap::Error>) -> Result<T, ExitCode> {
-    arguments.map_err(|error| {
         // Help and version are no errors.
-        let is_complaint = error.use_stderr();
-        if is_complaint && logging::journal_has_errors() {
-            logging::complain(&error.to_string());
-        } else {
+        Err(error) if !error.use_stderr() => {
             let _ = error.print();
+            ExitCode::SUCCESS
         }
-        ExitCode::from(if is_complaint { 2 } else { 0 })
-    })
+        Err(error) => {
+            let origins = origins(&args::in_one_line(&error));
+            if logging::journal_has_errors() || !origins.is_empty() {
+                logging::complain(&error.to_string().replacen("\n\n", &format!("\n{origins}\n"), 1));
+            } else {
+                let _ = error.print();
+            }
+            ExitCode::from(2)
+        }
+    }
 }

@@ -44,6 +44,7 @@ mod rotation;
 mod rust_object_store;
 mod secrets;
 mod seeded_bugs;
+mod settings;
 mod small_files;
 mod status;
 mod tidy;

@@ -1,0 +1,32 @@
+//! A server that refuses a setting says where it is set.
+
+use cairn_tests::cluster::new_folder;
+use cairn_tests::settings::program;
+use std::process::Command;
+
+#[test]
+fn an_error_about_a_flag_names_the_variable_or_the_file_that_has_set_it() {
+    let folder = new_folder().unwrap();
+    std::fs::write(folder.join("cairn.toml"), "weight = 0\nname = \"sound\"\n").unwrap();
+    let refused = |flags: &[&str], variables: &[(&str, &str)]| {
+        let mut command = Command::new(program().unwrap());
+        command.current_dir(&folder).env_clear().envs(variables.iter().copied());
+        let ended = command.args(["server", "--data", "data"]).args(flags).output().unwrap();
+        let said = String::from_utf8(ended.stderr).unwrap();
+        let origins = said.lines().filter(|line| line.contains(" is set ")).map(str::trim);
+        (ended.status.code().unwrap(), Vec::from_iter(origins).join("\n"))
+    };
+    let (by_variable, in_file) = ("--weight is set by the variable CAIRN_WEIGHT", "--weight is set in cairn.toml");
+    for (flags, variables, code, origin) in [
+        (&[][..], &[("CAIRN_WEIGHT", "0"), ("CAIRN_ZONE", "sound")][..], 1, by_variable),
+        (&[], &[("CAIRN_WEIGHT", "three")], 2, by_variable),
+        (&["--config", "cairn.toml"], &[], 1, in_file),
+        (&[], &[("CAIRN_CONFIG", "cairn.toml"), ("CAIRN_WEIGHT", "")], 1, in_file),
+        (&["--config", "cairn.toml"], &[("CAIRN_WEIGHT", "0")], 1, by_variable),
+        (&["--config", "cairn.toml", "--weight=0"], &[("CAIRN_WEIGHT", "3")], 1, ""),
+        (&["--weight", "three"], &[("CAIRN_WEIGHT", "3")], 2, ""),
+    ] {
+        assert_eq!(refused(flags, variables), (code, origin.to_owned()), "{flags:?} {variables:?}");
+    }
+    std::fs::remove_dir_all(&folder).unwrap();
+}
