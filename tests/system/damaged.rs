@@ -53,6 +53,13 @@ fn the_files_of_a_replaced_disk_are_named_and_a_sync_heals_them() {
         }
         cluster.cli_json(&["diff", "cairn://abc/tree", "cairn://abc/tree"])?;
 
+        let (sound, name) = (cluster.folder().join("sound"), named.first().unwrap().replace("tree/", ""));
+        std::fs::write(&sound, "sound")?;
+        cluster.cli_json(&["put", sound.to_str().unwrap(), &format!("cairn://abc/other/{name}")])?;
+        let copied = cluster.cli(&["sync", "cairn://abc/tree", "cairn://abc/other", "--include", &name])?;
+        assert!(String::from_utf8_lossy(&copied.stderr).contains("does not replace") && !copied.status.success());
+        assert_eq!(cluster.cli(&["cat", &format!("cairn://abc/other/{name}")])?.stdout, b"sound");
+
         let sent = sync()?.iter().filter(|record| record["type"] == "put").count();
         assert_eq!((sent, damaged()?.len()), (named.len(), 0));
         cluster.cli_json(&["diff", folder.to_str().unwrap(), "cairn://abc/tree"])?;

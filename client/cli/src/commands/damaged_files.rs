@@ -30,20 +30,24 @@ impl DamagedFiles {
         DamagedFiles { client: client.clone(), files: VecDeque::new(), next }
     }
 
-    /// The pairs, as if the destination lacked its damaged files. They must come in the order of their names.
-    pub(super) fn leave_out_of(
+    /// The pairs, with `instead` of each whose file on that `side` is damaged. They must come in the order of their names.
+    pub(super) fn replace_in(
         self,
         pairs: impl Stream<Item = Result<Pair, Failure>> + Unpin,
+        side: for<'a> fn(&'a TreeFile, &'a TreeFile) -> &'a TreeFile,
+        instead: impl Fn(TreeFile, TreeFile) -> Pair,
     ) -> impl Stream<Item = Result<Pair, Failure>> {
-        stream::unfold((self, pairs), |(mut damaged, mut pairs)| async move {
+        stream::unfold((self, pairs, instead), move |(mut damaged, mut pairs, instead)| async move {
             let pair = match pairs.next().await? {
-                Ok(Pair::Both(source, stored)) => damaged.has(&stored).await.map(|is_damaged| match is_damaged {
-                    true => Pair::Left(source),
-                    false => Pair::Both(source, stored),
-                }),
+                Ok(Pair::Both(one, other)) => {
+                    damaged.has(side(&one, &other)).await.map(|is_damaged| match is_damaged {
+                        true => instead(one, other),
+                        false => Pair::Both(one, other),
+                    })
+                }
                 other => other,
             };
-            Some((pair, (damaged, pairs)))
+            Some((pair, (damaged, pairs, instead)))
         })
     }
 

@@ -7,11 +7,11 @@
 //! which directories had to make way, and the reverse.
 
 mod attributes;
+mod damage;
 mod delete;
 mod unchanged;
 
 use super::copy_file::{CopyEndpoints, copy};
-use super::damaged_files::DamagedFiles;
 use super::get;
 use super::put;
 use super::reading::{current, read};
@@ -139,10 +139,7 @@ pub(crate) async fn run(session: &CommandContext, args: SyncArgs) -> Result<Tall
     let compared: &[&str] = if is_copy || sync.size_only { &[] } else { &[MODE, MTIME] };
     // What only the destination has is no item of this pass.
     let items = both(compared).filter(|pair| future::ready(!matches!(pair, Ok(Pair::Right(_)))));
-    let items = match sync.healable() {
-        Some(damaged) => damaged.leave_out_of(items).boxed(),
-        None => items.boxed(),
-    };
+    let items = damage::heed(items.boxed(), &source, &destination);
     let items = unchanged::sift(items, session.pool.clone(), sync.size_only, sync.cache.clone());
     let bring = |pair: Option<Pair>| match pair {
         // Boxed: it is large, and most files do without it.
@@ -242,15 +239,6 @@ fn check(source: &Tree, destination: &Tree) -> Result<(), Failure> {
 }
 
 impl SyncRun<'_> {
-    /// The damaged files of the destination, if sending them again can heal them: a copy within a cluster shares its chunks.
-    fn healable(&self) -> Option<DamagedFiles> {
-        match (&self.source, &self.destination) {
-            (Tree::Remote(from, _), Tree::Remote(to, _)) if from.profile == to.profile => None,
-            (_, Tree::Remote(root, client)) => Some(DamagedFiles::below(root, client)),
-            (_, Tree::Local(_)) => None,
-        }
-    }
-
     /// A failure costs the next sync some reads, and is no failure of this one.
     async fn save_cache(&self) {
         if let Some(cache) = self.cache.clone().filter(|_| !self.session.dry_run)
