@@ -41,6 +41,7 @@ pub(super) fn trust_as_the_token_says(settings: &RoleSettings, data: &DataFolder
 /// Asks the masters for an identity. The token is used up.
 pub(super) async fn join(shared: &Shared, masters: &[String]) -> anyhow::Result<Admission> {
     let path = shared.settings.join_token.as_ref().context("--join-token FILE is needed to join a cluster")?;
+    super::settings::check_secret_path("--join-token", path)?;
     let text = read_text(path).with_context(|| format!("cannot read {}", path.display()))?;
     let first = text.lines().map(str::trim).find(|line| !line.is_empty()).unwrap_or_default();
     let token: JoinToken = first.parse().with_context(|| format!("in {}", path.display()))?;

@@ -244,8 +244,17 @@ impl RoleSettings {
     }
 }
 
+/// Fails without showing `file` if that may be the secret itself, given in place of a path.
+pub(super) fn check_secret_path(flag: &str, file: &Path) -> anyhow::Result<()> {
+    if file.is_relative() && !file.exists() {
+        bail!("{flag}: the working directory has no such file. Give the path of a file, not the secret that is in it");
+    }
+    Ok(())
+}
+
 /// A file of secrets that others can read is not taken.
 fn read_named_keys(file: &Path) -> anyhow::Result<NamedKeys> {
+    check_secret_path("--kms-keys", file)?;
     let context = || format!("--kms-keys {}", file.display());
     if is_exposed(file).with_context(context)? {
         bail!(

@@ -30,3 +30,17 @@ fn an_error_about_a_flag_names_the_variable_or_the_file_that_has_set_it() {
     }
     std::fs::remove_dir_all(&folder).unwrap();
 }
+
+#[test]
+fn a_secret_in_place_of_its_file_is_not_shown() {
+    for variable in ["CAIRN_KMS_KEYS", "CAIRN_JOIN_TOKEN"] {
+        let folder = new_folder().unwrap();
+        let mut command = Command::new(program().unwrap());
+        command.current_dir(&folder).env_clear().env(variable, "key:hush/hush");
+        command.args(["chunkserver", "--data", "data", "--listen", "127.0.0.1:0", "--join", "http://127.0.0.1:1"]);
+        let ended = command.output().unwrap();
+        let said = String::from_utf8([ended.stdout, ended.stderr].concat()).unwrap();
+        assert!(!ended.status.success() && said.contains(variable) && !said.contains("hush"), "{said}");
+        std::fs::remove_dir_all(&folder).unwrap();
+    }
+}
