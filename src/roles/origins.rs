@@ -9,7 +9,8 @@ use std::path::PathBuf;
 pub(super) fn of_flags_in(error: &str, role: clap::Command, arguments: &[OsString]) -> String {
     let role = without_empty_variables(role).ignore_errors(true);
     let given = role.clone().try_get_matches_from(arguments).unwrap_or_default();
-    let file = given.try_get_one::<PathBuf>("config").ok().flatten();
+    // To open a named pipe again would wait for another writer.
+    let file = given.try_get_one::<PathBuf>("config").ok().flatten().filter(|file| file.is_file());
     let of_file = file.and_then(|file| flags_of_file(file, &role, &given).ok()).unwrap_or_default();
     let line = |argument: &clap::Arg| {
         let flag = format!("--{}", argument.get_long()?);

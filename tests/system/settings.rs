@@ -32,6 +32,19 @@ fn an_error_about_a_flag_names_the_variable_or_the_file_that_has_set_it() {
 }
 
 #[test]
+fn a_server_ends_after_an_error_in_settings_from_a_named_pipe() {
+    let folder = new_folder().unwrap();
+    let script = r#"mkfifo pipe; echo 'weight = 0' > pipe & timeout 60 "$0" server --data data --config pipe"#;
+    let mut shell = Command::new("sh");
+    let ended = shell.current_dir(&folder).args(["-c", script]).arg(program().unwrap()).output().unwrap();
+    assert!(
+        ended.status.code() == Some(1) && String::from_utf8_lossy(&ended.stderr).contains("--weight 0"),
+        "{ended:?}"
+    );
+    std::fs::remove_dir_all(&folder).unwrap();
+}
+
+#[test]
 fn a_secret_in_place_of_its_file_is_not_shown() {
     for variable in ["CAIRN_KMS_KEYS", "CAIRN_JOIN_TOKEN"] {
         let folder = new_folder().unwrap();
