@@ -28,7 +28,8 @@ pub(super) struct Admission {
 pub(super) fn trust_as_the_token_says(settings: &RoleSettings, data: &DataFolder) -> anyhow::Result<()> {
     let Some(path) = settings.join.as_ref().and(settings.join_token.as_ref()) else { return Ok(()) };
     let known = data.file("tls/ca.pem");
-    if RealDisk.exists(&known)? || !RealDisk.exists(path)? {
+    // A join says what is wrong with the path.
+    if RealDisk.exists(&known)? || !RealDisk.exists(path).unwrap_or(false) {
         return Ok(());
     }
     let text = read_text(path).with_context(|| format!("cannot read {}", path.display()))?;

@@ -246,7 +246,7 @@ impl RoleSettings {
 
 /// Fails without showing `file` if that may be the secret itself, given in place of a path.
 pub(super) fn check_secret_path(flag: &str, file: &Path) -> anyhow::Result<()> {
-    if file.is_relative() && !file.exists() {
+    if file.is_relative() && file.metadata().is_err_and(|error| error.kind() != std::io::ErrorKind::PermissionDenied) {
         bail!("{flag}: the working directory has no such file. Give the path of a file, not the secret that is in it");
     }
     Ok(())

@@ -56,6 +56,7 @@ impl Slots {
         let given = match &settings.tls {
             Some(files) => {
                 let slot = CertificateSlot::new();
+                super::settings::check_secret_path("--tls-key", &files.key)?;
                 let certificate = files.load().context("--tls-cert, --tls-key")?;
                 if certificate.is_authority(now_ms) {
                     tracing::warn!(

@@ -46,14 +46,18 @@ fn a_server_ends_after_an_error_in_settings_from_a_named_pipe() {
 
 #[test]
 fn a_secret_in_place_of_its_file_is_not_shown() {
-    for variable in ["CAIRN_KMS_KEYS", "CAIRN_JOIN_TOKEN"] {
+    let secrets = ["key:hush/hush".to_owned(), "hush".repeat(100)];
+    let variables = ["CAIRN_KMS_KEYS", "CAIRN_JOIN_TOKEN", "CAIRN_TLS_KEY"];
+    for (variable, secret) in variables.into_iter().flat_map(|variable| secrets.iter().map(move |it| (variable, it))) {
         let folder = new_folder().unwrap();
         let mut command = Command::new(program().unwrap());
-        command.current_dir(&folder).env_clear().env(variable, "key:hush/hush");
+        command.current_dir(&folder).env_clear().env(variable, secret);
+        command.envs((variable == "CAIRN_TLS_KEY").then_some(("CAIRN_TLS_CERT", "/dev/null")));
         command.args(["chunkserver", "--data", "data", "--listen", "127.0.0.1:0", "--join", "http://127.0.0.1:1"]);
         let ended = command.output().unwrap();
         let said = String::from_utf8([ended.stdout, ended.stderr].concat()).unwrap();
         assert!(!ended.status.success() && said.contains(variable) && !said.contains("hush"), "{said}");
+        assert!(said.contains("Give the path of a file"), "{said}");
         std::fs::remove_dir_all(&folder).unwrap();
     }
 }
