@@ -324,8 +324,7 @@ async fn write_in(
         let error = match inner.call_once(asker, request).await {
             Ok(output) => return Ok(Ok(output)),
             Err(MasterError::Refused(Refusal::SessionEnded)) => return Err(SessionEnded { maybe_executed }),
-            // It is refused before the log, so it says nothing about an earlier try.
-            Err(error @ MasterError::Refused(Refusal::NotFetched { .. })) if maybe_executed => error,
+            Err(MasterError::Refused(refusal)) if maybe_executed && refusal.precedes_log() => refusal.into(),
             Err(error @ MasterError::Refused(_)) => return Ok(Err(error)),
             Err(error) => error,
         };

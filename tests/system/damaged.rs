@@ -60,6 +60,10 @@ fn the_files_of_a_replaced_disk_are_named_and_a_sync_heals_them() {
         assert!(String::from_utf8_lossy(&copied.stderr).contains("does not replace") && !copied.status.success());
         assert_eq!(cluster.cli(&["cat", &format!("cairn://abc/other/{name}")])?.stdout, b"sound");
 
+        // The node names only some of its lost chunks.
+        let copied = cluster.cli(&["cp", "-r", "cairn://abc/tree", "cairn://abc/copy"])?;
+        assert_eq!(String::from_utf8_lossy(&copied.stderr).matches("is not copied").count(), named.len());
+
         let sent = sync()?.iter().filter(|record| record["type"] == "put").count();
         assert_eq!((sent, damaged()?.len()), (named.len(), 0));
         cluster.cli_json(&["diff", folder.to_str().unwrap(), "cairn://abc/tree"])?;

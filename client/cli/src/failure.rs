@@ -242,6 +242,9 @@ impl From<AdminError> for Failure {
 const SEE_QUOTA: &str =
     "see what is used: cairn bucket quota BUCKET; then remove files, or raise it with --max-size or --max-files";
 
+/// What to do about a file that is known to be damaged.
+pub(crate) const KEEP_OTHER_COPIES: &str = "keep every other copy of it: uploading a sound one heals it";
+
 /// What to do after a refusal, where it does not say that itself.
 fn advice_on(refusal: &Refusal) -> Option<String> {
     let advice = match refusal {
@@ -271,6 +274,8 @@ fn advice_on(refusal: &Refusal) -> Option<String> {
             "nothing was changed; repeat the command. It needs a gateway that runs"
         }
         Refusal::NotFetched { .. } => "nothing was changed; repeat the command when the old store delivers the file",
+        Refusal::Damaged { is_current: true, .. } => KEEP_OTHER_COPIES,
+        Refusal::Damaged { is_current: false, .. } => "take another version; cairn log shows when the file has changed",
         Refusal::Iam(IamFault::DeleteConflict, _) => "to remove it all the same, give --force",
         Refusal::NoSuchUpload(_) => "see which there are: cairn uploads ls",
         Refusal::BucketChanged(_) | Refusal::RulesChanged => "repeat the command",

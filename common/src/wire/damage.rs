@@ -5,6 +5,9 @@ use crate::name::{BucketName, FilePath};
 use crate::version::VersionId;
 use serde::{Deserialize, Serialize};
 
+/// The feature level from which callers know the refusals of damaged files and parts.
+pub const LEVEL: u16 = 4;
+
 /// Asks for a page of damaged files.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

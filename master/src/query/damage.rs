@@ -64,7 +64,7 @@ impl Unreported {
 }
 
 impl Suspects {
-    fn contains(&self, address: &ChunkAddress) -> bool {
+    pub(super) fn contains(&self, address: &ChunkAddress) -> bool {
         (self.reported.contains(address) || self.unreported.covers(address.slot())) && !self.found.contains(address)
     }
 }

@@ -24,6 +24,7 @@ mod page;
 mod parts;
 mod repair;
 mod replica_order;
+mod reused;
 mod room;
 mod session;
 pub(crate) mod standing;
@@ -70,6 +71,7 @@ pub use repair::{
     ChunkOwners, CollectHorizon, Search, collection, compare, misplaced, place_chunks, rebalance, references,
     unreferenced,
 };
+pub use reused::{Reuse, ReusedSuspects, reused_suspects};
 pub use room::{
     HeldByBucket, held_by_buckets, history_to_give_up, holds_back, kept_history, released, released_before,
 };

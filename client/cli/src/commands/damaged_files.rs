@@ -1,7 +1,7 @@
 //! Which files of a stored tree are known to be damaged. They have the right root, so a comparison takes them for sound.
 
 use crate::address::Remote;
-use crate::failure::{Exit, Failure};
+use crate::failure::{Exit, Failure, KEEP_OTHER_COPIES};
 use crate::merge::{FileLocation, Pair, TreeFile};
 use cairn_client::Client;
 use cairn_common::error::ErrorKind;
@@ -12,7 +12,7 @@ use std::collections::VecDeque;
 
 /// The failure of an item that is known to be damaged.
 pub(super) fn damaged_failure(message: String) -> Failure {
-    Failure::new(Exit::Corrupt, message).advise("keep every other copy of it: uploading a sound one heals it")
+    Failure::new(Exit::Corrupt, message).advise(KEEP_OTHER_COPIES)
 }
 
 /// The damaged files below a prefix, fetched as a comparison reaches them. In a sound cluster that is one call.

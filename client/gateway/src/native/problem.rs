@@ -314,6 +314,10 @@ impl From<MasterError> for Problem {
     }
 }
 
+fn file_damaged(detail: String) -> Problem {
+    Problem::new(StatusCode::INTERNAL_SERVER_ERROR, "file-damaged", "The file is damaged", detail)
+}
+
 /// The refusal with its remedy, if it has one.
 fn explained(refusal: &Refusal) -> String {
     let (message, remedy) = explain(refusal);
@@ -334,6 +338,13 @@ impl From<Refusal> for Problem {
             | Refusal::RemovalMark { path, .. } => no_such_file(path),
             Refusal::Locked { .. } => locked(),
             Refusal::NotFetched { .. } => unavailable(format!("{refusal}.")),
+            Refusal::DamagedPart(_) => {
+                conflict("Bytes of this upload were lost after they had arrived. Delete it, and begin it again.")
+            }
+            Refusal::Damaged { .. } => {
+                tracing::error!(%refusal, "a file is damaged");
+                file_damaged(format!("Nothing was changed: {refusal}."))
+            }
             Refusal::BucketExists { name, same_tenant: true } => {
                 Problem::new(status, "bucket-exists", "The bucket exists", format!("You have a bucket {name} already."))
             }
@@ -581,8 +592,7 @@ impl From<GetError> for Problem {
             | GetError::InlineDamaged { ref path }
             | GetError::ManifestDamaged { ref path, .. } => {
                 tracing::error!(%problem, "a file is damaged");
-                let detail = format!("No intact replica of all bytes of {path} was found. Restore it from elsewhere.");
-                Problem::new(StatusCode::INTERNAL_SERVER_ERROR, "file-damaged", "The file is damaged", detail)
+                file_damaged(format!("No intact replica of all bytes of {path} was found. Restore it from elsewhere."))
             }
             // Readers here always decrypt.
             GetError::Encrypted { .. } => internal(),

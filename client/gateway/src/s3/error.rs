@@ -180,12 +180,16 @@ fn refused(refusal: Refusal) -> S3Error {
         }
         Refusal::NotFetched { failure: None, .. } => S3ErrorCode::SlowDown,
         Refusal::NotFetched { .. } => return unavailable(sentence(&refusal.to_string())),
+        Refusal::Damaged { .. } => {
+            tracing::error!(%refusal, "a file is damaged");
+            S3ErrorCode::InternalError
+        }
         Refusal::NoAcls(_) => S3ErrorCode::AccessControlListNotSupported,
         Refusal::LockInThePast => S3ErrorCode::InvalidArgument,
         Refusal::LockNeedsVersions | Refusal::NoHistory(_) => S3ErrorCode::InvalidBucketState,
         Refusal::NoSuchWebhook(_) | Refusal::BadSettings(SettingsError::Notify(_)) => S3ErrorCode::InvalidArgument,
         Refusal::NoSuchUpload(_) => S3ErrorCode::NoSuchUpload,
-        Refusal::InvalidPart(_) => S3ErrorCode::InvalidPart,
+        Refusal::InvalidPart(_) | Refusal::DamagedPart(_) => S3ErrorCode::InvalidPart,
         Refusal::InvalidPartOrder(_) => S3ErrorCode::InvalidPartOrder,
         Refusal::PartTooSmall { .. } => S3ErrorCode::EntityTooSmall,
         Refusal::InvalidRange { .. } => S3ErrorCode::InvalidRange,

@@ -467,9 +467,40 @@ pub enum Refusal {
     /// Of a request about identities, with its reason.
     #[error("{1}")]
     Iam(crate::iam::IamFault, String),
+    /// A version with a chunk that no node has intact is not copied, and replaces no other file. This is never a session's stored answer.
+    #[error(
+        "{}{path} is damaged, so it {}",
+        if *is_current { "" } else { "that version of " },
+        match replaces {
+            None => "is not copied".to_owned(),
+            Some(replaced) if replaced == path => "does not replace the current one".to_owned(),
+            Some(replaced) => format!("does not replace {replaced}"),
+        }
+    )]
+    Damaged {
+        /// Of which file.
+        path: FilePath,
+        /// Whether the current version has the same bytes.
+        is_current: bool,
+        /// What a rename or a restore would have replaced; `None`: it is a copy.
+        replaces: Option<FilePath>,
+    },
+    /// The part with this number has such a chunk. This is never a session's stored answer either.
+    #[error("part {0} was damaged after it was uploaded; upload it again")]
+    DamagedPart(u32),
 }
 
 impl Refusal {
+    /// Whether a master gives it before the command enters the log, so that it says nothing about an earlier try.
+    pub fn precedes_log(&self) -> bool {
+        match self {
+            Refusal::OneOfSeveral { reason, .. } => reason.precedes_log(),
+            refusal => {
+                matches!(refusal, Refusal::NotFetched { .. } | Refusal::Damaged { .. } | Refusal::DamagedPart(_))
+            }
+        }
+    }
+
     /// The file that is not there, if that is the reason.
     pub fn missing(&self) -> Option<&FilePath> {
         match self {

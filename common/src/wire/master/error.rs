@@ -78,6 +78,7 @@ impl Refusal {
             Refusal::OneOfSeveral { reason, .. } => reason.kind(),
             Refusal::Iam(fault, _) => fault.kind(),
             Refusal::SessionEnded => ErrorKind::Unknown,
+            Refusal::Damaged { .. } | Refusal::DamagedPart(_) => ErrorKind::Corrupt,
             Refusal::SessionCrowded
             | Refusal::TooManySessions
             | Refusal::ShortOfQuorum { .. }

@@ -1,9 +1,10 @@
-//! Lists damaged files.
+//! Lists damaged files, and keeps commands from passing them on.
 //!
 //! What the nodes report only narrows the search: each names a bounded number of lost chunks, and only after a round. Whether a chunk is lost
 //! is asked of the nodes now. So the list is whole however much was lost, and a file leaves it as soon as it is healed.
 
-use crate::query::{self, Search, Shown, SuspectPage, Suspects, Unreported};
+use super::request::Request;
+use crate::query::{self, Reuse, ReusedSuspects, Search, Shown, SuspectPage, Suspects, Unreported};
 use crate::server::MasterServer;
 use crate::store::MetaView;
 use cairn_common::chunk::ChunkAddress;
@@ -14,7 +15,8 @@ use cairn_common::net::handshake::PeerCredential;
 use cairn_common::stripe::gather;
 use cairn_common::wire::chunk::{ChunkError, ChunkService as _, StatChunk};
 use cairn_common::wire::coding::PlacedStripe;
-use cairn_common::wire::damage::{DamagePage, DamagedFile, FindDamage};
+use cairn_common::wire::command::{Command, Refusal};
+use cairn_common::wire::damage::{self, DamagePage, DamagedFile, FindDamage};
 use cairn_common::wire::master::MasterError;
 use futures::StreamExt as _;
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,7 +43,14 @@ enum Presence {
     Lost,
 }
 
-/// The questions of one page.
+impl Presence {
+    /// `is_reported`: a node has called the chunk lost, and none has it now.
+    fn is_lost(self, is_reported: bool) -> bool {
+        self == Presence::Lost || (self == Presence::Unknown && is_reported)
+    }
+}
+
+/// The questions of one page or command.
 struct Inquiry<'a> {
     server: &'a MasterServer,
     links: BTreeMap<NodeId, RemoteChunkserver>,
@@ -52,7 +61,8 @@ impl MasterServer {
     pub(super) async fn find_damage(&self, request: FindDamage, shown: Shown) -> Result<DamagePage, MasterError> {
         self.must_lead()?;
         let down: BTreeSet<NodeId> = self.orders()?.down.into_iter().collect();
-        let (reported, doubtful) = self.reported_lost()?;
+        let (reported, mut doubtful) = self.reported_lost()?;
+        doubtful.extend(self.unconfirmed_nodes()?);
         let mut page = DamagePage { partial: !down.is_empty(), ..DamagePage::default() };
         // While a node is down, no other chunk can be shown to be lost.
         let unreported = match doubtful.is_empty() || page.partial {
@@ -71,9 +81,8 @@ impl MasterServer {
             let presence = match presence {
                 // Even if it was reported as lost: repair does not wait for a node that has left the ring.
                 Presence::Unknown if request.unavailable => presence,
-                Presence::Unknown if reported.contains(&address) => Presence::Lost,
-                Presence::Lost => presence,
-                Presence::Unknown | Presence::Held => continue,
+                _ if presence.is_lost(reported.contains(&address)) => Presence::Lost,
+                _ => continue,
             };
             unreadable.insert(address, presence);
         }
@@ -94,9 +103,45 @@ impl MasterServer {
         Ok(page)
     }
 
-    /// The chunks that nodes have reported as lost, and the nodes that may have lost others.
+    /// Refuses to copy a damaged version, to put it in the place of another file, or to make a file of a damaged part. While no chunk is noted
+    /// as lost, that reads one row.
+    pub(super) async fn check_reused(&self, request: &Request<'_>, command: &Command) -> Result<(), MasterError> {
+        let reuses = Reuse::of(command);
+        if reuses.is_empty() || self.read(query::lost)?.is_empty() {
+            return Ok(());
+        }
+        // Boxed, or its size would be that of the future of every command.
+        match Box::pin(self.first_damaged(reuses)).await? {
+            None => Ok(()),
+            // Earlier clients cannot read the refusal.
+            Some(refusal) if request.call.level < damage::LEVEL => Err(Refusal::Invalid(refusal.to_string()).into()),
+            Some(refusal) => Err(refusal.into()),
+        }
+    }
+
+    /// Nodes that have only yet to confirm their replicas make no chunk suspect here: every copy would wait for questions after a restart.
+    async fn first_damaged(&self, reuses: Vec<Reuse>) -> Result<Option<Refusal>, MasterError> {
+        self.must_lead()?;
+        let down: BTreeSet<NodeId> = self.orders()?.down.into_iter().collect();
+        let (reported, doubtful) = self.reported_lost()?;
+        let unreported = match doubtful.is_empty() || !down.is_empty() {
+            true => Unreported::None,
+            false => Unreported::OwnedBy(doubtful, self.members()?),
+        };
+        let suspects = Suspects { reported: reported.clone(), unreported, found: BTreeSet::new() };
+        let inquiry = Inquiry::new(self, down)?;
+        let chunks_max = inquiry.searched_max()?.min(CHUNKS_MAX);
+        let ReusedSuspects { chunks, refusals } =
+            self.read_on_pool(move |view| query::reused_suspects(view, &reuses, &suspects, chunks_max)).await?;
+        let answers = inquiry.of_chunks(chunks.keys().copied().collect(), Search::Everywhere).await?;
+        let lost = answers.into_iter().filter(|(address, presence)| presence.is_lost(reported.contains(address)));
+        let first = lost.filter_map(|(address, _)| chunks.get(&address).copied()).min();
+        Ok(first.and_then(|first| refusals.into_iter().nth(first)))
+    }
+
+    /// The chunks that nodes have reported as lost, and the nodes that have lost more than they name.
     fn reported_lost(&self) -> Result<(BTreeSet<ChunkAddress>, BTreeSet<NodeId>), MasterError> {
-        let mut doubtful = BTreeSet::from_iter(self.unconfirmed_nodes()?);
+        let mut doubtful = BTreeSet::new();
         let mut lost: BTreeSet<ChunkAddress> = self.read(query::lost)?.into_iter().collect();
         for (node, (_, heartbeat)) in self.heartbeats.lock().unwrap_or_else(PoisonError::into_inner).iter() {
             lost.extend(&heartbeat.upkeep.lost);
@@ -115,6 +160,11 @@ impl<'a> Inquiry<'a> {
         Ok(Inquiry { server, links: links.collect(), silent: Mutex::new(down) })
     }
 
+    /// How many chunks may be looked for on every node.
+    fn searched_max(&self) -> Result<usize, MasterError> {
+        Ok(QUESTIONS_MAX / self.server.members()?.chunkservers().count().max(1))
+    }
+
     /// A page of files, and those of its chunks that must be looked for everywhere. If those are too many for a cluster of this size, their
     /// likely nodes are asked first; and if too many are left, the page ends earlier.
     async fn page(
@@ -127,7 +177,7 @@ impl<'a> Inquiry<'a> {
             let request = request.clone();
             self.server.read_on_pool(move |view| query::suspect_files(view, &request, shown, &suspects, chunks_max))
         };
-        let searched_max = QUESTIONS_MAX / self.server.members()?.chunkservers().count().max(1);
+        let searched_max = self.searched_max()?;
         let (mut page, mut held) = (read(suspects.clone(), CHUNKS_MAX).await?, BTreeSet::new());
         let mut chunks = page.chunks();
         if chunks.len() > searched_max {

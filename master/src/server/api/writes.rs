@@ -69,6 +69,7 @@ impl MasterServer {
             values.iter().try_for_each(|value| self.check_setting(request, bucket, value))?;
         }
         self.check_fetched(request, &command)?;
+        self.check_reused(request, &command).await?;
         match &mut command {
             Command::OpenSession { owner, .. } => {
                 self.check_session_share(request).await?;

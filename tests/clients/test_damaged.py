@@ -1,0 +1,142 @@
+"""A copy, a rename and a restore read no byte. None of them may pass a damaged file off as a copy, or put it in the place of another."""
+
+import json
+import os
+
+import pytest
+from botocore.exceptions import ClientError
+from conftest import Cluster, eventually
+
+MIB = 1 << 20
+# Exit codes of the command line.
+SOME_FAILED, CORRUPT = 8, 9
+BODY = os.urandom(7 * MIB)
+# The one chunk of it that is lost.
+LOST = 6 * MIB
+
+
+def damaged_cluster(folder):
+    """Its files and its upload have the bytes of BODY, and are damaged. Tests change files of their own; the snapshot `then` has all."""
+    cluster = Cluster(folder, "--nodes", "1", settings='backup-pause = 0\nread-cache-size = "0"')
+    s3 = cluster.boto3()
+    cluster.cli("mb", "files")
+    for key in "bad", "aside", "replaced", "undone", "removed", "tree/renamed":
+        s3.put_object(Bucket="files", Key=key, Body=BODY)
+    upload = s3.create_multipart_upload(Bucket="files", Key="in-parts")["UploadId"]
+    s3.upload_part(Bucket="files", Key="in-parts", UploadId=upload, PartNumber=3, Body=BODY)
+    cluster.cli("snap", "create", "files", "then")
+    for pack in cluster.folder.rglob("*.pack"):
+        if (at := pack.read_bytes().find(BODY[LOST + 1000 : LOST + 1032])) >= 0:
+            with pack.open("r+b") as file:
+                file.seek(at)
+                file.write(b"damage")
+    assert cluster.cli("verify", "cairn://files/bad", check=False).returncode == CORRUPT
+    eventually(lambda: "x-damaged" in s3.head_object(Bucket="files", Key="bad")["ResponseMetadata"]["HTTPHeaders"])
+    return cluster
+
+
+@pytest.fixture(scope="module")
+def node(base):
+    cluster = damaged_cluster(base / "damaged")
+    yield cluster
+    cluster.close()
+
+
+@pytest.fixture
+def s3(node):
+    return node.boto3()
+
+
+def put_sound(s3, *keys):
+    for key in keys:
+        s3.put_object(Bucket="files", Key=key, Body=b"sound")
+
+
+def is_sound(s3, key):
+    return s3.get_object(Bucket="files", Key=key)["Body"].read() == b"sound"
+
+
+def keys(s3, prefix):
+    return [file["Key"] for file in s3.list_objects_v2(Bucket="files", Prefix=prefix).get("Contents", [])]
+
+
+def failure(node, *words, code=CORRUPT):
+    done = node.cli(*words, check=False)
+    assert done.returncode == code, (words, done.stderr)
+    return " ".join(done.stderr.decode().split())
+
+
+@pytest.mark.parametrize("verb", [["cp"], ["cp", "-n"], ["mv"]], ids=" ".join)
+def test_it_replaces_no_file(node, s3, verb):
+    put_sound(s3, "kept")
+    assert "files/bad is damaged" in failure(node, *verb, "cairn://files/bad", "cairn://files/kept")
+    assert is_sound(s3, "kept") and keys(s3, "bad") == ["bad"]
+
+
+def test_it_is_neither_copied_nor_moved_to_another_bucket(node, s3):
+    node.cli("mb", "other")
+    for verb in "cp", "mv":
+        assert "is not copied" in failure(node, verb, "cairn://files/bad", "cairn://other/bad")
+    assert s3.list_objects_v2(Bucket="other")["KeyCount"] == 0 and keys(s3, "bad") == ["bad"]
+
+
+def test_it_is_not_restored_over_another_version(node, s3):
+    put_sound(s3, "replaced", "undone")
+    for words in ["restore", "--at", "then", "cairn://files/replaced"], ["undo", "cairn://files/undone"]:
+        assert "that version of" in (told := failure(node, *words)) and "not replace the current one" in told, told
+    assert is_sound(s3, "replaced") and is_sound(s3, "undone")
+
+
+def test_what_replaces_nothing_and_promises_no_copy_works(node, s3):
+    node.cli("mv", "cairn://files/aside", "cairn://files/set-aside")
+    node.cli("rm", "cairn://files/removed")
+    node.cli("restore", "--at", "then", "cairn://files/removed")
+    s3.copy_object(Bucket="files", Key="bad", CopySource="files/bad", Metadata={"a": "b"}, MetadataDirective="REPLACE")
+    assert keys(s3, "set-aside") + keys(s3, "removed") == ["set-aside", "removed"]
+
+
+def test_s3_refuses_it_and_copies_its_sound_ranges(s3):
+    put_sound(s3, "kept")
+    upload = {"Bucket": "files", "Key": "salvaged"}
+    upload["UploadId"] = s3.create_multipart_upload(**upload)["UploadId"]
+
+    def part(first, last):
+        source = {"CopySource": "files/bad", "CopySourceRange": f"bytes={first}-{last}"}
+        return s3.upload_part_copy(**upload, **source, PartNumber=1)["CopyPartResult"]["ETag"]
+
+    for call in (
+        lambda: s3.copy_object(Bucket="files", Key="kept", CopySource="files/bad"),
+        lambda: s3.rename_object(Bucket="files", Key="kept", RenameSource="bad"),
+        lambda: part(0, LOST),
+        lambda: part(len(BODY) - 1, len(BODY) - 1),
+    ):
+        with pytest.raises(ClientError, match="InternalError.*is damaged"):
+            call()
+    with pytest.raises(ClientError, match="PreconditionFailed"):
+        s3.rename_object(Bucket="files", Key="kept", RenameSource="bad", DestinationIfNoneMatch="*")
+    s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": part(0, LOST - 1)}]})
+    assert s3.get_object(Bucket="files", Key="salvaged")["Body"].read() == BODY[:LOST] and is_sound(s3, "kept")
+
+
+@pytest.mark.parametrize("action", ["copy", "move"])
+def test_the_http_api_refuses_it(node, s3, action):
+    put_sound(s3, "kept")
+    answer = node.curl("-d", '{"from": "files/bad"}', f"{node.api}/v1/objects/files/kept?{action}").stdout
+    assert json.loads(answer)["type"] == "urn:cairn:problem:file-damaged" and is_sound(s3, "kept")
+
+
+def test_a_damaged_part_makes_no_file_and_to_upload_it_again_heals_at_once(base):
+    cluster = damaged_cluster(base / "healed")
+    try:
+        failure(cluster, "cp", "cairn://files/bad", "cairn://files/copy")
+        s3, upload = cluster.boto3(), {"Bucket": "files", "Key": "in-parts"}
+        upload["UploadId"] = s3.list_multipart_uploads(Bucket="files")["Uploads"][0]["UploadId"]
+        parts = {"Parts": [{"PartNumber": 3, "ETag": s3.list_parts(**upload)["Parts"][0]["ETag"]}]}
+        with pytest.raises(ClientError, match="InvalidPart.*art 3 was damaged"):
+            s3.complete_multipart_upload(**upload, MultipartUpload=parts)
+        s3.upload_part(**upload, PartNumber=3, Body=BODY)
+        s3.complete_multipart_upload(**upload, MultipartUpload=parts)
+        cluster.cli("cp", "cairn://files/bad", "cairn://files/copy")
+        assert cluster.cli("cat", "cairn://files/copy").stdout == BODY
+    finally:
+        cluster.close()
