@@ -125,6 +125,17 @@ def test_the_http_api_refuses_it(node, s3, action):
     assert json.loads(answer)["type"] == "urn:cairn:problem:file-damaged" and is_sound(s3, "kept")
 
 
+def test_a_sync_keeps_the_sound_copy_of_a_file_that_was_renamed(node, s3, tmp_path):
+    (tmp_path / "earlier").write_bytes(BODY)
+    put_sound(s3, "mirror/earlier", "tree/another")
+    for destination in tmp_path, "cairn://files/mirror":
+        told = failure(node, "sync", "--delete", "cairn://files/tree", destination, code=SOME_FAILED)
+        assert "nothing was removed" in told, told
+    assert (tmp_path / "earlier").read_bytes() == BODY and keys(s3, "mirror/") == ["mirror/another", "mirror/earlier"]
+    node.cli("sync", "--delete", "--exclude", "renamed", "cairn://files/tree", tmp_path)
+    assert (tmp_path / "another").exists() and not (tmp_path / "earlier").exists()
+
+
 def test_a_damaged_part_makes_no_file_and_to_upload_it_again_heals_at_once(base):
     cluster = damaged_cluster(base / "healed")
     try:

@@ -27,6 +27,8 @@ pub(crate) struct Tally {
     last: Option<Exit>,
     /// Whether a failure came from something that passes.
     passing: bool,
+    /// Whether a failure came from a damaged file.
+    damaged: bool,
     /// Whether the command gave up, with the code of this failure.
     gave_up: bool,
     differs: bool,
@@ -81,6 +83,7 @@ impl Tally {
         self.failed += 1;
         self.last = Some(exit);
         self.passing |= passes(exit);
+        self.damaged |= exit == Exit::Corrupt;
     }
 
     /// Reports a failure and counts it. If standard output is closed, returns it instead: no reader is left.
@@ -104,6 +107,11 @@ impl Tally {
         self.passing
     }
 
+    /// Whether something failed because a file is damaged.
+    pub(crate) fn has_met_damage(&self) -> bool {
+        self.damaged
+    }
+
     /// Counts what another part of the command did.
     pub(crate) fn add(&mut self, other: Tally) {
         self.done += other.done;
@@ -112,6 +120,7 @@ impl Tally {
         self.bytes += other.bytes;
         self.last = other.last.or(self.last);
         self.passing |= other.passing;
+        self.damaged |= other.damaged;
         self.gave_up |= other.gave_up;
         self.differs |= other.differs;
     }

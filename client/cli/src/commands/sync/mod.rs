@@ -2,9 +2,9 @@
 //! damaged in the destination.
 //!
 //! What is missing or differs is transferred in a first pass. With `--delete` a second pass lists both sides once more and removes what
-//! only the destination has, except below unreadable parts of the source, which look as if they were deleted. It is skipped if the network
-//! or a lack of space blocked a transfer, such as the new name of a file whose old one would be removed. A third pass transfers files for
-//! which directories had to make way, and the reverse.
+//! only the destination has, except below unreadable parts of the source, which look as if they were deleted. It is skipped if the network,
+//! damage or a lack of space blocked a transfer, such as the new name of a file whose old one would be removed. A third pass transfers files
+//! for which directories had to make way, and the reverse.
 
 mod attributes;
 mod damage;
@@ -154,6 +154,13 @@ pub(crate) async fn run(session: &CommandContext, args: SyncArgs) -> Result<Tall
         return tally.give_up(session, failure.at(Path::new(&args.source).display()));
     }
     if !args.delete {
+        return Ok(tally);
+    }
+    if tally.has_met_damage() {
+        session.out.note(
+            "a file is damaged, so nothing was removed: the destination may have a sound copy under another name \
+             (see cairn diff). Upload a sound copy to the source; if there is none, --exclude the damaged file",
+        );
         return Ok(tally);
     }
     if tally.is_worth_repeating() {
