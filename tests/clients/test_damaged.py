@@ -136,6 +136,13 @@ def test_a_sync_keeps_the_sound_copy_of_a_file_that_was_renamed(node, s3, tmp_pa
     assert (tmp_path / "another").exists() and not (tmp_path / "earlier").exists()
 
 
+def test_diff_names_the_file_that_it_cannot_read(node, s3):
+    s3.put_object(Bucket="files", Key="twin/renamed", Body=BODY[:-1] + bytes([BODY[-1] ^ 1]))
+    told = node.cli("--json", "diff", "cairn://files/tree", "cairn://files/twin", check=False)
+    errors = [json.loads(line) for line in (told.stdout + told.stderr).splitlines() if b'"corrupt"' in line]
+    assert [error["path"] for error in errors] == ["cairn://files/tree/renamed"], told
+
+
 def test_a_damaged_part_makes_no_file_and_to_upload_it_again_heals_at_once(base):
     cluster = damaged_cluster(base / "healed")
     try:

@@ -52,6 +52,8 @@ fn the_files_of_a_replaced_disk_are_named_and_a_sync_heals_them() {
             assert!(!compared.status.success() && said.matches("it is damaged").count() == named.len(), "{said}");
         }
         cluster.cli_json(&["diff", "cairn://abc/tree", "cairn://abc/tree"])?;
+        let unlisted = cluster.cli(&["diff", folder.to_str().unwrap(), "cairn://absent"])?;
+        assert!(unlisted.status.code() == Some(5) && unlisted.stdout.is_empty(), "{unlisted:?}");
 
         let (sound, name) = (cluster.folder().join("sound"), named.first().unwrap().replace("tree/", ""));
         std::fs::write(&sound, "sound")?;

@@ -7,7 +7,7 @@ use super::records::address;
 use super::trees::{CompareOptions, Tree};
 use crate::compare::{LocalFile, is_same};
 use crate::context::CommandContext;
-use crate::failure::{Exit, Failure};
+use crate::failure::{AtPath as _, Exit, Failure};
 use crate::gateway_client::FileBody;
 use crate::merge::{FileLocation, Pair, TreeFile, pairs};
 use crate::output::OutputRecord;
@@ -18,7 +18,7 @@ use cairn_client::Client;
 use cairn_common::file::ETags;
 use cairn_common::name::FilePath;
 use clap::Args;
-use futures::{Stream, StreamExt as _, TryStreamExt as _, stream};
+use futures::{Stream, StreamExt as _, TryStreamExt as _, future, stream};
 use serde::Serialize;
 use std::ffi::OsString;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -117,6 +117,9 @@ pub(super) async fn compare(
     let CompareOptions { size_only, links, filter } = compared;
     let filter = other.rooted(one.rooted(filter.build(session)?));
     let both = pairs(one.files(session, links, &filter), other.files(session, links, &filter));
+    // After a listing has failed, all further files of the other tree would seem to be only there.
+    let both = both
+        .scan(false, |has_failed, pair| future::ready((!std::mem::replace(has_failed, pair.is_err())).then_some(pair)));
     let both = with_damage(both.boxed(), &one, &other);
     let differences = AtomicU64::new(0);
     let compared = Comparison { session, one: &one, other: &other, client: &client, size_only };
@@ -235,7 +238,9 @@ impl Comparison<'_> {
 
     async fn bytes_of(&self, tree: &Tree, path: &FilePath) -> Result<FileBody, Failure> {
         let Tree::Remote(remote, client) = tree else { return Err(Failure::new(Exit::Other, "it is not stored")) };
-        Ok(read(self.session, client, remote.profile.as_deref(), path).await?.1)
+        let shown = address(remote.profile.as_deref(), path);
+        let (_, body) = read(self.session, client, remote.profile.as_deref(), path).await.at(&shown)?;
+        Ok(body.map_err(move |failure| failure.at(&shown)).boxed())
     }
 }
 
