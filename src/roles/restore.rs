@@ -264,6 +264,9 @@ fn paths(disks: &[(PathBuf, VolumeIdentity)]) -> Vec<PathBuf> {
 
 /// The key that was named or is in the data directory, and those that the disks give together. One at least.
 fn cluster_keys(args: &RestoreArgs, data: &DataFolder, disks: &[PathBuf]) -> anyhow::Result<Vec<ClusterKey>> {
+    if let Some(file) = &args.cluster_key {
+        super::settings::check_secret_path("--cluster-key", file)?;
+    }
     let file = args.cluster_key.clone().unwrap_or_else(|| data.file("cluster.key"));
     let shared = keys_from_shares(&RealDisk, disks);
     match parse_key(&file) {

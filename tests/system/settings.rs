@@ -61,3 +61,14 @@ fn a_secret_in_place_of_its_file_is_not_shown() {
         std::fs::remove_dir_all(&folder).unwrap();
     }
 }
+
+#[test]
+fn a_cluster_key_in_place_of_its_file_is_not_shown() {
+    let (folder, key) = (new_folder().unwrap(), "5ec2e7".repeat(10));
+    let mut command = Command::new(program().unwrap());
+    command.current_dir(&folder).env_clear().args(["master", "restore", "--data", "data", "--cluster-key", &key]);
+    let ended = command.args(["--from-chunkservers", "http://127.0.0.1:1"]).output().unwrap();
+    let said = String::from_utf8([ended.stdout, ended.stderr].concat()).unwrap();
+    assert!(!ended.status.success() && said.contains("Give the path of a file") && !said.contains(&key), "{said}");
+    std::fs::remove_dir_all(&folder).unwrap();
+}
