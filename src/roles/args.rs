@@ -393,9 +393,14 @@ pub(super) fn without_empty_variables(command: clap::Command) -> clap::Command {
 /// The settings of a file as flags, but for those that were given otherwise.
 pub(super) fn flags_of_file(file: &Path, role: &clap::Command, given: &ArgMatches) -> anyhow::Result<Vec<OsString>> {
     let text = read_text(file)?;
-    let table: toml::Table = toml::from_str(&text).map_err(|error| match curly_quotes(&text) {
-        Some(cause) => anyhow::Error::new(error).context(cause),
-        None => error.into(),
+    // The library's own text quotes the line, which may hold a secret.
+    let table: toml::Table = toml::from_str(&text).map_err(|error: toml::de::Error| {
+        let line = error.span().map_or(1, |span| text[..span.start].matches('\n').count() + 1);
+        let error = anyhow::anyhow!("line {line}: {}", error.message());
+        match curly_quotes(&text) {
+            Some(cause) => error.context(cause),
+            None => error,
+        }
     })?;
     // None has a value of its own accord.
     let has_value = |name: &str| given.value_source(&name.replace('-', "_")).is_some();
@@ -488,9 +493,10 @@ mod tests {
             ("disks = 2\ndisk = [\"/a\"]", "cannot be used with"),
             ("zone = \u{201c}z\u{201d}", "line 1 has the quotation mark"),
             ("zone = { a = 1 }", "zone: a text, a number"),
+            ("zone = \"z\"\njoin-token = hush", "line 2: "),
         ] {
             let error = format!("{:#}", with_file(text, &[]).unwrap_err());
-            assert!(error.contains(told) && !error.contains("Usage"), "{text}: {error}");
+            assert!(error.contains(told) && !error.contains("Usage") && !error.contains("hush"), "{text}: {error}");
         }
     }
 
