@@ -330,6 +330,12 @@ def test_a_backup_whose_answers_are_lost_tells_of_its_holds(behind, tmp_path):
     assert b"no new backup" in told and b"collect status" in told and b"nothing was changed" not in told, told
 
 
+def test_a_backup_says_when_it_tries_again(behind, tmp_path):
+    with behind_a_faulty_proxy(behind, tmp_path, lambda call: 504 if call else None) as laptop:
+        told = laptop.run("admin", "backup", tmp_path / "backup", code=3).stderr
+    assert b"trying again, 1 of 5" in told, told
+
+
 def test_a_backup_whose_hold_is_not_confirmed_says_how_long_it_lasts(behind, tmp_path):
     file = tmp_path / "backup"
     with behind_a_faulty_proxy(behind, tmp_path, lambda call: 504 if file.exists() else None) as laptop:

@@ -71,7 +71,10 @@ pub(super) async fn run(session: &CommandContext, args: BackupArgs) -> Result<Ta
     let mut tries = if is_sink(&args.file) { TRIES } else { 0 };
     let (record, hold) = loop {
         match fetch(session, &client, &args).await {
-            Err(failure) if failure.exit == Exit::Network && tries < TRIES => tries += 1,
+            Err(failure) if failure.exit == Exit::Network && tries < TRIES => {
+                tries += 1;
+                session.out.note(&format!("{}; trying again, {tries} of {TRIES}", printable(&failure.message)));
+            }
             Err(failure) if failure.exit == Exit::Network => {
                 return Err(failure.advise(format!(
                     "there is no new backup; look at cairn admin status, and try again. These tries may keep the data of removed files for {BEGUN_HOLD_HOURS} hours: \
