@@ -372,8 +372,10 @@ pub const INCOMING_BODY_MS: u64 = 60_000;
 pub const OUTGOING_MAX: usize = 512;
 /// A piece of a chunk body on its way out.
 pub const OUTGOING_PIECE_BYTES: u32 = 128 << 10;
-/// Concurrent re-verifications on behalf of readers; more are dropped, the next reader reports again.
+/// Concurrent re-verifications on behalf of readers.
 pub const REPORTED_CHECKS_MAX: usize = 4;
+/// Replicas of a node that wait for one. Further reports are dropped, and left to the next reader or the scrub.
+pub const REPORTS_WAITING_MAX: usize = 4096;
 /// Chunks in one page of an inventory.
 pub const INVENTORY_PAGE_MAX: usize = 1000;
 /// Slots that a chunkserver compares with the masters at a time.

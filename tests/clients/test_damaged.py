@@ -15,6 +15,15 @@ BODY = os.urandom(7 * MIB)
 LOST = 6 * MIB
 
 
+def overwrite(cluster, pieces):
+    """Damages the replicas that have these bytes."""
+    for pack in cluster.folder.rglob("*.pack"):
+        with pack.open("r+b") as file:
+            for at in filter(lambda at: at >= 0, map(file.read().find, pieces)):
+                file.seek(at)
+                file.write(b"damage")
+
+
 def damaged_cluster(folder):
     """Its files and its upload have the bytes of BODY, and are damaged. Tests change files of their own; the snapshot `then` has all."""
     cluster = Cluster(folder, "--nodes", "1", settings='backup-pause = 0\nread-cache-size = "0"')
@@ -25,11 +34,7 @@ def damaged_cluster(folder):
     upload = s3.create_multipart_upload(Bucket="files", Key="in-parts")["UploadId"]
     s3.upload_part(Bucket="files", Key="in-parts", UploadId=upload, PartNumber=3, Body=BODY)
     cluster.cli("snap", "create", "files", "then")
-    for pack in cluster.folder.rglob("*.pack"):
-        if (at := pack.read_bytes().find(BODY[LOST + 1000 : LOST + 1032])) >= 0:
-            with pack.open("r+b") as file:
-                file.seek(at)
-                file.write(b"damage")
+    overwrite(cluster, [BODY[LOST + 1000 : LOST + 1032]])
     assert cluster.cli("verify", "cairn://files/bad", check=False).returncode == CORRUPT
     eventually(lambda: "x-damaged" in s3.head_object(Bucket="files", Key="bad")["ResponseMetadata"]["HTTPHeaders"])
     return cluster
@@ -141,6 +146,20 @@ def test_diff_names_the_file_that_it_cannot_read(node, s3):
     told = node.cli("--json", "diff", "cairn://files/tree", "cairn://files/twin", check=False)
     errors = [json.loads(line) for line in (told.stdout + told.stderr).splitlines() if b'"corrupt"' in line]
     assert [error["path"] for error in errors] == ["cairn://files/tree/renamed"], told
+
+
+def test_all_that_a_verification_finds_becomes_known(base):
+    cluster = Cluster(base / "many-damaged", "--nodes", "1", settings="backup-pause = 0")
+    try:
+        s3, bodies = cluster.boto3(), [os.urandom(MIB) for _ in range(40)]
+        cluster.cli("mb", "files")
+        for number, body in enumerate(bodies):
+            s3.put_object(Bucket="files", Key=str(number), Body=body)
+        overwrite(cluster, [body[1000:1032] for body in bodies])
+        failure(cluster, "verify", "-r", "-j", "40", "cairn://files", code=SOME_FAILED)
+        eventually(lambda: cluster.cli("--json", "admin", "damaged", check=False).stdout.count(b'"type":"damaged"') == 40, 60)
+    finally:
+        cluster.close()
 
 
 def test_a_damaged_part_makes_no_file_and_to_upload_it_again_heals_at_once(base):

@@ -7,10 +7,12 @@
 mod drain;
 mod duplicates;
 mod fragments;
+mod reported;
 mod unsettled;
 
 pub(crate) use fragments::DiskChoice;
 
+use self::reported::Reports;
 use self::unsettled::UnsettledChunks;
 use super::index::{ChunkRow, IndexError, ScanStart};
 use super::volume::{AppendError, ChunkReader, Prepared, ReadError, RemoveIf, RemoveOutcome, ScrubCursor, Volume};
@@ -18,7 +20,7 @@ use bytes::Bytes;
 use cairn_common::backup::pieces;
 use cairn_common::chunk::{ChunkAddress, VerifiedChunk};
 use cairn_common::ids::{Slot, Stamp, VolumeId};
-use cairn_common::limits::{INVENTORY_PAGE_MAX, REPORTED_CHECKS_MAX};
+use cairn_common::limits::INVENTORY_PAGE_MAX;
 use cairn_common::ring::SLOTS;
 use cairn_common::seam::{Pool, Shortage};
 use cairn_common::wire::chunk::{ChunkStat, HeldChunk, SlotDigest};
@@ -28,7 +30,6 @@ use std::io;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
-use tokio::sync::Semaphore;
 
 /// Rows of one volume that a digest looks at together.
 const DIGEST_ROWS: usize = 4096;
@@ -39,7 +40,7 @@ const READ_HERE_BYTES: u32 = 1 << 20;
 pub struct Store {
     volumes: RwLock<Arc<[Arc<Volume>]>>,
     pool: Pool,
-    checks: Semaphore,
+    reports: Reports,
     stripe_locks: Arc<fragments::StripeLocks>,
     unsettled: UnsettledChunks,
     /// Whether a chunk may be on more than one volume.
@@ -139,7 +140,7 @@ impl Store {
         Store {
             volumes: RwLock::new(volumes.into()),
             pool,
-            checks: Semaphore::new(REPORTED_CHECKS_MAX),
+            reports: Reports::new(),
             stripe_locks: Arc::default(),
             unsettled: UnsettledChunks::default(),
             may_have_duplicates: AtomicBool::new(true),
@@ -344,21 +345,6 @@ impl Store {
             Ok(good)
         };
         self.pool.run(check).await
-    }
-
-    /// The same after a reader's report: a few at a time, further reports are dropped.
-    pub async fn verify_reported(&self, address: ChunkAddress) {
-        let Ok(_permit) = self.checks.try_acquire() else { return };
-        match self.verify(address).await {
-            Ok(good) => tracing::info!(%address, good, "a replica was checked because a read of it failed"),
-            Err(error) => tracing::warn!(%address, %error, "a replica cannot be checked"),
-        }
-    }
-
-    /// For tests: no reader's report is checked while the returned permit is held.
-    #[cfg(test)]
-    pub(crate) fn without_checks(&self) -> tokio::sync::SemaphorePermit<'_> {
-        self.checks.try_acquire_many(REPORTED_CHECKS_MAX as u32).expect("no check is under way")
     }
 
     /// Verifies a chunk from disk, and has every removal spare it that was decided on before `touched` or has been done by now: its

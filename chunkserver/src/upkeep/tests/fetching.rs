@@ -60,6 +60,28 @@ async fn a_copy_that_is_bad_is_passed_over_and_its_node_looks_for_itself() {
 }
 
 #[tokio::test]
+async fn reports_that_come_while_others_are_checked_wait_for_their_turn() {
+    let world = World::new(1, &[1]).await;
+    let (store, chunks) = (world.nodes[&NodeId(1)].0.service().store(), [0, 1, 2].map(|it| chunk(it, 300_000)));
+    let busy = store.without_checks();
+    for chunk in &chunks {
+        world.put(1, chunk, 5).await;
+        world.rot(1, chunk);
+        store.verify_reported(chunk.address()).await;
+        assert!(!store.is_quarantined(chunk.address()).await.unwrap());
+    }
+    drop(busy);
+    for chunk in &chunks {
+        let quarantined = async {
+            while !store.is_quarantined(chunk.address()).await.unwrap() {
+                tokio::task::yield_now().await;
+            }
+        };
+        tokio::time::timeout(Duration::from_secs(30), quarantined).await.unwrap();
+    }
+}
+
+#[tokio::test]
 async fn a_chunk_that_no_node_has_is_named_and_one_whose_holder_is_down_is_waited_for() {
     let world = World::new(3, &[1, 2]).await;
     let (gone, away) = (chunk(1, 1_000), chunk(2, 1_000));
