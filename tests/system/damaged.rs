@@ -78,6 +78,48 @@ fn the_files_of_a_replaced_disk_are_named_and_a_sync_heals_them() {
 }
 
 #[test]
+fn a_damaged_file_replaces_no_other_while_another_node_is_down() {
+    block_on(async {
+        let shape = Shape::Split { masters: 1, chunkservers: 2, gateways: 0 };
+        let (cluster, folder) = (Cluster::start(Plan { replicas: Some(1), ..Plan::new(shape) })?, new_folder()?);
+        for seed in 0..FILES {
+            std::fs::write(folder.join(seed.to_string()), TestBody { seed, length: 20_000 }.bytes())?;
+        }
+        cluster.cli_json(&["mb", "abc"])?;
+        cluster.cli_json(&["sync", folder.to_str().unwrap(), "cairn://abc/tree"])?;
+        std::fs::write(folder.join("sound"), "sound")?;
+        cluster.cli_json(&["put", folder.join("sound").to_str().unwrap(), "cairn://abc/sound"])?;
+        cluster.kill("chunkserver-1", "TERM")?;
+        let disk = &cluster.disks("chunkserver-1")[0];
+        std::fs::remove_dir_all(disk)?;
+        std::fs::create_dir(disk)?;
+        std::fs::write(disk.join("new-disk"), "")?;
+        cluster.start_process("chunkserver-1")?;
+        let records = |words: &[&str], kind: &str| {
+            Vec::from_iter(cluster.cli_json(words).unwrap().into_iter().filter(|record| record["type"] == kind))
+        };
+        let is_damaged = || records(&["admin", "status"], "cluster")[0]["health"].to_string().contains("damaged");
+        assert!(eventually(Duration::from_secs(90), async || Ok(is_damaged())).await?);
+        let lost = records(&["admin", "damaged"], "damaged");
+
+        cluster.kill("chunkserver-2", "KILL")?;
+        let replace_by = |file: &serde_json::Value| {
+            let from = format!("cairn://abc/{}", file["key"].as_str().unwrap());
+            cluster.cli(&["mv", &from, "cairn://abc/sound"]).unwrap().status.code()
+        };
+        // The node names only some. For another the command says "try again", after several of that node's rounds.
+        let named = records(&["admin", "damaged"], "damaged");
+        let code = replace_by(lost.iter().find(|file| !named.contains(file)).unwrap());
+        assert!(matches!(code, Some(3 | 9)), "{code:?}");
+        assert_eq!(replace_by(&records(&["admin", "damaged"], "damaged")[0]), Some(9));
+        assert_eq!(cluster.cli(&["cat", "cairn://abc/sound"])?.stdout, b"sound");
+        std::fs::remove_dir_all(&folder)?;
+        cluster.wipe()
+    })
+    .unwrap();
+}
+
+#[test]
 fn the_files_that_need_a_dead_node_are_those_that_its_removal_loses() {
     block_on(async {
         let shape = Shape::Split { masters: 1, chunkservers: 2, gateways: 0 };

@@ -230,18 +230,24 @@ impl Context {
         let rate = self.set_fetch_rate();
         self.progress.change(|upkeep| upkeep.fetch_bytes_per_second = rate);
         let fetched = self.fetch_from_anywhere(&batch, round.epoch).await?;
-        let mut lost = Vec::new();
+        let (mut lost, mut undecided) = (Vec::new(), Vec::new());
         for (chunk, fetched) in fetched {
             match fetched {
                 FetchOutcome::Stored => {}
-                FetchOutcome::Deferred | FetchOutcome::NotStored => round.defer(&chunk),
+                FetchOutcome::NotStored => round.defer(&chunk),
+                FetchOutcome::Deferred => {
+                    round.defer(&chunk);
+                    undecided.push(chunk.address);
+                }
                 // A restored state refers to backups that were removed since. The leader reads the newest back, and replaces it.
                 FetchOutcome::Lost if chunk.address.domain == pieces::domain() => {}
                 FetchOutcome::Lost => lost.push(chunk.address),
             }
         }
-        if !lost.is_empty() && self.view.coding().is_some() {
-            lost = self.peers.lost_chunks(lost).await?;
+        let (mut lost, known) = (self.chunks_of(lost).await?, self.progress.now().lost);
+        // The silence of a node is no sign that a lost chunk is back.
+        if !known.is_empty() {
+            lost.extend(self.chunks_of(undecided).await?.into_iter().filter(|address| known.contains(address)));
         }
         for address in lost {
             if round.lost.len() < LOST_NAMED_MAX && !round.lost.contains(&address) {
@@ -249,6 +255,14 @@ impl Context {
             }
         }
         Ok(())
+    }
+
+    /// The chunks that these replicas and fragments are of, as far as their forms count.
+    async fn chunks_of(&self, pieces: Vec<ChunkAddress>) -> Result<Vec<ChunkAddress>, RoundError> {
+        if pieces.is_empty() || self.view.coding().is_none() {
+            return Ok(pieces);
+        }
+        Ok(self.peers.lost_chunks(pieces).await?)
     }
 
     /// A large cluster is searched as a whole only for the chunks that their likely nodes do not give.

@@ -98,6 +98,13 @@ async fn a_chunk_that_no_node_has_is_named_and_one_whose_holder_is_down_is_waite
     let upkeep = world.upkeep(1);
     assert_eq!((upkeep.complete, upkeep.lost), (Epoch(1), vec![gone.address()]));
     assert!(world.has(1, &away).await);
+
+    world.near.0.lock().unwrap().remove(&NodeId(3));
+    world.round(1).await;
+    assert_eq!(world.upkeep(1).lost, [gone.address()], "it was not found meanwhile");
+    world.put(2, &gone, 5).await;
+    world.round(1).await;
+    assert_eq!(world.upkeep(1).lost, []);
 }
 
 #[tokio::test]

@@ -119,12 +119,12 @@ impl MasterServer {
         }
     }
 
-    /// Nodes that have only yet to confirm their replicas make no chunk suspect here: every copy would wait for questions after a restart.
+    /// Fails with `Unavailable` if only nodes that do not answer may have a suspect chunk.
     async fn first_damaged(&self, reuses: Vec<Reuse>) -> Result<Option<Refusal>, MasterError> {
         self.must_lead()?;
         let down: BTreeSet<NodeId> = self.orders()?.down.into_iter().collect();
         let (reported, doubtful) = self.reported_lost()?;
-        let unreported = match doubtful.is_empty() || !down.is_empty() {
+        let unreported = match doubtful.is_empty() {
             true => Unreported::None,
             false => Unreported::OwnedBy(doubtful, self.members()?),
         };
@@ -134,9 +134,14 @@ impl MasterServer {
         let ReusedSuspects { chunks, refusals } =
             self.read_on_pool(move |view| query::reused_suspects(view, &reuses, &suspects, chunks_max)).await?;
         let answers = inquiry.of_chunks(chunks.keys().copied().collect(), Search::Everywhere).await?;
-        let lost = answers.into_iter().filter(|(address, presence)| presence.is_lost(reported.contains(address)));
-        let first = lost.filter_map(|(address, _)| chunks.get(&address).copied()).min();
-        Ok(first.and_then(|first| refusals.into_iter().nth(first)))
+        let lost = answers.iter().filter(|(address, presence)| presence.is_lost(reported.contains(address)));
+        match lost.filter_map(|(address, _)| chunks.get(address).copied()).min() {
+            Some(first) => Ok(refusals.into_iter().nth(first)),
+            None if answers.iter().all(|(_, presence)| *presence == Presence::Held) => Ok(None),
+            None => Err(MasterError::Unavailable(
+                "files are damaged, and only nodes that do not answer can say whether this is one of them".to_owned(),
+            )),
+        }
     }
 
     /// The chunks that nodes have reported as lost, and the nodes that have lost more than they name.
