@@ -115,7 +115,7 @@ def test_s3_refuses_it_and_copies_its_sound_ranges(s3):
         lambda: part(0, LOST),
         lambda: part(len(BODY) - 1, len(BODY) - 1),
     ):
-        with pytest.raises(ClientError, match="InternalError.*is damaged"):
+        with pytest.raises(ClientError, match="ObjectDamaged.*files/bad is damaged"):
             call()
     with pytest.raises(ClientError, match="PreconditionFailed"):
         s3.rename_object(Bucket="files", Key="kept", RenameSource="bad", DestinationIfNoneMatch="*")

@@ -182,7 +182,8 @@ fn refused(refusal: Refusal) -> S3Error {
         Refusal::NotFetched { .. } => return unavailable(sentence(&refusal.to_string())),
         Refusal::Damaged { .. } => {
             tracing::error!(%refusal, "a file is damaged");
-            S3ErrorCode::InternalError
+            // Clients repeat a request after a 500, some for many minutes and without a word.
+            return custom("ObjectDamaged", StatusCode::CONFLICT, format!("Nothing was changed: {refusal}"));
         }
         Refusal::NoAcls(_) => S3ErrorCode::AccessControlListNotSupported,
         Refusal::LockInThePast => S3ErrorCode::InvalidArgument,
