@@ -5,7 +5,7 @@ import os
 
 import pytest
 from botocore.exceptions import ClientError
-from conftest import Cluster, eventually
+from conftest import Cluster, eventually, record
 
 MIB = 1 << 20
 # Exit codes of the command line.
@@ -139,6 +139,13 @@ def test_a_sync_keeps_the_sound_copy_of_a_file_that_was_renamed(node, s3, tmp_pa
     assert (tmp_path / "earlier").read_bytes() == BODY and keys(s3, "mirror/") == ["mirror/another", "mirror/earlier"]
     node.cli("sync", "--delete", "--exclude", "renamed", "cairn://files/tree", tmp_path)
     assert (tmp_path / "another").exists() and not (tmp_path / "earlier").exists()
+
+
+def test_stat_says_so(node, s3):
+    put_sound(s3, "kept")
+    assert record(node, "stat", "stat", "cairn://files/bad")["damaged"]
+    assert "damaged" not in record(node, "stat", "stat", "cairn://files/kept")
+    assert b"is damaged" in node.cli("stat", "cairn://files/bad").stderr
 
 
 def test_diff_names_the_file_that_it_cannot_read(node, s3):

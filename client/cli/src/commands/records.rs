@@ -128,6 +128,9 @@ pub(super) struct FileRecord {
     expires: Option<String>,
     metadata: BTreeMap<String, String>,
     checksums: BTreeMap<String, String>,
+    /// It has a chunk that the masters have noted as lost. `false` would be no proof of the contrary, so it is left out.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    damaged: bool,
 }
 
 impl FileRecord {
@@ -152,6 +155,7 @@ impl FileRecord {
             expires: attributes.expires,
             metadata: attributes.user,
             checksums: checksums.collect(),
+            damaged: info.damaged,
         }
     }
 }

@@ -31,8 +31,11 @@ pub(crate) async fn run(session: &CommandContext, args: StatArgs) -> Result<Tall
             return Ok(ItemOutcome::Done(bytes));
         }
         let info = current(&client, &remote.file()?).await.map_err(|failure| folder_hint(failure, &remote))?;
-        let bytes = info.length;
+        let (bytes, is_damaged) = (info.length, info.damaged);
         session.out.facts(&FileRecord::new(remote.to_string(), info))?;
+        if is_damaged {
+            session.out.note(&format!("{remote} is damaged: cairn where shows which of its bytes are lost"));
+        }
         Ok(ItemOutcome::Done(bytes))
     })
     .await
