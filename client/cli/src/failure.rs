@@ -243,7 +243,7 @@ const SEE_QUOTA: &str =
     "see what is used: cairn bucket quota BUCKET; then remove files, or raise it with --max-size or --max-files";
 
 /// What to do about a file that is known to be damaged.
-pub(crate) const KEEP_OTHER_COPIES: &str = "keep every other copy of it: uploading a sound one heals it";
+pub(crate) const KEEP_OTHER_COPIES: &str = "keep every other copy of it: uploading a sound one heals it. First bring back disks that cairn admin status calls missing";
 
 /// What to do after a refusal, where it does not say that itself.
 fn advice_on(refusal: &Refusal) -> Option<String> {
@@ -275,7 +275,9 @@ fn advice_on(refusal: &Refusal) -> Option<String> {
         }
         Refusal::NotFetched { .. } => "nothing was changed; repeat the command when the old store delivers the file",
         Refusal::Damaged { is_current: true, .. } => KEEP_OTHER_COPIES,
-        Refusal::Damaged { is_current: false, .. } => "take another version; cairn log shows when the file has changed",
+        Refusal::Damaged { is_current: false, .. } => {
+            "cairn log lists the changes: go back to another time with cairn restore --at, or undo the changes of other files by their names"
+        }
         Refusal::Iam(IamFault::DeleteConflict, _) => "to remove it all the same, give --force",
         Refusal::NoSuchUpload(_) => "see which there are: cairn uploads ls",
         Refusal::BucketChanged(_) | Refusal::RulesChanged => "repeat the command",

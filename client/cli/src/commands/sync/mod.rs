@@ -158,8 +158,8 @@ pub(crate) async fn run(session: &CommandContext, args: SyncArgs) -> Result<Tall
     }
     if tally.has_met_damage() {
         session.out.note(
-            "a file is damaged, so nothing was removed: the destination may have a sound copy under another name \
-             (see cairn diff). Upload a sound copy to the source; if there is none, --exclude the damaged file",
+            "a file is damaged, so nothing was removed. Its only sound copy may be among the files that cairn diff finds only in \
+             the destination: save those. Then upload a sound copy to the source, or --exclude the damaged file",
         );
         return Ok(tally);
     }
