@@ -103,11 +103,11 @@ impl MasterServer {
         Ok(page)
     }
 
-    /// Refuses to copy a damaged version, to put it in the place of another file, or to make a file of a damaged part. While no chunk is noted
-    /// as lost, that reads one row.
+    /// Refuses to copy a damaged version, to put it in the place of another file, or to make a file of a damaged part. While no chunk is
+    /// reported as lost, that reads one row and asks no node.
     pub(super) async fn check_reused(&self, request: &Request<'_>, command: &Command) -> Result<(), MasterError> {
         let reuses = Reuse::of(command);
-        if reuses.is_empty() || self.read(query::lost)?.is_empty() {
+        if reuses.is_empty() || self.reported_lost()?.0.is_empty() {
             return Ok(());
         }
         // Boxed, or its size would be that of the future of every command.
