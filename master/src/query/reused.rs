@@ -16,7 +16,7 @@ use cairn_common::wire::master::ReadOutcome;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-/// Entries of manifests that are read for one command: terabytes of files, in about a second.
+/// Entries of manifests that are read for one command: terabytes of files. Chunks beyond them are not checked.
 const ENTRIES_MAX: usize = 1 << 22;
 
 /// Stored bytes that a command uses again.
