@@ -53,6 +53,11 @@ impl MemoryBudget {
         MemoryBudget { units: Arc::new(Semaphore::new(bytes / UNIT)), bytes }
     }
 
+    /// Bytes that may be held.
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     /// Bytes that are held now.
     pub(crate) fn used(&self) -> usize {
         self.bytes - self.units.available_permits() * UNIT

@@ -228,16 +228,16 @@ impl Client {
     ) -> Result<Client, ConnectError> {
         let membership = membership::first(master.as_ref(), &caller, clock.as_ref()).await?;
         let view = ClusterView::new(membership, None).map_err(|error| ConnectError::Config(error.to_string()))?;
-        let pool = Pool::for_computing();
+        let (pool, budget) = (Pool::for_computing(), MemoryBudget::new(config.buffer_bytes));
         let inner = Arc::new(ClientInner {
             master,
             remote,
             caller,
             clock,
-            md5: Md5Engine::new(pool.clone(), config.buffer_bytes),
+            md5: Md5Engine::new(pool.clone(), budget.bytes()),
             pool,
             cores: std::thread::available_parallelism().map_or(1, usize::from),
-            budget: MemoryBudget::new(config.buffer_bytes),
+            budget,
             slow_budget: SlowBudget::new(config.buffer_bytes),
             stripe_budget: MemoryBudget::new(config.buffer_bytes / 3),
             read_budget: MemoryBudget::new(config.buffer_bytes),

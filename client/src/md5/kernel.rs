@@ -1,7 +1,7 @@
 //! The compression of MD5 (RFC 1321) over several messages in parallel.
 //!
-//! Each step of MD5 needs the result of the one before, so one message leaves most of a core idle. Vectors take a word of each of four messages in
-//! nearly the same time. They are spelt out: of arrays the compiler makes scalar code, because x86-64 has no instruction that rotates a vector.
+//! Each step of MD5 needs the result of the one before, so one message leaves most of a core idle. The steps of others fill it: in more registers,
+//! and in the lanes of vectors. Those are spelt out: of arrays the compiler makes scalar code, because not every x86-64 can rotate a vector.
 
 use std::ops::{BitAnd, BitOr, BitXor, Not};
 use wide::u32x4;
@@ -15,31 +15,30 @@ pub(super) type Words = [u32; 4];
 /// The state before the first block.
 pub(super) const START: Words = [0x6745_2301, 0xefcd_ab89, 0x98ba_dcfe, 0x1032_5476];
 
-/// A word of each of `L` messages.
-pub(super) trait Lanes<const L: usize>: Word {
-    fn of(words: [u32; L]) -> Self;
-    fn words(self) -> [u32; L];
-}
-
-/// What MD5 does with words.
+/// A word of each of [`Word::LANES`] messages, and what MD5 does with it.
 pub(super) trait Word:
     Copy + BitAnd<Output = Self> + BitOr<Output = Self> + BitXor<Output = Self> + Not<Output = Self> + From<u32>
 {
+    const LANES: usize;
+
+    /// Four words of each of the first lanes, gathered by their position.
+    fn gathered(lanes: &[Words]) -> [Self; 4];
+    fn lane(self, lane: usize) -> u32;
     fn plus(self, other: Self) -> Self;
     fn turned(self, bits: u32) -> Self;
 }
 
-impl Lanes<1> for u32 {
-    fn of([word]: [u32; 1]) -> u32 {
-        word
-    }
-
-    fn words(self) -> [u32; 1] {
-        [self]
-    }
-}
-
 impl Word for u32 {
+    const LANES: usize = 1;
+
+    fn gathered(lanes: &[Words]) -> [u32; 4] {
+        lanes[0]
+    }
+
+    fn lane(self, _: usize) -> u32 {
+        self
+    }
+
     fn plus(self, other: u32) -> u32 {
         self.wrapping_add(other)
     }
@@ -49,18 +48,18 @@ impl Word for u32 {
     }
 }
 
-impl Lanes<4> for u32x4 {
-    #[inline(always)]
-    fn of(words: [u32; 4]) -> u32x4 {
-        u32x4::from_array(words)
-    }
-
-    fn words(self) -> [u32; 4] {
-        self.to_array()
-    }
-}
-
 impl Word for u32x4 {
+    const LANES: usize = 4;
+
+    #[inline(always)]
+    fn gathered(lanes: &[Words]) -> [u32x4; 4] {
+        u32x4::transpose([lanes[0].into(), lanes[1].into(), lanes[2].into(), lanes[3].into()])
+    }
+
+    fn lane(self, lane: usize) -> u32 {
+        self.to_array()[lane]
+    }
+
     #[inline(always)]
     fn plus(self, other: u32x4) -> u32x4 {
         self + other
@@ -72,28 +71,43 @@ impl Word for u32x4 {
     }
 }
 
-/// Takes the blocks of `data[lane]` into `states[lane]`, for every lane.
+/// Takes the blocks of `data[lane]` into `states[lane]`, for the `L` lanes of `N` words.
 ///
 /// # Panics
 /// If lanes differ in length, or it is no multiple of [`BLOCK`].
-pub(super) fn compress<W: Lanes<L>, const L: usize>(states: &mut [Words; L], data: [&[u8]; L]) {
-    let length = data.first().map_or(0, |lane| lane.len());
+pub(super) fn compress<W: Word, const N: usize, const L: usize>(states: &mut [Words; L], data: [&[u8]; L]) {
+    const { assert!(L == N * W::LANES) };
+    let length = data[0].len();
     assert!(length.is_multiple_of(BLOCK) && data.iter().all(|lane| lane.len() == length), "uneven lanes");
-    let mut words: [W; 4] = std::array::from_fn(|row| W::of(states.map(|state| state[row])));
+    let blocks = data.map(|lane| lane.as_chunks::<BLOCK>().0);
+    let mut words: [[W; 4]; N] = std::array::from_fn(|word| W::gathered(&states[word * W::LANES..]));
     let constants = SINES.map(W::from);
     // The compiler adds constants that it knows last, when the next step already waits: that takes half as long again.
     let constants = std::hint::black_box(&constants);
-    for at in (0..length).step_by(BLOCK) {
-        let mut message = [[0; L]; 16];
-        for (lane, data) in data.iter().enumerate() {
-            let (block, _) = data[at..at + BLOCK].as_chunks::<4>();
-            for (row, word) in message.iter_mut().zip(block) {
-                row[lane] = u32::from_le_bytes(*word);
+    for at in 0..length / BLOCK {
+        rounds(&mut words, &message(blocks.map(|lane| &lane[at])), constants);
+    }
+    *states = std::array::from_fn(|lane| words[lane / W::LANES].map(|word| word.lane(lane % W::LANES)));
+}
+
+/// The 16 words of one block of each lane.
+#[inline(always)]
+fn message<W: Word, const N: usize, const L: usize>(blocks: [&[u8; BLOCK]; L]) -> [[W; N]; 16] {
+    let mut message = [[W::from(0); N]; 16];
+    for (quarter, rows) in message.as_chunks_mut::<4>().0.iter_mut().enumerate() {
+        let mut lanes = [[0; 4]; L];
+        for (lane, block) in lanes.iter_mut().zip(blocks) {
+            for (word, bytes) in lane.iter_mut().zip(&block.as_chunks::<4>().0[4 * quarter..]) {
+                *word = u32::from_le_bytes(*bytes);
             }
         }
-        rounds(&mut words, &message, constants);
+        for (at, lanes) in lanes.chunks_exact(W::LANES).enumerate() {
+            for (row, word) in rows.iter_mut().zip(W::gathered(lanes)) {
+                row[at] = word;
+            }
+        }
     }
-    *states = std::array::from_fn(|lane| words.map(|row| row.words()[lane]));
+    message
 }
 
 /// The functions F, G, H and I of the RFC, in forms that need `b` last: it comes out of the step before.
@@ -115,20 +129,24 @@ fn fold<W: Word>(b: W, c: W, d: W) -> W {
 
 /// One step for all lanes: the new B; what was B, C and D are the new C, D and A.
 #[inline(always)]
-fn step<W: Lanes<L>, const L: usize>(
-    [a, b, c, d]: [W; 4],
+fn step<W: Word, const N: usize>(
+    mut states: [[W; 4]; N],
     mix: impl Fn(W, W, W) -> W,
-    message: &[u32; L],
+    message: &[W; N],
     (constant, turn): (W, u32),
-) -> [W; 4] {
-    let known = a.plus(W::of(*message)).plus(constant);
-    [d, b.plus(known.plus(mix(b, c, d)).turned(turn)), b, c]
+) -> [[W; 4]; N] {
+    for at in 0..N {
+        let [a, b, c, d] = states[at];
+        let known = a.plus(message[at]).plus(constant);
+        states[at] = [d, b.plus(known.plus(mix(b, c, d)).turned(turn)), b, c];
+    }
+    states
 }
 
 /// The 64 steps over one block of each lane. Written out, because only constant distances of rotation become one instruction each.
 #[rustfmt::skip]
 #[inline(always)]
-fn rounds<W: Lanes<L>, const L: usize>(words: &mut [W; 4], m: &[[u32; L]; 16], k: &[W; 64]) {
+fn rounds<W: Word, const N: usize>(words: &mut [[W; 4]; N], m: &[[W; N]; 16], k: &[W; 64]) {
     let mut s = *words;
     s = step(s, choose, &m[0], (k[0], 7));
     s = step(s, choose, &m[1], (k[1], 12));
@@ -194,8 +212,8 @@ fn rounds<W: Lanes<L>, const L: usize>(words: &mut [W; 4], m: &[[u32; L]; 16], k
     s = step(s, fold, &m[11], (k[61], 10));
     s = step(s, fold, &m[2], (k[62], 15));
     s = step(s, fold, &m[9], (k[63], 21));
-    for (word, new) in words.iter_mut().zip(s) {
-        *word = word.plus(new);
+    for (word, new) in words.as_flattened_mut().iter_mut().zip(s.as_flattened()) {
+        *word = word.plus(*new);
     }
 }
 

@@ -1,28 +1,31 @@
 //! Bytes of several bodies, in pieces of any length, on their way through the lanes of the kernel. No threads.
 
-use super::kernel::{BLOCK, Lanes, START, Words, compress};
+use super::kernel::{BLOCK, START, Word, Words, compress};
 use bytes::{Buf as _, Bytes};
 use std::collections::VecDeque;
 use wide::u32x4;
 
-/// Bodies that one thread hashes in parallel. Eight are no faster.
-pub(super) const LANES: usize = 4;
+/// Bodies that one thread hashes in parallel.
+pub(super) const LANES: usize = 8;
 
 /// Takes bytes of all jobs, at most [`LANES`], until the first is done.
 pub(super) fn advance(jobs: &mut [Job]) {
     while let length @ 1.. = jobs.iter_mut().map(Job::at_hand).min().unwrap_or(0) {
         match jobs.len() {
-            1 => side_by_side::<u32, 1>(jobs, length),
-            _ => side_by_side::<u32x4, LANES>(jobs, length),
+            1 => side_by_side::<u32, 1, 1>(jobs, length),
+            2 => side_by_side::<u32, 2, 2>(jobs, length),
+            3 => side_by_side::<u32, 3, 3>(jobs, length),
+            4 => side_by_side::<u32x4, 1, 4>(jobs, length),
+            _ => side_by_side::<u32x4, 2, LANES>(jobs, length),
         }
     }
 }
 
 /// Takes `length` bytes of each job. Lanes without one repeat the first, for nothing.
-fn side_by_side<W: Lanes<L>, const L: usize>(jobs: &mut [Job], length: usize) {
+fn side_by_side<W: Word, const N: usize, const L: usize>(jobs: &mut [Job], length: usize) {
     let of = |lane: usize| jobs.get(lane).unwrap_or(&jobs[0]);
     let mut states: [Words; L] = std::array::from_fn(|lane| of(lane).state.words);
-    compress::<W, L>(&mut states, std::array::from_fn(|lane| of(lane).view(length)));
+    compress::<W, N, L>(&mut states, std::array::from_fn(|lane| of(lane).view(length)));
     for (job, words) in jobs.iter_mut().zip(states) {
         job.state.words = words;
         job.took(length);
@@ -57,7 +60,7 @@ impl Md5State {
         // Modulo 2^64, as the RFC has it.
         rest.extend(self.length.wrapping_mul(8).to_le_bytes());
         let mut states = [self.words];
-        compress::<u32, 1>(&mut states, [&rest]);
+        compress::<u32, 1, 1>(&mut states, [&rest]);
         let mut digest = [0; 16];
         for (bytes, word) in digest.as_chunks_mut::<4>().0.iter_mut().zip(states[0]) {
             *bytes = word.to_le_bytes();

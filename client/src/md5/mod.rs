@@ -1,6 +1,6 @@
 //! MD5 of concurrent uploads, computed in parallel lanes.
 //!
-//! MD5 is what S3 clients expect as the ETag, and the largest single cost of an upload; four bodies in parallel cost little more than one
+//! MD5 is what S3 clients expect as the ETag, and the largest single cost of an upload; eight bodies in parallel cost little more than one
 //! (docs/decisions/0019-md5-side-by-side.md). Uploads seldom have a chunk ready at the same moment. So among several, a few chunks of each wait to
 //! be batched while they are written. They never wait for longer than their upload takes to need the result.
 
@@ -17,8 +17,10 @@ use tokio::sync::oneshot;
 
 /// Fewest bodies among which it pays to wait.
 const COMPANY_MIN: usize = 3;
-/// Most memory of a body that waits for a batch. Fewer than [`LANES`] bodies wait, so they leave more than half of the smallest budget to others.
+/// Most memory of a body that waits for a batch.
 const WAITING_MAX_BYTES: usize = 2 << 20;
+/// Most memory of all that wait, in eighths of the budget: more than half of it is left to others.
+const WAITING_MAX_EIGHTHS: usize = 3;
 /// One larger chunk may wait too, if the budget holds so many of it.
 const CHUNKS_IN_BUDGET_MIN: usize = 8;
 /// With more memory than this in its backlog, an upload waits before it hands over the next bytes, unless that is one such chunk.
@@ -37,6 +39,8 @@ struct Bodies {
     /// Those that were begun and are not dropped, by their numbers.
     all: BTreeMap<u64, Body>,
     last_id: u64,
+    /// Most memory of all bodies that wait for a batch.
+    waiting_max_bytes: usize,
     /// Threads that work on them, or are about to.
     workers: usize,
 }
@@ -83,7 +87,11 @@ impl Bodies {
     /// Whether those that wait should be hashed now.
     fn is_due(&self) -> bool {
         let company = if self.all.len() < COMPANY_MIN { 1 } else { self.all.len().min(LANES) };
-        self.waiting().enumerate().any(|(before, (_, body))| before + 1 >= company || body.is_urgent())
+        let mut bytes = 0;
+        self.waiting().enumerate().any(|(before, (_, body))| {
+            bytes += body.backlog_bytes;
+            before + 1 >= company || body.is_urgent() || bytes > self.waiting_max_bytes
+        })
     }
 
     /// Fills a thread's lanes, with urgent bodies first. A running thread takes any body.
@@ -115,7 +123,8 @@ impl Bodies {
 impl Md5Engine {
     /// One that computes on the threads of `pool`, for uploads that share a memory budget of `budget_bytes`.
     pub(crate) fn new(pool: Pool, budget_bytes: usize) -> Md5Engine {
-        Md5Engine { pool, budget_bytes, bodies: Arc::default() }
+        let bodies = Bodies { waiting_max_bytes: budget_bytes / 8 * WAITING_MAX_EIGHTHS, ..Bodies::default() };
+        Md5Engine { pool, budget_bytes, bodies: Arc::new(Mutex::new(bodies)) }
     }
 
     /// The digest of a body, before its first byte.
@@ -223,6 +232,9 @@ mod tests {
     use ::md5::{Digest as _, Md5};
     use proptest::prelude::*;
 
+    /// The smallest that a client has.
+    const BUDGET_BYTES: usize = 16 << 20;
+
     async fn digest(engine: &Md5Engine, added: &[Vec<Vec<u8>>]) -> [u8; 16] {
         let mut md5 = engine.begin();
         for pieces in added {
@@ -237,7 +249,7 @@ mod tests {
 
     #[tokio::test]
     async fn the_digests_of_rfc_1321_come_out() {
-        let engine = Md5Engine::new(Pool::new(1), 0);
+        let engine = Md5Engine::new(Pool::new(1), BUDGET_BYTES);
         for (text, wanted) in [
             ("", "d41d8cd98f00b204e9800998ecf8427e"),
             ("abc", "900150983cd24fb0d6963f7d28e17f72"),
@@ -252,7 +264,7 @@ mod tests {
 
     #[tokio::test]
     async fn chunks_wait_for_company_but_hold_up_no_upload() {
-        let engine = Md5Engine::new(Pool::new(1), 0);
+        let engine = Md5Engine::new(Pool::new(1), BUDGET_BYTES);
         let [mut fast, mut dropped, _idle, _idle_too] = [(); 4].map(|()| engine.begin());
         let chunk = || vec![Bytes::from(vec![7; 1 << 20])];
         dropped.add(chunk(), None).await;
@@ -269,7 +281,7 @@ mod tests {
 
     #[tokio::test]
     async fn one_large_chunk_waits_for_company_if_the_budget_can_spare_it() {
-        for (budget_bytes, waits) in [(96 << 20, true), (16 << 20, false)] {
+        for (budget_bytes, waits) in [(96 << 20, true), (BUDGET_BYTES, false)] {
             let engine = Md5Engine::new(Pool::new(1), budget_bytes);
             let mut bodies: Vec<BodyMd5> = (0..LANES).map(|_| engine.begin()).collect();
             bodies[0].add(vec![vec![7; 4 << 20].into()], None).await;
@@ -279,8 +291,18 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn three_eighths_of_the_budget_wait_for_company_and_no_more() {
+        let engine = Md5Engine::new(Pool::new(1), 32 << 20);
+        let mut bodies: Vec<BodyMd5> = (0..LANES).map(|_| engine.begin()).collect();
+        for (body, workers) in bodies.iter_mut().zip([0, 0, 0, 1]) {
+            body.add(vec![vec![7; 4 << 20].into()], None).await;
+            assert_eq!(engine.lock().workers, workers);
+        }
+    }
+
+    #[tokio::test]
     async fn chunks_of_stalled_uploads_do_not_keep_the_budget() {
-        let (engine, budget) = (Md5Engine::new(Pool::new(1), 0), crate::budget::MemoryBudget::new(0));
+        let (engine, budget) = (Md5Engine::new(Pool::new(1), BUDGET_BYTES), crate::budget::MemoryBudget::new(0));
         let mut bodies: Vec<BodyMd5> = (0..40).map(|_| engine.begin()).collect();
         for body in &mut bodies {
             for _ in 0..2 {
@@ -296,7 +318,7 @@ mod tests {
             (any::<u8>(), 0usize..100_000).prop_map(|(byte, length)| vec![byte; length]),
         ];
         let body = prop::collection::vec(prop::collection::vec(piece, 0..4), 0..4);
-        prop::collection::vec(body, 1..10)
+        prop::collection::vec(body, 1..2 * LANES + 3)
     }
 
     proptest! {
@@ -305,7 +327,7 @@ mod tests {
         #[test]
         fn bodies_side_by_side_have_the_digests_they_have_alone(bodies in bodies()) {
             let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
-            let engine = Md5Engine::new(Pool::new(2), 0);
+            let engine = Md5Engine::new(Pool::new(2), BUDGET_BYTES);
             let found = runtime.block_on(futures::future::join_all(bodies.iter().map(|body| digest(&engine, body))));
             let wanted: Vec<_> = bodies.iter().map(|body| known(body)).collect();
             prop_assert_eq!(found, wanted);
