@@ -1,12 +1,14 @@
-"""`cairn bench` against a store that fails."""
+"""`cairn bench` against a store that fails, and `scripts/bench` on a machine without its peers."""
 
 import http.server
 import json
+import os
 import subprocess
 import threading
 import time
 
-from laptop import PROGRAM
+import pytest
+from laptop import PROGRAM, TOP
 
 
 class RefusingFirstObject(http.server.BaseHTTPRequestHandler):
@@ -30,3 +32,14 @@ def test_a_failure_in_the_ramp_counts(tmp_path):
         store.shutdown()
     assert run.returncode == 8, run
     assert json.loads(run.stdout.splitlines()[0])["errors"] == 1
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="MinIO is run in a network namespace")
+def test_peers_are_installed_before_the_network_is_left(tmp_path):
+    installer = tmp_path / "micromamba"
+    installer.write_text('#!/bin/sh\nreadlink /proc/self/ns/net >> "$0.calls"\ncase "$*" in *garage=*) exit 1 ;; esac\n')
+    installer.chmod(0o755)
+    environment = {"HOME": str(tmp_path), "PATH": f"{tmp_path}:{os.environ['PATH']}", "CAIRN_BIN": str(PROGRAM)}
+    run = subprocess.run([TOP / "scripts/bench", "minio", "garage"], env=environment, capture_output=True, text=True, timeout=120, check=False)
+    assert run.returncode != 0 and "micromamba did not install garage" in run.stderr, run
+    assert (tmp_path / "micromamba.calls").read_text().split() == [os.readlink("/proc/self/ns/net")] * 2
