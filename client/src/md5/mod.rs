@@ -1,6 +1,6 @@
 //! MD5 of concurrent uploads, computed in parallel lanes.
 //!
-//! MD5 is what S3 clients expect as the ETag, and the largest single cost of an upload; eight bodies in parallel cost little more than one
+//! MD5 is what S3 clients expect as the ETag, and the largest single cost of an upload; eight bodies in parallel cost about as much as two
 //! (docs/decisions/0019-md5-side-by-side.md). Uploads seldom have a chunk ready at the same moment. So among several, a few chunks of each wait to
 //! be batched while they are written. They never wait for longer than their upload takes to need the result.
 
