@@ -30,7 +30,6 @@ const BACKLOG_MAX_BYTES: usize = 3 << 20;
 #[derive(Clone, Debug)]
 pub(crate) struct Md5Engine {
     pool: Pool,
-    budget_bytes: usize,
     bodies: Arc<Mutex<Bodies>>,
 }
 
@@ -39,8 +38,8 @@ struct Bodies {
     /// Those that were begun and are not dropped, by their numbers.
     all: BTreeMap<u64, Body>,
     last_id: u64,
-    /// Most memory of all bodies that wait for a batch.
-    waiting_max_bytes: usize,
+    /// The memory that their uploads share.
+    budget_bytes: usize,
     /// Threads that work on them, or are about to.
     workers: usize,
 }
@@ -87,10 +86,10 @@ impl Bodies {
     /// Whether those that wait should be hashed now.
     fn is_due(&self) -> bool {
         let company = if self.all.len() < COMPANY_MIN { 1 } else { self.all.len().min(LANES) };
-        let mut bytes = 0;
+        let (mut bytes, max_bytes) = (0, self.budget_bytes / 8 * WAITING_MAX_EIGHTHS);
         self.waiting().enumerate().any(|(before, (_, body))| {
             bytes += body.backlog_bytes;
-            before + 1 >= company || body.is_urgent() || bytes > self.waiting_max_bytes
+            before + 1 >= company || body.is_urgent() || bytes > max_bytes
         })
     }
 
@@ -123,8 +122,7 @@ impl Bodies {
 impl Md5Engine {
     /// One that computes on the threads of `pool`, for uploads that share a memory budget of `budget_bytes`.
     pub(crate) fn new(pool: Pool, budget_bytes: usize) -> Md5Engine {
-        let bodies = Bodies { waiting_max_bytes: budget_bytes / 8 * WAITING_MAX_EIGHTHS, ..Bodies::default() };
-        Md5Engine { pool, budget_bytes, bodies: Arc::new(Mutex::new(bodies)) }
+        Md5Engine { pool, bodies: Arc::new(Mutex::new(Bodies { budget_bytes, ..Bodies::default() })) }
     }
 
     /// The digest of a body, before its first byte.
@@ -190,8 +188,8 @@ impl BodyMd5 {
         self.until(|body| !body.holds_more_than(BACKLOG_MAX_BYTES)).await;
         let bytes = pieces.iter().map(Bytes::len).sum::<usize>().max(held.as_ref().map_or(0, |held| held.bytes()));
         let mut bodies = self.engine.lock();
+        let may_wait_alone = bytes <= bodies.budget_bytes / CHUNKS_IN_BUDGET_MIN;
         let body = self.body(&mut bodies);
-        let may_wait_alone = bytes <= self.engine.budget_bytes / CHUNKS_IN_BUDGET_MIN;
         body.backlog.push_back(Batch { pieces, bytes, may_wait_alone, _held: held });
         body.backlog_bytes += bytes;
         self.engine.start(bodies);
