@@ -122,7 +122,7 @@ fn start(folder: &Path, node: u32, masters: u32, peers: &Peers, syncs: &Arc<Atom
     let config = GroupConfig {
         node: NodeId(node),
         run: u64::from(node),
-        outbox: Box::new(move |messages| {
+        outbox: Arc::new(move |messages| {
             for message in messages {
                 if let Some(to) = others.get().and_then(|all| all.get(message.to as usize - 1)) {
                     // A queue that is full loses it, as a network does.

@@ -30,6 +30,7 @@ pub const SEEDED_BUGS: &[&str] = &[
     "believe-own-clock",
     "reply-before-commit",
     "stale-leader-read",
+    "confirm-any-term",
     "two-are-always-a-majority",
     "purge-below-unflushed",
     "count-receipts-of-dead-volumes",

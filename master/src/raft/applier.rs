@@ -5,7 +5,6 @@ use super::node::{GroupError, Waiter};
 use super::{ApplyError, StateMachine};
 use cairn_common::ids::Stamp;
 use raft::eraftpb::{ConfState, Entry};
-use std::collections::BTreeMap;
 use tokio::sync::mpsc::Receiver;
 use tokio::sync::oneshot;
 
@@ -22,8 +21,6 @@ pub(super) enum ApplierTask {
     Conf { index: u64, term: u64, conf: ConfState, waiter: Option<oneshot::Sender<Result<(), GroupError>>> },
     /// Replace the state by the fetched one of this position, and return its last stamp.
     Install { index: u64, term: u64, done: oneshot::Sender<Result<Stamp, String>> },
-    /// Notify these waiters when everything up to this index is applied.
-    Barrier(u64, Vec<oneshot::Sender<()>>),
     /// Flush now and report the result.
     Flush(oneshot::Sender<Result<u64, String>>),
 }
@@ -50,13 +47,12 @@ pub(super) struct Applier<M> {
     stamp: Stamp,
     flushed: u64,
     unflushed_bytes: usize,
-    barriers: BTreeMap<u64, Vec<oneshot::Sender<()>>>,
 }
 
 impl<M: StateMachine> Applier<M> {
     pub(super) fn new(machine: M) -> Applier<M> {
         let (applied, stamp) = machine.applied();
-        Applier { machine, applied, stamp, flushed: applied, unflushed_bytes: 0, barriers: BTreeMap::new() }
+        Applier { machine, applied, stamp, flushed: applied, unflushed_bytes: 0 }
     }
 
     /// Works until the core hangs up.
@@ -93,7 +89,6 @@ impl<M: StateMachine> Applier<M> {
                 let result = installed.map(|()| self.stamp).map_err(|error| error.to_string());
                 let _ = done.send(result);
             }
-            ApplierTask::Barrier(index, waiters) => self.barriers.entry(index).or_default().extend(waiters),
             ApplierTask::Flush(waiter) => {
                 let result = self.machine.flush();
                 if let Ok(index) = result {
@@ -101,11 +96,6 @@ impl<M: StateMachine> Applier<M> {
                     progress(ApplierEvent::Flushed(index));
                 }
                 let _ = waiter.send(result.map_err(|error| error.to_string()));
-            }
-        }
-        while let Some(reached) = self.barriers.first_entry().filter(|first| *first.key() <= self.applied) {
-            for waiter in reached.remove() {
-                let _ = waiter.send(());
             }
         }
         if self.applied - self.flushed >= FLUSH_ENTRIES || self.unflushed_bytes >= FLUSH_BYTES {

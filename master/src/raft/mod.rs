@@ -5,6 +5,7 @@
 //!
 //! - [`log`](EngineLog): where entries and votes are kept (raft-engine), fsynced before any message that relies on them.
 //! - `core`: raft-rs and all that waits for it, without threads or time. `node` is the thread that drives it.
+//! - `read_index`: the rounds that make reads linearizable, beside that thread.
 //! - [`applier`](StateMachine): applies committed entries in order and answers those who wait.
 //!
 //! A group of one is the same code: it commits as soon as its own log is synced.

@@ -100,7 +100,7 @@ pub(super) fn start_group(
     let config = GroupConfig {
         node,
         run: peers.run,
-        outbox: Box::new(move |messages| links.send(messages)),
+        outbox: Arc::new(move |messages| links.send(messages)),
         snapshots: Some(Arc::clone(snapshots) as Arc<_>),
         // Until it is known who needs what.
         retention: LogRetention::keeping_from(log.truncated()?.0 + 1),

@@ -139,7 +139,9 @@ impl MasterServer {
 
     /// Takes messages of another member.
     pub(crate) fn receive_raft(self: &Arc<Self>, from: NodeId, messages: Vec<Message>) {
-        if messages.iter().any(|message| message.get_msg_type() == MessageType::MsgHeartbeatResponse) {
+        // A member whose disk hangs still answers the heartbeats of read rounds, which have a context.
+        let takes_part = |it: &Message| it.get_msg_type() == MessageType::MsgHeartbeatResponse && it.context.is_empty();
+        if messages.iter().any(takes_part) {
             self.runs.note_answer(from);
         }
         for message in messages {

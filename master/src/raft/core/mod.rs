@@ -2,7 +2,6 @@
 //! carries out the effects. The running member (`node`) and the simulation drive the same code.
 
 mod applied_entries;
-mod reading;
 
 pub use applied_entries::{AppliedEntry, ReadLogError};
 
@@ -11,16 +10,15 @@ use super::batch::Batch;
 use super::log::{CachedLog, LogError, LogRetention, LogStore, SnapshotSource};
 use super::logger;
 use super::node::{GroupError, GroupMembers, GroupStatus, MemberProgress, Waiter};
-use super::read_index::ReadIndexQueue;
+use super::read_index::{CoreView, LedGroup};
 use cairn_common::ids::{NodeId, Stamp};
 use cairn_common::limits::{ENTRY_COMMANDS_MAX, ENTRY_MAX_BYTES};
 use cairn_common::seam::seeded_bug;
 use cairn_common::wire::command::{CommandOutput, Envelope};
 use protobuf::Message as _;
 use raft::eraftpb::{ConfChangeV2, ConfState, Entry, EntryType, HardState, Message, MessageType, Snapshot};
-use raft::{Config, ProgressState, RawNode, ReadOnlyOption, Ready, SnapshotStatus, StateRole};
-use reading::answer;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use raft::{Config, ProgressState, RawNode, Ready, SnapshotStatus, StateRole};
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use tokio::sync::oneshot;
 
@@ -65,6 +63,9 @@ pub(super) struct MemberChange {
 
 /// The core's side effects, carried out immediately and in this order.
 pub(super) trait Effects {
+    /// Tells the read rounds of the core's state. That precedes every message and all work that follows from it.
+    fn publish(&mut self, view: CoreView);
+
     /// Sends messages to other members. They may be lost.
     fn send(&mut self, messages: Vec<Message>);
 
@@ -97,7 +98,6 @@ pub(super) struct Core<L: LogStore> {
     in_flight: BTreeMap<u64, LocalBatch>,
     changes: BTreeMap<u64, oneshot::Sender<Result<(), GroupError>>>,
     proposals: u64,
-    reads: ReadIndexQueue,
     /// This member leads, and an entry of its own term is applied: the state holds everything before its term.
     established: bool,
     applied: u64,
@@ -115,10 +115,6 @@ pub(super) struct Core<L: LogStore> {
     /// Members that answered this one as their leader within an election timeout, and the ticks that are left of it. raft-rs clears its
     /// `recent_active` of all members at each check of the quorum, so that alone shows healthy ones as silent until the next heartbeat.
     answering: BTreeMap<u64, usize>,
-    /// The majority that ended the last read round.
-    quickest: BTreeSet<u64>,
-    /// Members that were queried in a read round since the last tick, although it did not need them.
-    greeted: BTreeSet<u64>,
     /// Up to here this member does not need its log.
     spare: u64,
     retention: LogRetention,
@@ -151,8 +147,7 @@ fn open<L: LogStore>(config: &CoreConfig, mut log: L) -> Result<RawNode<CachedLo
         max_committed_size_per_ready: 16 << 20,
         check_quorum: true,
         pre_vote: true,
-        read_only_option: ReadOnlyOption::Safe,
-        // Followers learn what is committed from the next entries, from heartbeats, and before they answer a question: not by a
+        // Followers learn what is committed from the next entries, from heartbeats, and from the answers of read rounds: not by a
         // message of its own for each entry.
         skip_bcast_commit: true,
         ..Config::default()
@@ -174,7 +169,6 @@ impl<L: LogStore> Core<L> {
             in_flight: BTreeMap::new(),
             changes: BTreeMap::new(),
             proposals: 0,
-            reads: ReadIndexQueue::default(),
             established: false,
             applied: config.applied.0,
             stamp: config.applied.1,
@@ -185,8 +179,6 @@ impl<L: LogStore> Core<L> {
             voted,
             fetching: BTreeMap::new(),
             answering: BTreeMap::new(),
-            quickest: BTreeSet::new(),
-            greeted: BTreeSet::new(),
             spare: 0,
             retention: LogRetention::default(),
             snapshots: config.snapshots,
@@ -207,25 +199,8 @@ impl<L: LogStore> Core<L> {
         self.pending.len() >= ENTRY_COMMANDS_MAX
     }
 
-    pub(super) fn add_read(&mut self, waiter: oneshot::Sender<()>) {
-        self.reads.join(waiter);
-    }
-
-    /// Whether a read round is under way. New readers wait for the next.
-    pub(super) fn is_reading(&self) -> bool {
-        self.reads.is_under_way()
-    }
-
-    /// Takes a message of another member. An error ends the member: its log lacks what it has acknowledged.
+    /// Takes a message of another member that the read rounds have passed on. An error ends the member: its log lacks what it has acknowledged.
     pub(super) fn step(&mut self, message: Message) -> Result<(), String> {
-        if message.get_msg_type() == MessageType::MsgReadIndex && self.is_established() {
-            self.take_question(message);
-            return Ok(());
-        }
-        if message.get_msg_type() == MessageType::MsgHeartbeatResponse {
-            self.take_heartbeat_response(message);
-            return Ok(());
-        }
         // While a snapshot is requested raft-rs installs any that comes. A late one would drop entries that this member has acknowledged.
         let is_snapshot = message.get_msg_type() == MessageType::MsgSnapshot;
         if is_snapshot && message.get_snapshot().get_metadata().index < self.raw.raft.pending_request_snapshot {
@@ -352,14 +327,12 @@ impl<L: LogStore> Core<L> {
     }
 
     pub(super) fn tick(&mut self) {
-        self.greeted.clear();
         self.answering.retain(|_, ticks| {
             *ticks -= 1;
             *ticks > 0
         });
         self.raw.store().tick();
         self.raw.tick();
-        self.reads.tick(self.leader().is_none());
         self.offer_again();
     }
 
@@ -380,12 +353,12 @@ impl<L: LogStore> Core<L> {
         }
     }
 
-    /// Does all that can be done now: proposes what waits, begins a read round, and carries out what raft-rs asks for. An error
+    /// Does all that can be done now: proposes what waits, and carries out what raft-rs asks for. An error
     /// ends the member: its log cannot be written.
     pub(super) fn advance(&mut self, wall_ms: u64, effects: &mut dyn Effects) -> Result<(), String> {
         loop {
             self.propose(wall_ms)?;
-            self.begin_reads();
+            effects.publish(self.view());
             if !self.raw.has_ready() {
                 return Ok(());
             }
@@ -416,6 +389,23 @@ impl<L: LogStore> Core<L> {
             syncs: self.syncs,
             elections: self.elections,
             commands: 0,
+        }
+    }
+
+    /// What read rounds need to know.
+    pub(super) fn view(&self) -> CoreView {
+        let raft = &self.raw.raft;
+        let group = self.is_established().then(|| LedGroup {
+            conf: raft.prs().conf().to_conf_state(),
+            matched: raft.prs().iter().map(|(id, progress)| (*id, progress.matched)).collect(),
+        });
+        CoreView {
+            term: raft.term,
+            leader: self.leader().map(|node| u64::from(node.0)),
+            last: raft.raft_log.last_index(),
+            committed: raft.raft_log.committed,
+            applied: self.applied,
+            group,
         }
     }
 
@@ -532,7 +522,7 @@ impl<L: LogStore> Core<L> {
             None => {}
         }
         // A leader's messages may go out while its own log is being synced (Raft thesis, 10.2.1).
-        effects.send(self.needed(ready.take_messages()));
+        effects.send(ready.take_messages());
         let installed = !ready.snapshot().is_empty();
         if installed {
             self.install(ready.snapshot(), effects)?;
@@ -540,14 +530,6 @@ impl<L: LogStore> Core<L> {
         self.hand_on(ready.take_committed_entries(), effects)?;
         self.store(&ready)?;
         effects.send(ready.take_persisted_messages());
-        for state in ready.take_read_states() {
-            let waiters = self.number_of(&state.request_ctx).and_then(|number| self.reads.end(number));
-            match waiters {
-                Some(waiters) if state.index <= self.applied => answer(waiters),
-                Some(waiters) => effects.work(ApplierTask::Barrier(state.index, waiters))?,
-                None => {}
-            }
-        }
         let mut light = self.raw.advance_append(ready);
         // What this member's own sync committed is reported here and in no later `Ready`. It must be stored with the next entries like every other: a group of
         // one that has grown to three would restart as a group of one, and lead beside the others.
@@ -558,7 +540,8 @@ impl<L: LogStore> Core<L> {
             // Else it would look for the entries before the state when it starts an election.
             self.raw.advance_apply_to(self.applied);
         }
-        effects.send(self.needed(light.take_messages()));
+        effects.publish(self.view());
+        effects.send(light.take_messages());
         self.hand_on(light.take_committed_entries(), effects)
     }
 
@@ -617,14 +600,15 @@ impl<L: LogStore> Core<L> {
         Ok(())
     }
 
-    /// A leader that a change demoted steps down. No leader proposes that, but its predecessor may have. raft-rs 0.7 lets it lead on: it would answer reads
-    /// immediately where one other member votes, which may have elected itself by then; and if it is no longer a member, the process ends with the next entry
-    /// that is stored or committed.
+    /// A leader that a change demoted steps down. No leader proposes that, but its predecessor may have. raft-rs 0.7 lets it lead on,
+    /// although the one other voter may have elected itself by then; and if it is no longer a member, the process ends with the next entry that
+    /// is stored or committed.
     fn step_down_without_vote(&mut self, effects: &mut dyn Effects) {
-        let raft = &mut self.raw.raft;
-        if raft.state != StateRole::Leader || raft.promotable() {
+        if self.raw.raft.state != StateRole::Leader || self.raw.raft.promotable() {
             return;
         }
+        effects.publish(self.view());
+        let raft = &mut self.raw.raft;
         // Said while it led, and raft-rs takes messages of none but a leader before the next sync.
         effects.send(std::mem::take(&mut raft.msgs));
         tracing::info!(term = raft.term, "this master leads no more: a change took its vote");

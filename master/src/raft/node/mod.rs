@@ -1,21 +1,23 @@
 //! A running member: the thread that drives the core, and the handle that the rest of the process holds.
 //!
 //! Everything that reaches the core comes through one bounded queue, so that only one thread ever touches raft-rs. Committed entries go to
-//! the applier's thread.
+//! the applier's thread. Read rounds need neither thread while there is nothing to apply.
 
 mod inbox;
+mod reads;
 
 use super::StateMachine;
 use super::applier::{Applier, ApplierEvent, ApplierTask};
 use super::batch::encode_command;
 use super::core::{AppliedEntry, Core, CoreConfig, Effects, MemberChange, Proposal, ReadLogError};
 use super::log::{LogError, LogRetention, LogStore, SnapshotSource};
+use super::read_index::{CoreView, ReadRounds};
 use cairn_common::ids::{NodeId, Stamp};
-use cairn_common::limits::PROPOSALS_QUEUED_MAX;
 use cairn_common::seam::{Clock, spawn_thread};
 use cairn_common::wire::command::{CommandResult, Envelope};
 use inbox::Inbox;
 use raft::eraftpb::{ConfChangeV2, ConfState, Message};
+use reads::SharedReads;
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{SyncSender, sync_channel};
@@ -32,8 +34,8 @@ const APPLY_QUEUE: usize = 64;
 /// Receives the result of a proposal.
 pub(super) type Waiter = oneshot::Sender<Result<CommandResult, GroupError>>;
 
-/// Takes messages to other members. Must not block.
-pub type Outbox = Box<dyn Fn(Vec<Message>) + Send>;
+/// Takes messages to other members, on any thread. Must not block.
+pub type Outbox = Arc<dyn Fn(Vec<Message>) + Send + Sync>;
 
 /// A command was not executed, or its outcome is unknown.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -151,7 +153,7 @@ enum CoreInput {
         bytes_max: usize,
         reply: SyncSender<Result<Vec<AppliedEntry>, ReadLogError>>,
     },
-    /// The applier has news, or a reader waits.
+    /// The applier has news.
     Wake,
     Stop,
 }
@@ -162,22 +164,7 @@ struct CoreStatus {
     status: Mutex<GroupStatus>,
     members: Mutex<GroupMembers>,
     progress: Mutex<VecDeque<ApplierEvent>>,
-    /// Readers that arrived since the last round began. Not in the queue of inputs: then each of them would wake the thread, and only the
-    /// first has to.
-    readers: Mutex<Readers>,
     commands: AtomicU64,
-}
-
-/// No reader is added once the thread has ended.
-enum Readers {
-    Waiting(Vec<oneshot::Sender<()>>),
-    Ended,
-}
-
-impl Default for Readers {
-    fn default() -> Readers {
-        Readers::Waiting(Vec::new())
-    }
 }
 
 impl CoreStatus {
@@ -188,35 +175,13 @@ impl CoreStatus {
     fn publish(&self, status: GroupStatus) {
         *self.status.lock().unwrap_or_else(PoisonError::into_inner) = status;
     }
-
-    /// Returns whether it is the first reader, which must wake the thread.
-    fn add_reader(&self, waiter: oneshot::Sender<()>) -> Result<bool, GroupError> {
-        match &mut *self.readers.lock().unwrap_or_else(PoisonError::into_inner) {
-            Readers::Ended => Err(GroupError::Stopped),
-            Readers::Waiting(readers) if readers.len() >= PROPOSALS_QUEUED_MAX => Err(GroupError::Overloaded),
-            Readers::Waiting(readers) => {
-                readers.push(waiter);
-                Ok(readers.len() == 1)
-            }
-        }
-    }
-
-    fn take_readers(&self) -> Vec<oneshot::Sender<()>> {
-        match &mut *self.readers.lock().unwrap_or_else(PoisonError::into_inner) {
-            Readers::Waiting(readers) => std::mem::take(readers),
-            Readers::Ended => Vec::new(),
-        }
-    }
-
-    fn end_readers(&self) {
-        *self.readers.lock().unwrap_or_else(PoisonError::into_inner) = Readers::Ended;
-    }
 }
 
 /// A running member of a group. Dropping it does not stop the member; [`RaftMember::stop`] does.
 pub struct RaftMember {
     inputs: Arc<Inbox>,
     shared: Arc<CoreStatus>,
+    reads: Arc<SharedReads>,
     threads: Mutex<Vec<JoinHandle<()>>>,
 }
 
@@ -238,18 +203,23 @@ impl RaftMember {
         let shared = Arc::new(CoreStatus::default());
         shared.publish(core.status());
         let inputs = Arc::new(Inbox::default());
+        let rounds = ReadRounds::new(node, run, core.view(), clock.monotonic());
+        let reads = Arc::new(SharedReads::new(rounds, Arc::clone(&outbox), Arc::clone(&clock)));
         // Unlike that of the standard library, this channel holds no lock while it wakes a thread.
         let (work, to_apply) = mpsc::channel(APPLY_QUEUE);
         let progress = {
-            let (shared, inputs) = (Arc::clone(&shared), Arc::clone(&inputs));
+            let (shared, inputs, reads) = (Arc::clone(&shared), Arc::clone(&inputs), Arc::clone(&reads));
             move |progress| {
+                if let ApplierEvent::Applied(index, _) = progress {
+                    let _stopped = reads.change(|rounds| rounds.applied(index));
+                }
                 shared.progress.lock().unwrap_or_else(PoisonError::into_inner).push_back(progress);
                 // A full queue wakes the loop as well.
                 let _ = inputs.offer(CoreInput::Wake);
             }
         };
         let applier = Applier::new(machine);
-        let effects = MemberEffects { outbox, work };
+        let effects = MemberEffects { outbox, work, reads: Arc::clone(&reads) };
         let driver = Driver { core, inputs: Arc::clone(&inputs), shared: Arc::clone(&shared), clock, effects };
         let threads = Mutex::new(vec![
             spawn_thread("raft-apply", move || applier.run(to_apply, &progress)),
@@ -259,7 +229,7 @@ impl RaftMember {
                 }
             }),
         ]);
-        Ok(RaftMember { inputs, shared, threads })
+        Ok(RaftMember { inputs, shared, reads, threads })
     }
 
     /// Has a command executed. `Ok`: it was applied, and its entry is durable on a majority. Dropping the future leaves it
@@ -296,16 +266,15 @@ impl RaftMember {
         if self.shared.status().alone {
             return Ok(());
         }
-        let (waiter, reached) = oneshot::channel();
-        if self.shared.add_reader(waiter)? {
-            self.wake()?;
-        }
+        let (reader, reached) = oneshot::channel();
+        self.reads.change(|rounds| rounds.join(reader))??;
         reached.await.map_err(|_| GroupError::NotLeader(None))
     }
 
-    /// Takes a message from another member.
+    /// Takes a message from another member. One of a read round may be answered through the outbox before this returns.
     pub fn step(&self, message: Message) -> Result<(), GroupError> {
-        self.inputs.offer(CoreInput::Step(Box::new(message)))
+        let for_core = self.reads.change(|rounds| rounds.step(message))?;
+        for_core.map_or(Ok(()), |message| self.inputs.offer(CoreInput::Step(Box::new(message))))
     }
 
     /// Reports that a member could not be reached.
@@ -354,23 +323,20 @@ impl RaftMember {
             let _ = thread.join();
         }
     }
-
-    fn wake(&self) -> Result<(), GroupError> {
-        match self.inputs.offer(CoreInput::Wake) {
-            // A full queue wakes the thread as well.
-            Err(GroupError::Overloaded) => Ok(()),
-            sent => sent,
-        }
-    }
 }
 
 /// What the core asks for, done by this process.
 struct MemberEffects {
     outbox: Outbox,
     work: mpsc::Sender<ApplierTask>,
+    reads: Arc<SharedReads>,
 }
 
 impl Effects for MemberEffects {
+    fn publish(&mut self, view: CoreView) {
+        let _stopped = self.reads.change(|rounds| rounds.update(view));
+    }
+
     fn send(&mut self, messages: Vec<Message>) {
         if !messages.is_empty() {
             (self.outbox)(messages);
@@ -400,6 +366,7 @@ impl<L: LogStore> Drop for Driver<L> {
     // Also after a panic.
     fn drop(&mut self) {
         self.inputs.close();
+        self.effects.reads.close();
     }
 }
 
@@ -407,33 +374,19 @@ impl<L: LogStore> Driver<L> {
     fn run(mut self) -> Result<(), String> {
         let result = self.drive();
         self.core.give_up();
-        self.shared.end_readers();
         self.shared.publish(GroupStatus::default());
         result
-    }
-
-    /// Has everything done that can be done now.
-    fn advance(&mut self) -> Result<(), String> {
-        loop {
-            self.core.advance(self.clock.wall_ms(), &mut self.effects)?;
-            // A reader that arrives during a round need not wake this thread: the round's end does.
-            let readers = if self.core.is_reading() { Vec::new() } else { self.shared.take_readers() };
-            if readers.is_empty() {
-                self.shared.publish(self.core.status());
-                return Ok(());
-            }
-            readers.into_iter().for_each(|reader| self.core.add_read(reader));
-        }
     }
 
     fn drive(&mut self) -> Result<(), String> {
         self.core.stand_if_alone()?;
         let mut next_tick = self.clock.monotonic() + TICK;
         loop {
-            self.advance()?;
+            self.core.advance(self.clock.wall_ms(), &mut self.effects)?;
+            self.shared.publish(self.core.status());
             self.inputs.wait(next_tick.saturating_sub(self.clock.monotonic()), self.core.entry_room());
             let mut input = self.inputs.pop();
-            // Everything that waits goes into one entry, or one read round.
+            // Everything that waits goes into one entry.
             while let Some(next) = input {
                 if matches!(next, CoreInput::Stop) {
                     return self.finish();
@@ -442,9 +395,13 @@ impl<L: LogStore> Driver<L> {
                 input = if self.core.is_full() { None } else { self.inputs.pop() };
             }
             self.take_progress()?;
-            if self.clock.monotonic() >= next_tick {
-                next_tick = self.clock.monotonic() + TICK;
+            // Before a read is answered that finds out from it whether this member leads.
+            self.shared.publish(self.core.status());
+            let now = self.clock.monotonic();
+            if now >= next_tick {
+                next_tick = now + TICK;
                 self.core.tick();
+                let _stopped = self.effects.reads.change(|rounds| rounds.tick(now));
                 let members = self.core.members();
                 *self.shared.members.lock().unwrap_or_else(PoisonError::into_inner) = members;
             }

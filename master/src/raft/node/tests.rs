@@ -4,7 +4,6 @@ use cairn_common::seam::SystemClock;
 use cairn_common::wire::command::{Command, CommandOutput};
 use futures::FutureExt as _;
 use futures::future::{join_all, maybe_done};
-use std::collections::BTreeMap;
 
 /// Remembers the ttl of every OpenSession, and forgets what was not flushed when it "crashes".
 #[derive(Clone, Default)]
@@ -96,7 +95,7 @@ fn config(node: u32, run: u64) -> GroupConfig {
     GroupConfig {
         node: NodeId(node),
         run,
-        outbox: Box::new(|_| ()),
+        outbox: Arc::new(|_| ()),
         snapshots: None,
         retention: LogRetention::default(),
         fatal: Box::new(|reason| panic!("{reason}")),
@@ -223,28 +222,31 @@ async fn applied_entries_are_read_for_as_long_as_the_log_is_kept_for_them() {
     assert_eq!(group.read_log(50, 0), Err(ReadLogError::Stopped));
 }
 
-/// Three members whose messages go straight into each other's queues.
+/// Three members whose messages a task carries.
 fn three() -> (Vec<Arc<RaftMember>>, Vec<Recorder>) {
-    let groups: Arc<Mutex<BTreeMap<u64, Arc<RaftMember>>>> = Arc::default();
     let recorders: Vec<Recorder> = (0..3).map(|_| Recorder::new(&[1, 2, 3])).collect();
-    for node in 1..=3u32 {
-        let peers = Arc::clone(&groups);
-        let outbox = Box::new(move |messages: Vec<Message>| {
+    (connected(&recorders), recorders)
+}
+
+fn connected(recorders: &[Recorder]) -> Vec<Arc<RaftMember>> {
+    let (sender, mut sent) = mpsc::channel::<Vec<Message>>(1000);
+    // A full queue loses messages, as a network may.
+    let outbox: Outbox = Arc::new(move |messages| drop(sender.try_send(messages)));
+    let start = |(node, recorder): (u32, &Recorder)| {
+        let config = GroupConfig { outbox: Arc::clone(&outbox), ..config(node, u64::from(node)) };
+        let clock = Arc::new(SystemClock::new());
+        Arc::new(RaftMember::start(config, recorder.clone(), MemoryLog::default(), clock).unwrap())
+    };
+    let groups = Vec::from_iter((1..).zip(recorders).map(start));
+    let peers = groups.clone();
+    tokio::spawn(async move {
+        while let Some(messages) = sent.recv().await {
             for message in messages {
-                let peer = peers.lock().unwrap().get(&message.to).cloned();
-                if let Some(peer) = peer {
-                    // A full queue loses the message, as a network may.
-                    let _ = peer.step(message);
-                }
+                let _ = peers[message.to as usize - 1].step(message);
             }
-        });
-        let config = GroupConfig { outbox, ..config(node, u64::from(node)) };
-        let recorder = recorders[node as usize - 1].clone();
-        let group = RaftMember::start(config, recorder, MemoryLog::default(), Arc::new(SystemClock::new())).unwrap();
-        groups.lock().unwrap().insert(u64::from(node), Arc::new(group));
-    }
-    let all = groups.lock().unwrap().values().cloned().collect();
-    (all, recorders)
+        }
+    });
+    groups
 }
 
 async fn leader(groups: &[Arc<RaftMember>]) -> usize {

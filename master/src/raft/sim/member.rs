@@ -1,8 +1,9 @@
-//! A simulated member: the core and the applier as they run in a master, driven by hand.
+//! A simulated member: the core, the read rounds and the applier as they run in a master, driven by hand.
 
 use super::super::applier::{Applier, ApplierEvent, ApplierTask};
 use super::super::core::{Core, CoreConfig, Effects, MemberChange, Proposal};
 use super::super::node::{GroupError, GroupMembers, GroupStatus};
+use super::super::read_index::{CoreView, ReadEffects, ReadRounds};
 use super::super::{LogStore as _, StateMachine as _, encode_command};
 use super::disk::{Given, Giver, SimLog, SimMachine, SimState};
 use super::history::History;
@@ -10,10 +11,11 @@ use super::rng::SimRng;
 use cairn_common::ids::{NodeId, Stamp};
 use cairn_common::wire::command::{Command, CommandResult, Envelope};
 use cairn_common::wire::master::Caller;
-use raft::eraftpb::{ConfChangeV2, Message};
+use raft::eraftpb::{ConfChangeV2, Message, MessageType};
 use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 use tokio::sync::oneshot::{self, error::TryRecvError};
 
 /// A member and what it keeps over crashes.
@@ -36,11 +38,31 @@ struct PendingOperation<T> {
 /// A run of a member.
 pub(super) struct Running {
     core: Core<SimLog>,
+    rounds: Rounds,
     applier: Applier<SimMachine>,
     work: VecDeque<ApplierTask>,
     progress: RefCell<VecDeque<ApplierEvent>>,
     writes: Vec<PendingOperation<Result<CommandResult, GroupError>>>,
     reads: Vec<PendingOperation<()>>,
+}
+
+/// Its read rounds, which go on while its core is held up.
+struct Rounds {
+    rounds: ReadRounds,
+    published: CoreView,
+    /// By the member's own clock.
+    now: Duration,
+    sent: Vec<Message>,
+}
+
+impl Rounds {
+    fn change<T>(&mut self, change: impl FnOnce(&mut ReadRounds) -> T) -> T {
+        let result = change(&mut self.rounds);
+        let ReadEffects { messages, readers } = self.rounds.advance(self.now);
+        self.sent.extend(messages);
+        readers.into_iter().for_each(|reader| reader.send(()).expect("no reader gives up"));
+        result
+    }
 }
 
 impl Member {
@@ -54,8 +76,9 @@ impl Member {
     }
 
     /// Starts a run, as a master does.
-    pub(super) fn start(&mut self) -> Result<(), String> {
+    pub(super) fn start(&mut self, now: Duration) -> Result<(), String> {
         self.runs += 1;
+        let run = self.runs << 32 | u64::from(self.node.0);
         let mut log = self.log.clone();
         let failed = |error: super::super::LogError| error.to_string();
         if let Some((index, term)) = self.machine.state().taken_over
@@ -67,14 +90,17 @@ impl Member {
             node: self.node,
             conf: self.machine.conf(),
             applied: self.machine.applied(),
-            run: self.runs << 32 | u64::from(self.node.0),
+            run,
             snapshots: Some(Arc::new(Giver { machine: self.machine.clone(), given: Arc::clone(&self.given) })),
         };
         let mut core = Core::open(config, log).map_err(failed)?;
+        let rounds = ReadRounds::new(self.node, run, core.view(), now);
+        let rounds = Rounds { rounds, published: core.view(), now, sent: Vec::new() };
         core.stand_if_alone()?;
         core.spread_elections();
         self.running = Some(Running {
             core,
+            rounds,
             applier: Applier::new(self.machine.clone()),
             work: VecDeque::new(),
             progress: RefCell::default(),
@@ -99,6 +125,7 @@ impl Member {
 
 struct Hands<'a> {
     sent: &'a mut Vec<Message>,
+    rounds: &'a mut Rounds,
     applier: &'a mut Applier<SimMachine>,
     work: &'a mut VecDeque<ApplierTask>,
     progress: &'a RefCell<VecDeque<ApplierEvent>>,
@@ -116,11 +143,27 @@ impl Hands<'_> {
 }
 
 impl Effects for Hands<'_> {
+    fn publish(&mut self, view: CoreView) {
+        self.rounds.published = view.clone();
+        self.rounds.change(|rounds| rounds.update(view));
+    }
+
     fn send(&mut self, messages: Vec<Message>) {
+        let CoreView { term, committed, last, .. } = self.rounds.published;
+        for message in &messages {
+            use MessageType::{MsgAppendResponse, MsgRequestPreVote, MsgRequestPreVoteResponse};
+            let is_pre_vote = matches!(message.get_msg_type(), MsgRequestPreVote | MsgRequestPreVoteResponse);
+            assert!((is_pre_vote || message.term <= term) && message.commit <= committed, "not published: {message:?}");
+            let acknowledges = message.get_msg_type() == MsgAppendResponse && !message.reject && message.term == term;
+            assert!(!acknowledges || message.index <= last, "not published: {message:?}");
+        }
         self.sent.extend(messages);
     }
 
     fn work(&mut self, work: ApplierTask) -> Result<(), String> {
+        if let ApplierTask::Entry(entry, _) = &work {
+            assert!(entry.index <= self.rounds.published.committed, "not published: {entry:?}");
+        }
         self.work.push_back(work);
         Ok(())
     }
@@ -157,12 +200,25 @@ impl Running {
     }
 
     pub(super) fn step(&mut self, message: Message) {
+        let Some(message) = self.rounds.change(|rounds| rounds.step(message)) else { return };
         self.core.step(message).expect("no member loses what it has acknowledged");
         self.core.spread_elections();
     }
 
+    /// Sets its clock.
+    pub(super) fn set_now(&mut self, now: Duration) {
+        self.rounds.now = now;
+    }
+
+    /// What its read rounds have sent since the last call.
+    pub(super) fn take_sent(&mut self) -> Vec<Message> {
+        std::mem::take(&mut self.rounds.sent)
+    }
+
     pub(super) fn tick(&mut self) {
+        let now = self.rounds.now;
         self.core.tick();
+        self.rounds.change(|rounds| rounds.tick(now));
         self.core.spread_elections();
     }
 
@@ -180,7 +236,7 @@ impl Running {
 
     pub(super) fn read(&mut self, floor: usize) {
         let (waiter, answer) = oneshot::channel();
-        self.core.add_read(waiter);
+        self.rounds.change(|rounds| rounds.join(waiter)).expect("few wait");
         self.reads.push(PendingOperation { value: 0, floor, answer });
     }
 
@@ -196,12 +252,15 @@ impl Running {
 
     /// Does what can be done, with up to `work` pieces of work of the applier, and appends what it sends.
     pub(super) fn advance(&mut self, wall_ms: u64, work: usize, sent: &mut Vec<Message>) -> Result<(), RunEnd> {
-        let Running { core, applier, work: queue, progress, .. } = self;
-        let mut hands = Hands { sent, applier, work: queue, progress };
+        let Running { core, rounds, applier, work: queue, progress, .. } = self;
+        let mut hands = Hands { sent, rounds, applier, work: queue, progress };
         hands.work_off(work).map_err(RunEnd::Broken)?;
         while let Some(news) = { progress.borrow_mut().pop_front() } {
             match news {
-                ApplierEvent::Applied(index, stamp) => core.applied(index, stamp).map_err(RunEnd::Broken)?,
+                ApplierEvent::Applied(index, stamp) => {
+                    hands.rounds.change(|rounds| rounds.applied(index));
+                    core.applied(index, stamp).map_err(RunEnd::Broken)?;
+                }
                 ApplierEvent::Flushed(index) => core.flushed(index).map_err(RunEnd::Broken)?,
                 ApplierEvent::Failed(reason) => return Err(RunEnd::Broken(reason)),
             }

@@ -25,6 +25,7 @@ use raft::eraftpb::{ConfState, Message, MessageType};
 use rng::SimRng;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 /// Time of one step.
 const STEP_MS: u64 = 10;
@@ -70,6 +71,7 @@ struct Simulation {
     now_ms: u64,
     members: BTreeMap<u32, Member>,
     down_until: BTreeMap<u32, u64>,
+    /// Members whose core and applier are held up, as by a disk.
     paused_until: BTreeMap<u32, u64>,
     skew_ms: BTreeMap<u32, i64>,
     /// How much a member's clock moves in a second, in milliseconds, by its number.
@@ -198,8 +200,10 @@ impl Simulation {
         self.deliver();
         let mut sent = Vec::new();
         for id in self.ids() {
+            self.serve_reads(id, &mut sent)?;
             if self.paused_until.get(&id).is_none_or(|until| *until <= self.now_ms) {
                 self.advance(id, &mut sent)?;
+                self.serve_reads(id, &mut sent)?;
             }
         }
         for message in sent {
@@ -214,10 +218,21 @@ impl Simulation {
         for id in due {
             self.down_until.remove(&id);
             self.note(&[1, u64::from(id)]);
+            let own_time = self.own_time(id, now);
             let Some(member) = self.members.get_mut(&id) else { continue };
-            member.start().map_err(|error| format!("n{id} does not start: {error}"))?;
+            member.start(own_time).map_err(|error| format!("n{id} does not start: {error}"))?;
         }
         Ok(())
+    }
+
+    /// Takes what a member has answered and its read rounds have sent, before it applies more.
+    fn serve_reads(&mut self, id: u32, sent: &mut Vec<Message>) -> Result<(), String> {
+        let own_time = self.own_time(id, self.now_ms);
+        let Some(member) = self.members.get_mut(&id) else { return Ok(()) };
+        let Some(running) = &mut member.running else { return Ok(()) };
+        running.set_now(own_time);
+        sent.append(&mut running.take_sent());
+        running.settle(member.machine.length(), &mut lock(&self.history))
     }
 
     fn advance(&mut self, id: u32, sent: &mut Vec<Message>) -> Result<(), String> {
@@ -243,7 +258,6 @@ impl Simulation {
             }
         }
         let mut history = lock(&self.history);
-        running.settle(member.machine.length(), &mut history)?;
         if let Some(term) = running.leads() {
             history.leads(u64::from(id), term)?;
             let conf = running.members().conf;
@@ -267,9 +281,13 @@ impl Simulation {
 
     /// Whether a tick of the member's own clock lies in this step. Members tick at different moments.
     fn is_tick(&self, id: u32) -> bool {
-        let rate = self.rates.get(id as usize).copied().unwrap_or(1000);
-        let ticks = |now_ms: u64| (now_ms * rate / 1000 + u64::from(id) * STEP_MS) / TICK_MS;
+        let ticks = |now_ms: u64| (self.own_time(id, now_ms).as_millis() as u64 + u64::from(id) * STEP_MS) / TICK_MS;
         ticks(self.now_ms) != ticks(self.now_ms - STEP_MS)
+    }
+
+    /// What a member's monotonic clock shows at a moment.
+    fn own_time(&self, id: u32, now_ms: u64) -> Duration {
+        Duration::from_millis(now_ms * self.rates.get(id as usize).copied().unwrap_or(1000) / 1000)
     }
 
     // --- network ----------------------------------------------------------------------------------------------------------

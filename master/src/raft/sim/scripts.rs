@@ -98,6 +98,26 @@ pub(super) fn read_after_a_crash_of_a_follower(follower: u32, patience_ms: u64) 
     (0..10).try_for_each(|_| world.read_at(leader, patience_ms))
 }
 
+/// The cores of three members are held up, as by a sync. `Ok`: a read at each was answered meanwhile.
+pub(super) fn reads_during_syncs() -> Result<(), String> {
+    let mut world = Simulation::begin(SimRng::new(0), 3, CALM);
+    world.until("nobody is elected", |world| world.leader())?;
+    (0..100).try_for_each(|_| world.step())?;
+    world.paused_until.extend((1..=3).map(|id| (id, FAULTY_MS)));
+    (1..=3).try_for_each(|id| world.read_at(id, 50))
+}
+
+/// The core of a leader hangs while it is asked for reads. Milliseconds until another member leads.
+pub(super) fn election_after_a_hang(seed: u64) -> Result<u64, String> {
+    let mut world = Simulation::begin(SimRng::new(seed), 3, CALM);
+    let first = world.until("nobody is elected", |world| world.leader())?;
+    (0..100).try_for_each(|_| world.step())?;
+    world.paused_until.insert(first, FAULTY_MS);
+    let began_ms = world.now_ms;
+    world.until("nobody else is elected", |world| world.leader().filter(|leader| *leader != first))?;
+    Ok(world.now_ms - began_ms)
+}
+
 /// Directions in which nothing comes through, of the leader and two others.
 pub(super) type Broken = fn(leader: u64, one: u64, other: u64) -> Vec<(u64, u64)>;
 

@@ -46,7 +46,8 @@ fn a_member_elected_in_a_change_that_takes_it_out_sees_it_through_and_leads_no_m
 
 #[test]
 fn a_group_of_one_that_has_grown_does_not_come_back_as_one() {
-    for seed in 0..20 {
+    // A third of the seeds meet the case, and neighbours tend to agree.
+    for seed in 0..150 {
         scripts::lost_when_it_had_just_grown(seed).unwrap_or_else(|broken| panic!("seed {seed}: {broken}"));
     }
 }
@@ -96,6 +97,19 @@ fn a_silent_follower_delays_a_read_by_one_heartbeat_at_most() {
 }
 
 #[test]
+fn a_read_waits_for_no_sync() {
+    assert_eq!(scripts::reads_during_syncs(), Ok(()));
+}
+
+#[test]
+fn reads_do_not_keep_a_leader_whose_disk_hangs() {
+    for seed in 0..10 {
+        let waited_ms = scripts::election_after_a_hang(seed).unwrap_or_else(|broken| panic!("seed {seed}: {broken}"));
+        assert!(waited_ms <= 1500, "seed {seed}: {waited_ms} ms");
+    }
+}
+
+#[test]
 fn a_commit_index_that_is_not_stored_is_found() {
     must_fail_without("forget-own-commit", a_group_of_one_that_has_grown_does_not_come_back_as_one);
 }
@@ -128,4 +142,9 @@ fn a_log_that_is_purged_below_what_was_flushed_is_found() {
 #[test]
 fn a_read_that_a_leader_answers_without_asking_is_found() {
     must_be_found("stale-leader-read");
+}
+
+#[test]
+fn a_member_that_confirms_a_deposed_leader_is_found() {
+    must_be_found("confirm-any-term");
 }
