@@ -79,7 +79,7 @@ pub struct GroupStatus {
     pub leader: Option<NodeId>,
     /// Whether it leads and everything before its term is applied.
     pub leading: bool,
-    /// Whether it leads and is the only voter: whatever was acknowledged is applied here.
+    /// Whether it leads and is the only voter.
     pub alone: bool,
     /// Whether it is in the group, as voter or learner, as far as it knows.
     pub member: bool,
@@ -262,10 +262,6 @@ impl RaftMember {
     /// Returns when the local state holds everything that was acknowledged anywhere before the call. Concurrent callers share one round.
     /// Without a leader it waits briefly for one, and then reports that another member should be asked. Cancel-safe.
     pub async fn read_barrier(&self) -> Result<(), GroupError> {
-        // No other member can have acknowledged anything, and here commands are acknowledged after they are applied.
-        if self.shared.status().alone {
-            return Ok(());
-        }
         let (reader, reached) = oneshot::channel();
         self.reads.change(|rounds| rounds.join(reader))??;
         reached.await.map_err(|_| GroupError::NotLeader(None))

@@ -9,6 +9,8 @@ use futures::future::{join_all, maybe_done};
 #[derive(Clone, Default)]
 struct Recorder {
     state: Arc<Mutex<Recorded>>,
+    /// Nothing is applied while this is locked.
+    gate: Arc<tokio::sync::Mutex<()>>,
 }
 
 #[derive(Clone, Default)]
@@ -34,7 +36,7 @@ impl Recorder {
         let state = self.state.lock().unwrap();
         let begin = Recorded { conf: state.conf.clone(), ..Recorded::default() };
         let flushed = state.flushed.clone().map_or(begin, |flushed| *flushed);
-        Recorder { state: Arc::new(Mutex::new(flushed)) }
+        Recorder { state: Arc::new(Mutex::new(flushed)), ..Recorder::default() }
     }
 }
 
@@ -50,6 +52,7 @@ impl StateMachine for Recorder {
         base: Stamp,
         commands: &[Envelope],
     ) -> Result<Vec<CommandResult>, ApplyError> {
+        drop(self.gate.blocking_lock());
         let mut state = self.state.lock().unwrap();
         assert_eq!(index, state.applied.0 + 1);
         for (stamp, envelope) in (0..).map(|i| base.next(i)).zip(commands) {
@@ -281,6 +284,24 @@ async fn three_members_agree_and_any_of_them_reads_what_was_acknowledged() {
     let survivor = groups.iter().position(|group| Arc::ptr_eq(group, &rest[second])).unwrap();
     assert_eq!(recorders[survivor].seen(), (0..=50).collect::<Vec<_>>());
     rest.iter().for_each(|group| group.stop());
+}
+
+#[tokio::test]
+async fn the_only_voter_shows_no_older_state_than_its_learner_has_shown() {
+    let recorders = [(); 2].map(|()| Recorder::new(&[1]));
+    recorders.iter().for_each(|recorder| recorder.state.lock().unwrap().conf.learners = vec![2]);
+    let groups = connected(&recorders);
+    leader(&groups).await;
+    let held = recorders[0].gate.lock().await;
+    assert_eq!(groups[0].propose(command(7)).now_or_never(), None);
+    while groups[1].read_barrier().await.is_err() || recorders[1].seen() != [7] {
+        tokio::time::sleep(Duration::from_millis(1)).await;
+    }
+    let mut read = Box::pin(groups[0].read_barrier());
+    assert_eq!((&mut read).now_or_never(), None, "it has applied {:?}", recorders[0].seen());
+    drop(held);
+    assert_eq!((read.await, recorders[0].seen()), (Ok(()), vec![7]));
+    groups.iter().for_each(|group| group.stop());
 }
 
 #[tokio::test(flavor = "multi_thread")]

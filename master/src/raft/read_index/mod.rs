@@ -53,8 +53,8 @@ struct Round {
     /// Its messages and their answers carry this. No other round of any member or run has it.
     context: Vec<u8>,
     waiters: Waiters,
-    /// On the leader: its commit index when the round began, and the members that have confirmed its term since.
-    committed: u64,
+    /// On the leader: up to where any member may have shown the log when the round began, and those that have confirmed its term since.
+    index: u64,
     confirmed: BTreeSet<u64>,
     age_ticks: u32,
 }
@@ -66,6 +66,9 @@ pub(super) struct ReadRounds {
     view: CoreView,
     /// Index of the last applied entry, which the applier reports before the core knows it.
     applied: u64,
+    /// While this member leads a group without others: the commit index when that began. It shows later entries only once it has applied them,
+    /// so no reader waits for those.
+    alone_since: Option<u64>,
     next: Waiters,
     round: Option<Round>,
     rounds: u64,
@@ -89,6 +92,7 @@ impl ReadRounds {
             run,
             applied: view.applied,
             view,
+            alone_since: None,
             next: Waiters::default(),
             round: None,
             rounds: 0,
@@ -117,6 +121,8 @@ impl ReadRounds {
             self.give_up_round();
             self.next.questions.clear();
         }
+        let is_alone = view.group.as_ref().is_some_and(|group| group.matched.len() == 1);
+        self.alone_since = is_alone.then(|| self.alone_since.unwrap_or(view.committed));
         self.applied(view.applied);
         self.view = view;
     }
@@ -186,8 +192,8 @@ impl ReadRounds {
             // raft-rs takes a question only without a term.
             self.outgoing.push(Message { entries, term: 0, ..self.message(MessageType::MsgReadIndex, leader) });
         }
-        let (waiters, committed) = (std::mem::take(&mut self.next), self.view.committed);
-        self.round = Some(Round { context, waiters, committed, confirmed: [self.id].into(), age_ticks: 0 });
+        let (waiters, index) = (std::mem::take(&mut self.next), self.alone_since.unwrap_or(self.view.committed));
+        self.round = Some(Round { context, waiters, index, confirmed: [self.id].into(), age_ticks: 0 });
         self.end_if_confirmed();
         self.ask_voters();
     }
@@ -227,10 +233,10 @@ impl ReadRounds {
     fn end_if_confirmed(&mut self) {
         let Some(group) = &self.view.group else { return };
         let is_confirmed = |round: &mut Round| group.has_quorum(&round.confirmed) || seeded_bug("stale-leader-read");
-        let Some(Round { waiters, committed, confirmed, .. }) = self.round.take_if(is_confirmed) else { return };
+        let Some(Round { waiters, index, confirmed, .. }) = self.round.take_if(is_confirmed) else { return };
         self.quickest = confirmed;
-        self.barriers.entry(committed).or_default().extend(waiters.readers);
-        waiters.questions.into_iter().for_each(|question| self.answer(question, committed));
+        self.barriers.entry(index).or_default().extend(waiters.readers);
+        waiters.questions.into_iter().for_each(|question| self.answer(question, index));
     }
 
     /// On the leader: takes another member's question for the commit index.

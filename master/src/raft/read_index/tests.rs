@@ -85,6 +85,20 @@ fn a_reader_waits_until_what_was_committed_is_applied() {
 }
 
 #[test]
+fn a_leader_without_others_waits_only_for_what_the_last_of_them_may_have_shown() {
+    let mut leader = member(1, leading(&[1], &[]));
+    for committed in [11, 12] {
+        let mut view = CoreView { committed, ..leading(&[1], &[]) };
+        view.group.as_mut().unwrap().matched.retain(|id, _| *id == 1);
+        leader.update(view);
+    }
+    let _reader = joined(&mut leader);
+    assert_eq!(advance(&mut leader).1, 0);
+    leader.applied(11);
+    assert_eq!(advance(&mut leader).1, 1);
+}
+
+#[test]
 fn a_round_counts_for_its_term_alone() {
     let mut leader = member(1, leading(&[1, 2, 3], &[]));
     let _reader = joined(&mut leader);
