@@ -5,7 +5,7 @@ use crate::raft::read_index::{ReadEffects, ReadRounds};
 use cairn_common::seam::Clock;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// The rounds, behind a lock that is never held while anything is sent or anybody is woken.
+/// The rounds, behind a lock that is not held while messages are sent or readers are answered.
 pub(super) struct SharedReads {
     /// `None`: the member has stopped.
     running: Mutex<Option<(ReadRounds, Outbox)>>,

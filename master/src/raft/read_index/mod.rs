@@ -25,8 +25,12 @@ use tokio::sync::oneshot;
 const ROUND_TICKS: u32 = 20;
 /// Ticks without a leader after which readers are sent to another member.
 const LEADERLESS_TICKS: u32 = 4;
-/// No member is asked when the core has not ticked for so long. Heartbeats put off elections, and a leader whose disk hangs must lose its role.
+/// When the core has not ticked for so long, a round's heartbeats wait for its next tick. They put off the elections of members that leave
+/// rounds to raft-rs, and a leader whose disk hangs must lose its role.
 const STALLED: Duration = Duration::from_millis(250);
+/// The context of a round is its member's run and a number, 16 bytes. A leader adds one, by which members tell its heartbeats from those of
+/// raft-rs.
+const HEARTBEAT_CONTEXT_BYTES: usize = 17;
 
 /// Is told when the state holds everything that was acknowledged before it came. If it is dropped, its caller should ask another member.
 pub(super) type Reader = oneshot::Sender<()>;
@@ -76,8 +80,6 @@ pub(super) struct ReadRounds {
     barriers: BTreeMap<u64, Vec<Reader>>,
     /// The majority that ended the last round. The next asks no others; each tick empties it, so that a quicker one is found.
     quickest: BTreeSet<u64>,
-    /// Whether the core has got a heartbeat of a round since the last tick.
-    has_passed_heartbeat: bool,
     /// Monotonic time of the last tick.
     ticked: Duration,
     leaderless_ticks: u32,
@@ -98,7 +100,6 @@ impl ReadRounds {
             rounds: 0,
             barriers: BTreeMap::new(),
             quickest: BTreeSet::new(),
-            has_passed_heartbeat: false,
             ticked: now,
             leaderless_ticks: 0,
             outgoing: Vec::new(),
@@ -107,7 +108,8 @@ impl ReadRounds {
 
     /// Has a reader wait for the next round, unless too many do.
     pub(super) fn join(&mut self, reader: Reader) -> Result<(), GroupError> {
-        if self.next.readers.len() >= PROPOSALS_QUEUED_MAX {
+        let behind_barriers: usize = self.barriers.values().map(Vec::len).sum();
+        if self.next.readers.len() + behind_barriers >= PROPOSALS_QUEUED_MAX {
             return Err(GroupError::Overloaded);
         }
         self.next.readers.push(reader);
@@ -134,7 +136,8 @@ impl ReadRounds {
 
     /// Takes a message of another member. Returns it if the core needs it.
     pub(super) fn step(&mut self, message: Message) -> Option<Message> {
-        let is_of_round = !message.context.is_empty();
+        // raft-rs takes the answer to a heartbeat of its own for a sign that the core is ready for more entries.
+        let is_of_round = message.context.len() == HEARTBEAT_CONTEXT_BYTES;
         match message.get_msg_type() {
             MessageType::MsgHeartbeat if is_of_round => return self.confirm(message),
             MessageType::MsgHeartbeatResponse if is_of_round => self.take_confirmation(&message),
@@ -151,7 +154,7 @@ impl ReadRounds {
 
     /// Follows each tick of the core.
     pub(super) fn tick(&mut self, now: Duration) {
-        (self.ticked, self.has_passed_heartbeat) = (now, false);
+        self.ticked = now;
         self.quickest.clear();
         if let Some(round) = &mut self.round {
             round.age_ticks += 1;
@@ -170,9 +173,11 @@ impl ReadRounds {
     /// Begins a round if one is due, and returns what there is to do.
     pub(super) fn advance(&mut self, now: Duration) -> ReadEffects {
         let is_due = self.round.is_none() && !(self.next.readers.is_empty() && self.next.questions.is_empty());
-        let needs_no_other = || self.view.group.as_ref().is_some_and(|group| group.has_quorum(&[self.id].into()));
-        if is_due && (now.saturating_sub(self.ticked) < STALLED || needs_no_other()) {
+        if is_due {
             self.begin();
+            if now.saturating_sub(self.ticked) < STALLED {
+                self.ask_voters();
+            }
         }
         let mut effects = ReadEffects { messages: std::mem::take(&mut self.outgoing), readers: Vec::new() };
         while let Some(reached) = self.barriers.first_entry().filter(|first| *first.key() <= self.applied) {
@@ -186,8 +191,10 @@ impl ReadRounds {
             return;
         };
         self.rounds += 1;
-        let context = [self.run.to_be_bytes(), self.rounds.to_be_bytes()].concat();
-        if leader != self.id {
+        let mut context = [self.run.to_be_bytes(), self.rounds.to_be_bytes()].concat();
+        if leader == self.id {
+            context.resize(HEARTBEAT_CONTEXT_BYTES, 0);
+        } else {
             let entries = vec![Entry { data: context.clone().into(), ..Entry::default() }].into();
             // raft-rs takes a question only without a term.
             self.outgoing.push(Message { entries, term: 0, ..self.message(MessageType::MsgReadIndex, leader) });
@@ -195,7 +202,6 @@ impl ReadRounds {
         let (waiters, index) = (std::mem::take(&mut self.next), self.alone_since.unwrap_or(self.view.committed));
         self.round = Some(Round { context, waiters, index, confirmed: [self.id].into(), age_ticks: 0 });
         self.end_if_confirmed();
-        self.ask_voters();
     }
 
     /// On the leader: sends the heartbeats of its round.
@@ -216,11 +222,9 @@ impl ReadRounds {
         if !is_current || heartbeat.commit > self.view.last {
             return Some(heartbeat);
         }
-        let (term, commit, context) = (heartbeat.term, self.view.committed, heartbeat.context.clone());
-        let response = self.message(MessageType::MsgHeartbeatResponse, heartbeat.from);
-        self.outgoing.push(Message { term, commit, context, ..response });
-        // A busy leader that leaves rounds to raft-rs sends no other heartbeats, and the core must not start an election.
-        (!std::mem::replace(&mut self.has_passed_heartbeat, true)).then_some(heartbeat)
+        let Message { from, term, context, .. } = heartbeat;
+        self.outgoing.push(Message { term, context, ..self.message(MessageType::MsgHeartbeatResponse, from) });
+        None
     }
 
     fn take_confirmation(&mut self, response: &Message) {

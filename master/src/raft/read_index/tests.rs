@@ -111,20 +111,20 @@ fn a_round_counts_for_its_term_alone() {
 }
 
 #[test]
-fn a_heartbeat_of_another_term_or_beyond_the_log_is_left_to_the_core() {
-    let (msg_type, context) = (MsgHeartbeat, vec![1].into());
-    let heartbeat = Message { msg_type, from: 1, to: 2, term: TERM, commit: 10, context, ..Message::default() };
-    let mut follower = member(2, following());
-    for (term, commit) in [(TERM - 1, 10), (TERM + 1, 10), (TERM, 11)] {
-        assert!(follower.step(Message { term, commit, ..heartbeat.clone() }).is_some());
+fn a_heartbeat_of_another_term_beyond_the_log_or_of_raft_rs_is_left_to_the_core() {
+    let (mut leader, mut follower) = (member(1, leading(&[1, 2, 3], &[])), member(2, following()));
+    let _readers = (joined(&mut leader), joined(&mut follower));
+    let heartbeat = advance(&mut leader).0.remove(0);
+    // raft-rs makes the heartbeats of a follower's round from its question.
+    let context = advance(&mut follower).0[0].entries[0].data.clone();
+    let of_raft_rs = Message { context, ..heartbeat.clone() };
+    let changed = |(term, commit)| Message { term, commit, ..heartbeat.clone() };
+    for message in [(TERM - 1, 10), (TERM + 1, 10), (TERM, 11)].map(changed).into_iter().chain([of_raft_rs]) {
+        assert!(follower.step(message).is_some());
         assert_eq!(advance(&mut follower), (vec![], 0));
     }
-    for _tick in 0..2 {
-        let passed = [(); 3].map(|()| follower.step(heartbeat.clone()).is_some());
-        assert_eq!(passed, [true, false, false], "the core hears of its leader once a tick");
-        assert_eq!(addressed(&advance(&mut follower).0), [(MsgHeartbeatResponse, 1); 3]);
-        follower.tick(Duration::ZERO);
-    }
+    assert_eq!(follower.step(heartbeat), None);
+    assert_eq!(addressed(&advance(&mut follower).0), [(MsgHeartbeatResponse, 1)]);
 }
 
 #[test]
@@ -184,8 +184,10 @@ fn readers_are_bounded_and_those_that_gave_up_are_forgotten() {
     let mut leader = member(1, CoreView { applied: 9, ..leading(&[1], &[]) });
     let _stays = joined(&mut leader);
     (1..PROPOSALS_QUEUED_MAX).for_each(|_| drop(joined(&mut leader)));
-    assert_eq!(leader.join(oneshot::channel().0), Err(GroupError::Overloaded));
-    assert_eq!(advance(&mut leader).1, 0);
+    for _before_and_after_their_round in 0..2 {
+        assert_eq!(leader.join(oneshot::channel().0), Err(GroupError::Overloaded));
+        assert_eq!(advance(&mut leader).1, 0);
+    }
     leader.tick(Duration::ZERO);
     leader.applied(10);
     assert_eq!(advance(&mut leader).1, 1);

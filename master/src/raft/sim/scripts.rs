@@ -1,6 +1,7 @@
 //! Orders of events that are too rare to wait for, played out one by one.
 
 use super::disk::lock;
+use super::member::Running;
 use super::rng::SimRng;
 use super::{FAULTY_MS, FaultRates, Simulation};
 use cairn_common::ids::NodeId;
@@ -69,6 +70,26 @@ pub(super) fn two_of_five_sleep_through_an_election(seed: u64) -> Result<(), Str
     world.until("nobody else is elected", |world| world.leader().filter(|leader| *leader != first))?;
     let writes = lock(&world.history).writes;
     world.until("the three do not serve", |world| (lock(&world.history).writes > writes + 200).then_some(()))
+}
+
+/// A leader sleeps through an election and a write, and then reaches a follower of its successor. `Ok`: it answered no read from the old state.
+pub(super) fn a_leader_wakes_after_an_election(seed: u64) -> Result<(), String> {
+    let mut world = Simulation::begin(SimRng::new(seed), 3, CALM);
+    let first = world.until("nobody is elected", |world| world.leader())?;
+    (0..100).try_for_each(|_| world.step())?;
+    world.rates[first as usize] = 0;
+    let both_ways = |other: u32| [(u64::from(other), u64::from(first)), (u64::from(first), u64::from(other))];
+    world.cut.extend((1..=3).flat_map(both_ways).map(|direction| (direction, FAULTY_MS)));
+    (0..300).try_for_each(|_| world.step())?;
+    let second = world.leader().filter(|leader| *leader != first).ok_or("nobody else is elected")?;
+    world.value += 1;
+    let (value, floor) = (world.value, lock(&world.history).begin());
+    world.running(second)?.write(value, floor);
+    (0..50).try_for_each(|_| world.step())?;
+    world.cut.retain(|direction, _| both_ways(second).contains(direction));
+    let floor = lock(&world.history).begin();
+    world.running(first)?.read(floor);
+    (0..50).try_for_each(|_| world.step())
 }
 
 /// Three members that have nothing else to do. Messages for `reads` reads, one after the other and between two ticks, at the leader or at
@@ -158,7 +179,7 @@ impl Simulation {
     fn read_at(&mut self, id: u32, patience_ms: u64) -> Result<(), String> {
         let (floor, end_ms) = (lock(&self.history).begin(), self.now_ms + patience_ms);
         let before = lock(&self.history).reads;
-        self.members.get_mut(&id).and_then(|member| member.running.as_mut()).ok_or("it does not run")?.read(floor);
+        self.running(id)?.read(floor);
         while lock(&self.history).reads == before {
             if self.now_ms >= end_ms {
                 return Err(format!("a read has no answer after {patience_ms} ms: {}", self.describe()));
@@ -166,6 +187,10 @@ impl Simulation {
             self.step()?;
         }
         Ok(())
+    }
+
+    fn running(&mut self, id: u32) -> Result<&mut Running, String> {
+        self.members.get_mut(&id).and_then(|member| member.running.as_mut()).ok_or(format!("n{id} does not run"))
     }
 
     /// The member that leads, and the latest of several that believe so.

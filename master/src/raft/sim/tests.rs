@@ -82,6 +82,18 @@ fn a_read_that_a_minority_confirms_is_found() {
 }
 
 #[test]
+fn a_member_of_a_later_term_confirms_no_deposed_leader() {
+    for seed in 0..10 {
+        scripts::a_leader_wakes_after_an_election(seed).unwrap_or_else(|broken| panic!("seed {seed}: {broken}"));
+    }
+}
+
+#[test]
+fn a_member_that_confirms_a_deposed_leader_is_found() {
+    must_fail_without("confirm-any-term", a_member_of_a_later_term_confirms_no_deposed_leader);
+}
+
+#[test]
 fn a_read_of_three_members_takes_one_question_and_one_answer() {
     assert_eq!(scripts::messages_of_reads(50, false), Ok(100));
     // The first rounds ask both others.
@@ -142,9 +154,4 @@ fn a_log_that_is_purged_below_what_was_flushed_is_found() {
 #[test]
 fn a_read_that_a_leader_answers_without_asking_is_found() {
     must_be_found("stale-leader-read");
-}
-
-#[test]
-fn a_member_that_confirms_a_deposed_leader_is_found() {
-    must_be_found("confirm-any-term");
 }

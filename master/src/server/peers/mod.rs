@@ -1,6 +1,6 @@
 //! Between masters: Raft's messages, and whole states for members that have missed too much.
 //!
-//! - [`RaftSender`] takes messages to other members, one kept connection each, and never blocks the thread that drives Raft.
+//! - [`RaftSender`] takes messages to other members, one kept connection each, and never blocks its caller.
 //! - [`SnapshotServer`] gives the state away page by page; [`FetchedStates`] takes one into a database of its own, checks it, and keeps it
 //!   until the log has it installed.
 

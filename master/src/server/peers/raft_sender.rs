@@ -42,7 +42,7 @@ impl RaftSender {
         RaftSender { runtime, inner: Arc::new(RaftSenderInner { run, connect, unreachable }), queues: Mutex::default() }
     }
 
-    /// Queues messages. Never blocks; called by the thread that drives Raft.
+    /// Queues messages. Never blocks.
     pub(crate) fn send(&self, messages: Vec<Message>) {
         let mut queues = self.queues.lock().unwrap_or_else(PoisonError::into_inner);
         for message in messages {
