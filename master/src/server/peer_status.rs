@@ -138,11 +138,15 @@ impl MasterServer {
     }
 
     /// Takes messages of another member.
-    pub(crate) fn receive_raft(self: &Arc<Self>, from: NodeId, messages: Vec<Message>) {
+    pub(crate) async fn receive_raft(self: &Arc<Self>, from: NodeId, messages: Vec<Message>) {
         // A member whose disk hangs still answers the heartbeats of read rounds, which have a context.
         let takes_part = |it: &Message| it.get_msg_type() == MessageType::MsgHeartbeatResponse && it.context.is_empty();
         if messages.iter().any(takes_part) {
             self.runs.note_answer(from);
+        }
+        if self.group.would_begin_read_round(&messages) {
+            // Requests that are ready to run come in time for that round, which costs as much for one as for all.
+            tokio::task::yield_now().await;
         }
         for message in messages {
             if message.from != u64::from(from.0) {

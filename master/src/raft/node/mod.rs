@@ -11,7 +11,7 @@ use super::applier::{Applier, ApplierEvent, ApplierTask};
 use super::batch::encode_command;
 use super::core::{AppliedEntry, Core, CoreConfig, Effects, MemberChange, Proposal, ReadLogError};
 use super::log::{LogError, LogRetention, LogStore, SnapshotSource};
-use super::read_index::{CoreView, ReadRounds};
+use super::read_index::{self, CoreView, ReadRounds};
 use cairn_common::ids::{NodeId, Stamp};
 use cairn_common::seam::{Clock, spawn_thread};
 use cairn_common::wire::command::{CommandResult, Envelope};
@@ -271,6 +271,11 @@ impl RaftMember {
     pub fn step(&self, message: Message) -> Result<(), GroupError> {
         let for_core = self.reads.change(|rounds| rounds.step(message))?;
         for_core.map_or(Ok(()), |message| self.inputs.offer(CoreInput::Step(Box::new(message))))
+    }
+
+    /// Whether one of these messages may end a read round while readers wait for the next.
+    pub fn would_begin_read_round(&self, messages: &[Message]) -> bool {
+        messages.iter().any(read_index::is_answer) && self.reads.change(|rounds| rounds.has_waiters()) == Ok(true)
     }
 
     /// Reports that a member could not be reached.

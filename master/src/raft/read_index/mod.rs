@@ -45,6 +45,14 @@ pub(super) struct ReadEffects {
     pub(super) readers: Vec<Reader>,
 }
 
+/// Whether a message answers one of a round.
+pub(super) fn is_answer(message: &Message) -> bool {
+    match message.get_msg_type() {
+        MessageType::MsgHeartbeatResponse => message.context.len() == HEARTBEAT_CONTEXT_BYTES,
+        other => other == MessageType::MsgReadIndexResp,
+    }
+}
+
 /// Those that one round answers.
 #[derive(Default)]
 struct Waiters {
@@ -116,6 +124,11 @@ impl ReadRounds {
         Ok(())
     }
 
+    /// Whether anybody waits for the next round.
+    pub(super) fn has_waiters(&self) -> bool {
+        !(self.next.readers.is_empty() && self.next.questions.is_empty())
+    }
+
     /// Takes what the core publishes.
     pub(super) fn update(&mut self, view: CoreView) {
         if (view.term, view.leader) != (self.view.term, self.view.leader) {
@@ -136,11 +149,12 @@ impl ReadRounds {
 
     /// Takes a message of another member. Returns it if the core needs it.
     pub(super) fn step(&mut self, message: Message) -> Option<Message> {
-        // raft-rs takes the answer to a heartbeat of its own for a sign that the core is ready for more entries.
-        let is_of_round = message.context.len() == HEARTBEAT_CONTEXT_BYTES;
         match message.get_msg_type() {
-            MessageType::MsgHeartbeat if is_of_round => return self.confirm(message),
-            MessageType::MsgHeartbeatResponse if is_of_round => self.take_confirmation(&message),
+            // Not those of raft-rs, which takes their answer for a sign that the core is ready for more entries.
+            MessageType::MsgHeartbeat if message.context.len() == HEARTBEAT_CONTEXT_BYTES => {
+                return self.confirm(message);
+            }
+            MessageType::MsgHeartbeatResponse if is_answer(&message) => self.take_confirmation(&message),
             MessageType::MsgReadIndex => self.take_question(message),
             MessageType::MsgReadIndexResp => {
                 self.take_answer(&message);
@@ -172,8 +186,7 @@ impl ReadRounds {
 
     /// Begins a round if one is due, and returns what there is to do.
     pub(super) fn advance(&mut self, now: Duration) -> ReadEffects {
-        let is_due = self.round.is_none() && !(self.next.readers.is_empty() && self.next.questions.is_empty());
-        if is_due {
+        if self.round.is_none() && self.has_waiters() {
             self.begin();
             if now.saturating_sub(self.ticked) < STALLED {
                 self.ask_voters();

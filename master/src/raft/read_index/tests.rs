@@ -51,7 +51,9 @@ fn who_comes_while_a_round_is_under_way_waits_for_the_next() {
     let _early = joined(&mut leader);
     let (first, _) = advance(&mut leader);
     assert_eq!(addressed(&first), [(MsgHeartbeat, 2), (MsgHeartbeat, 3)]);
+    assert!(!leader.has_waiters() && !is_answer(&first[0]) && is_answer(&confirmation(&first[0])));
     let _late = joined(&mut leader);
+    assert!(leader.has_waiters());
     assert_eq!(advance(&mut leader), (vec![], 0));
     let (second, told) = deliver(&mut leader, &confirmation(&first[1]));
     assert_eq!((addressed(&second), told), (vec![(MsgHeartbeat, 3)], 1), "the quickest is asked alone");

@@ -58,7 +58,7 @@ impl FrameHandler for MasterFrames {
         let from = self.master(caller)?;
         let (run, messages) = decode_messages(&body).ok()?;
         if self.0.hears(from, run) {
-            self.0.receive_raft(from, messages);
+            self.0.receive_raft(from, messages).await;
         }
         Some(())
     }
