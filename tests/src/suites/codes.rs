@@ -313,6 +313,12 @@ pub fn a_full_cluster_converts() -> Result<()> {
                 }
                 scene.write(&format!("{code}-{round}"), 1).await?;
             }
+            // Conversion is given the space that heartbeats report, and a tenth of disks this small is written between two of them.
+            let is_reported = async || {
+                let status = scene.client.code_status(None).await?;
+                Ok(status.free_bytes.is_some_and(|free| free + status.stored_bytes <= room + room / 50))
+            };
+            ensure!(eventually(PATIENCE, is_reported).await?, "{:?}", scene.client.code_status(None).await?);
             scene.reconnect().await?;
             scene.admin(&format!("code set {code}"))?;
             // A write before that would take the space that conversion needs to begin.
