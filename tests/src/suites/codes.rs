@@ -313,7 +313,7 @@ pub fn a_full_cluster_converts() -> Result<()> {
                 }
                 scene.write(&format!("{code}-{round}"), 1).await?;
             }
-            // Conversion is given the space that heartbeats report, and a tenth of disks this small is written between two of them.
+            // Conversion is given the space that heartbeats report, and they may not show the last writes yet.
             let is_reported = async || {
                 let status = scene.client.code_status(None).await?;
                 Ok(status.free_bytes.is_some_and(|free| free + status.stored_bytes <= room + room / 50))
