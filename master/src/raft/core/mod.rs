@@ -2,6 +2,7 @@
 //! carries out the effects. The running member (`node`) and the simulation drive the same code.
 
 mod applied_entries;
+mod group_commit;
 
 pub use applied_entries::{AppliedEntry, ReadLogError};
 
@@ -15,11 +16,13 @@ use cairn_common::ids::{NodeId, Stamp};
 use cairn_common::limits::{ENTRY_COMMANDS_MAX, ENTRY_MAX_BYTES};
 use cairn_common::seam::seeded_bug;
 use cairn_common::wire::command::{CommandOutput, Envelope};
+use group_commit::GroupCommit;
 use protobuf::Message as _;
 use raft::eraftpb::{ConfChangeV2, ConfState, Entry, EntryType, HardState, Message, MessageType, Snapshot};
 use raft::{Config, ProgressState, RawNode, Ready, SnapshotStatus, StateRole};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::oneshot;
 
 /// Ticks between two heartbeats of a leader. A leader's thread may be held up, by a sync above all, for nearly as long as an
@@ -61,8 +64,14 @@ pub(super) struct MemberChange {
     pub(super) waiter: oneshot::Sender<Result<(), GroupError>>,
 }
 
-/// The core's side effects, carried out immediately and in this order.
+/// The core's side effects, carried out immediately and in this order, and what it asks of its caller meanwhile.
 pub(super) trait Effects {
+    /// The time of a monotonic clock.
+    fn now(&self) -> Duration;
+
+    /// Commands that have arrived and are not given to the core yet.
+    fn queued_commands(&self) -> usize;
+
     /// Tells the read rounds of the core's state. That precedes every message and all work that follows from it.
     fn publish(&mut self, view: CoreView);
 
@@ -96,6 +105,7 @@ pub(super) struct Core<L: LogStore> {
     pending: VecDeque<Proposal>,
     /// Batches that were proposed here and are not committed, by number.
     in_flight: BTreeMap<u64, LocalBatch>,
+    group_commit: GroupCommit,
     changes: BTreeMap<u64, oneshot::Sender<Result<(), GroupError>>>,
     proposals: u64,
     /// This member leads, and an entry of its own term is applied: the state holds everything before its term.
@@ -167,6 +177,7 @@ impl<L: LogStore> Core<L> {
             raw,
             pending: VecDeque::new(),
             in_flight: BTreeMap::new(),
+            group_commit: GroupCommit::default(),
             changes: BTreeMap::new(),
             proposals: 0,
             established: false,
@@ -357,7 +368,7 @@ impl<L: LogStore> Core<L> {
     /// ends the member: its log cannot be written.
     pub(super) fn advance(&mut self, wall_ms: u64, effects: &mut dyn Effects) -> Result<(), String> {
         loop {
-            self.propose(wall_ms)?;
+            self.propose(wall_ms, effects.now())?;
             effects.publish(self.view());
             if !self.raw.has_ready() {
                 return Ok(());
@@ -368,6 +379,7 @@ impl<L: LogStore> Core<L> {
 
     /// Notifies all waiters that the outcome is unknown.
     pub(super) fn give_up(&mut self) {
+        self.group_commit = GroupCommit::default();
         for local in std::mem::take(&mut self.in_flight).into_values() {
             applier::give_up(local.waiters);
         }
@@ -457,18 +469,31 @@ impl<L: LogStore> Core<L> {
     }
 
     /// While an entry is on its way to a majority, commands wait for the next one unless they fill it: each entry costs every member a sync, two messages and a
-    /// write of the state, which is more than most commands do. A command that comes alone waits for nothing.
+    /// write of the state, which is more than most commands do. After that they may wait briefly for more ([`GroupCommit`]).
     fn is_entry_due(&self) -> bool {
         !self.pending.is_empty() && self.entry_room().is_none()
     }
 
-    /// What further commands must fill before an entry is due; `None`: any command makes one.
+    /// What further commands must fill before an entry is due; `None`: the core must see the next command at once.
     pub(super) fn entry_room(&self) -> Option<EntryRoom> {
-        if self.in_flight.is_empty() { None } else { self.pending.iter().try_fold(EntryRoom::WHOLE, EntryRoom::after) }
+        let commands = if self.in_flight.is_empty() { self.group_commit.awaited()?.0 } else { ENTRY_COMMANDS_MAX };
+        let empty = EntryRoom { commands: commands.min(ENTRY_COMMANDS_MAX), ..EntryRoom::WHOLE };
+        self.pending.iter().try_fold(empty, EntryRoom::after)
+    }
+
+    /// When an entry is due even if no further command comes, by [`Effects::now`].
+    pub(super) fn entry_deadline(&self) -> Option<Duration> {
+        self.group_commit.awaited().map(|(_, deadline)| deadline)
+    }
+
+    /// The caller has slept until [`Core::entry_deadline`] or a tick: commands are held back no longer, whatever its clock shows.
+    pub(super) fn end_wait(&mut self) {
+        self.group_commit.end_wait();
     }
 
     /// Makes entries of the commands that wait.
-    fn propose(&mut self, wall_ms: u64) -> Result<(), String> {
+    fn propose(&mut self, wall_ms: u64, now: Duration) -> Result<(), String> {
+        self.group_commit.update(now, self.pending.len());
         if self.raw.raft.state != StateRole::Leader {
             let leader = self.leader();
             for proposal in self.pending.drain(..) {
@@ -487,6 +512,7 @@ impl<L: LogStore> Core<L> {
                 encoded.push(next.encoded);
                 waiters.push(next.waiter);
             }
+            self.group_commit.proposed(now);
             let base = Stamp::from_ms(wall_ms).max(self.stamp.next(1));
             let batch = Batch::new(base, commands);
             let entry = Batch::assemble(batch.level(), base, &encoded);
@@ -581,6 +607,10 @@ impl<L: LogStore> Core<L> {
             let number = self.number_of(&entry.context);
             if entry.entry_type == EntryType::EntryNormal {
                 let local = number.and_then(|number| self.in_flight.remove(&number));
+                if let Some(local) = local.as_ref().filter(|_| self.in_flight.is_empty()) {
+                    let waiting = self.pending.len() + effects.queued_commands();
+                    self.group_commit.committed(effects.now(), local.batch.commands.len(), waiting);
+                }
                 effects.work(ApplierTask::Entry(entry, local))?;
                 continue;
             }
@@ -620,6 +650,7 @@ impl<L: LogStore> Core<L> {
 mod tests {
     use super::super::log::{EngineLog, MemoryLog, TakenSnapshot};
     use super::*;
+    use cairn_common::wire::command::Command;
     use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
     struct IsRead(AtomicBool);
@@ -674,6 +705,69 @@ mod tests {
         }
         (0..ELECTION_TICKS).for_each(|_| core.tick());
         assert!(!core.members().progress[1].active);
+    }
+
+    /// Each sync takes a millisecond. Remembers how many commands the committed entries have.
+    #[derive(Default)]
+    struct SlowSyncs {
+        now: Duration,
+        queued: usize,
+        entries: Vec<usize>,
+    }
+
+    impl Effects for SlowSyncs {
+        fn now(&self) -> Duration {
+            self.now
+        }
+
+        fn queued_commands(&self) -> usize {
+            self.queued
+        }
+
+        fn publish(&mut self, view: CoreView) {
+            self.now += Duration::from_millis(view.last - view.committed);
+        }
+
+        fn send(&mut self, _: Vec<Message>) {}
+
+        fn work(&mut self, work: ApplierTask) -> Result<(), String> {
+            if let ApplierTask::Entry(_, Some(local)) = work {
+                self.entries.push(local.waiters.len());
+            }
+            Ok(())
+        }
+
+        fn install(&mut self, _: u64, _: u64) -> Result<Stamp, String> {
+            Err("it is alone".to_owned())
+        }
+    }
+
+    #[test]
+    fn an_entry_waits_for_the_writers_of_the_last_until_all_are_back_or_its_deadline() {
+        let conf = ConfState { voters: vec![1], ..ConfState::default() };
+        let config = CoreConfig { node: NodeId(1), conf, applied: (0, Stamp(0)), run: 1, snapshots: None };
+        let (mut core, mut effects) = (Core::open(config, MemoryLog::default()).unwrap(), SlowSyncs::default());
+        core.stand_if_alone().unwrap();
+        core.advance(1, &mut effects).unwrap();
+        core.applied(1, Stamp(0)).unwrap();
+        let write = |core: &mut Core<MemoryLog>, effects: &mut SlowSyncs, commands| {
+            for _ in 0..commands {
+                let envelope = Envelope { session: None, command: Command::OpenWindow, judged: None };
+                core.add_proposal(Proposal { envelope, encoded: vec![0], waiter: oneshot::channel().0 });
+            }
+            core.advance(1, effects).unwrap();
+            std::mem::take(&mut effects.entries)
+        };
+        effects.queued = 1;
+        assert_eq!(write(&mut core, &mut effects, 3), [3]);
+        effects.queued = 0;
+        assert!(write(&mut core, &mut effects, 3).is_empty());
+        assert_eq!(core.entry_room().map(|room| room.commands), Some(1));
+        assert_eq!(write(&mut core, &mut effects, 1), [4]);
+        assert!(write(&mut core, &mut effects, 1).is_empty());
+        effects.now = core.entry_deadline().unwrap();
+        assert_eq!(write(&mut core, &mut effects, 0), [1]);
+        assert_eq!(write(&mut core, &mut effects, 1), [1]);
     }
 
     /// Opens a member on a log of many entries, none of which the state has applied, and returns where its log ends.

@@ -63,14 +63,22 @@ impl Inbox {
         Ok(())
     }
 
-    /// If no input waits, blocks until one comes, or for `limit`. With `room`, commands count only once they fill it.
-    pub(super) fn wait(&self, limit: Duration, room: Option<EntryRoom>) {
+    /// If no input waits, blocks until one comes, or for `limit`. With `room`, commands count only once they fill it. `false`: the time is up.
+    pub(super) fn wait(&self, limit: Duration, room: Option<EntryRoom>) -> bool {
         let mut queue = self.lock();
-        if queue.inputs.is_empty() {
-            queue.thread = ThreadState::Asleep(room);
-            let woken = self.arrived.wait_timeout_while(queue, limit, |queue| queue.thread != ThreadState::Awake);
-            woken.unwrap_or_else(PoisonError::into_inner).0.thread = ThreadState::Awake;
+        if !queue.inputs.is_empty() {
+            return true;
         }
+        queue.thread = ThreadState::Asleep(room);
+        let woken = self.arrived.wait_timeout_while(queue, limit, |queue| queue.thread != ThreadState::Awake);
+        let (mut queue, outcome) = woken.unwrap_or_else(PoisonError::into_inner);
+        queue.thread = ThreadState::Awake;
+        !outcome.timed_out()
+    }
+
+    /// How many commands wait.
+    pub(super) fn commands(&self) -> usize {
+        self.lock().inputs.iter().filter(|input| matches!(input, CoreInput::Propose(_))).count()
     }
 
     /// The oldest input.

@@ -219,8 +219,8 @@ impl RaftMember {
             }
         };
         let applier = Applier::new(machine);
-        let effects = MemberEffects { outbox, work, reads: Arc::clone(&reads) };
-        let driver = Driver { core, inputs: Arc::clone(&inputs), shared: Arc::clone(&shared), clock, effects };
+        let effects = MemberEffects { outbox, work, reads: Arc::clone(&reads), inputs: Arc::clone(&inputs), clock };
+        let driver = Driver { core, shared: Arc::clone(&shared), effects };
         let threads = Mutex::new(vec![
             spawn_thread("raft-apply", move || applier.run(to_apply, &progress)),
             spawn_thread("raft", move || {
@@ -331,9 +331,19 @@ struct MemberEffects {
     outbox: Outbox,
     work: mpsc::Sender<ApplierTask>,
     reads: Arc<SharedReads>,
+    inputs: Arc<Inbox>,
+    clock: Arc<dyn Clock>,
 }
 
 impl Effects for MemberEffects {
+    fn now(&self) -> Duration {
+        self.clock.monotonic()
+    }
+
+    fn queued_commands(&self) -> usize {
+        self.inputs.commands()
+    }
+
     fn publish(&mut self, view: CoreView) {
         let _stopped = self.reads.change(|rounds| rounds.update(view));
     }
@@ -357,16 +367,14 @@ impl Effects for MemberEffects {
 
 struct Driver<L: LogStore> {
     core: Core<L>,
-    inputs: Arc<Inbox>,
     shared: Arc<CoreStatus>,
-    clock: Arc<dyn Clock>,
     effects: MemberEffects,
 }
 
 impl<L: LogStore> Drop for Driver<L> {
     // Also after a panic.
     fn drop(&mut self) {
-        self.inputs.close();
+        self.effects.inputs.close();
         self.effects.reads.close();
     }
 }
@@ -381,24 +389,27 @@ impl<L: LogStore> Driver<L> {
 
     fn drive(&mut self) -> Result<(), String> {
         self.core.stand_if_alone()?;
-        let mut next_tick = self.clock.monotonic() + TICK;
+        let mut next_tick = self.effects.now() + TICK;
         loop {
-            self.core.advance(self.clock.wall_ms(), &mut self.effects)?;
+            self.core.advance(self.effects.clock.wall_ms(), &mut self.effects)?;
             self.shared.publish(self.core.status());
-            self.inputs.wait(next_tick.saturating_sub(self.clock.monotonic()), self.core.entry_room());
-            let mut input = self.inputs.pop();
+            let wake_at = self.core.entry_deadline().map_or(next_tick, |deadline| deadline.min(next_tick));
+            if !self.effects.inputs.wait(wake_at.saturating_sub(self.effects.now()), self.core.entry_room()) {
+                self.core.end_wait();
+            }
+            let mut input = self.effects.inputs.pop();
             // Everything that waits goes into one entry.
             while let Some(next) = input {
                 if matches!(next, CoreInput::Stop) {
                     return self.finish();
                 }
                 self.take(next)?;
-                input = if self.core.is_full() { None } else { self.inputs.pop() };
+                input = if self.core.is_full() { None } else { self.effects.inputs.pop() };
             }
             self.take_progress()?;
             // Before a read is answered that finds out from it whether this member leads.
             self.shared.publish(self.core.status());
-            let now = self.clock.monotonic();
+            let now = self.effects.now();
             if now >= next_tick {
                 next_tick = now + TICK;
                 self.core.tick();

@@ -4,6 +4,7 @@ use cairn_common::seam::SystemClock;
 use cairn_common::wire::command::{Command, CommandOutput};
 use futures::FutureExt as _;
 use futures::future::{join_all, maybe_done};
+use raft::eraftpb::{Entry, HardState};
 
 /// Remembers the ttl of every OpenSession, and forgets what was not flushed when it "crashes".
 #[derive(Clone, Default)]
@@ -159,6 +160,78 @@ async fn commands_that_wait_together_share_an_entry_and_keep_their_order() {
     group.read_barrier().await.unwrap();
     group.stop();
     assert_eq!(group.propose(command(9)).await, Err(GroupError::Stopped));
+}
+
+/// A log, and a clock that only its syncs move, by a millisecond each.
+#[derive(Clone, Default)]
+struct TimedLog {
+    log: MemoryLog,
+    now_ms: Arc<AtomicU64>,
+}
+
+impl Clock for TimedLog {
+    fn wall_ms(&self) -> u64 {
+        1
+    }
+
+    fn monotonic(&self) -> Duration {
+        Duration::from_millis(self.now_ms.load(Ordering::SeqCst))
+    }
+
+    fn sleep(&self, _: Duration) -> futures::future::BoxFuture<'static, ()> {
+        Box::pin(std::future::pending())
+    }
+}
+
+impl LogStore for TimedLog {
+    fn hard_state(&self) -> Result<HardState, LogError> {
+        self.log.hard_state()
+    }
+
+    fn truncated(&self) -> Result<(u64, u64), LogError> {
+        self.log.truncated()
+    }
+
+    fn last_index(&self) -> Result<u64, LogError> {
+        self.log.last_index()
+    }
+
+    fn append(&mut self, entries: &[Entry], hard_state: Option<&HardState>) -> Result<(), LogError> {
+        self.now_ms.fetch_add(1, Ordering::SeqCst);
+        self.log.append(entries, hard_state)
+    }
+
+    fn entries_within(&self, low: u64, high: u64, bytes_max: usize) -> Result<Vec<Entry>, LogError> {
+        self.log.entries_within(low, high, bytes_max)
+    }
+
+    fn bytes(&self) -> u64 {
+        self.log.bytes()
+    }
+
+    fn reset(&mut self, index: u64, term: u64) -> Result<(), LogError> {
+        self.log.reset(index, term)
+    }
+
+    fn compact(&mut self, index: u64, term: u64) -> Result<(), LogError> {
+        self.log.compact(index, term)
+    }
+}
+
+#[tokio::test]
+async fn a_command_that_waits_for_others_in_vain_is_executed_although_the_clock_stands() {
+    let log = TimedLog::default();
+    let group = RaftMember::start(config(1, 1), Recorder::new(&[1]), log.clone(), Arc::new(log)).unwrap();
+    propose(&group, 0).await;
+    // Most rounds end with an entry of several commands.
+    let rounds = async {
+        for _ in 0..10 {
+            join_all((0..20).map(|n| propose(&group, n))).await;
+            propose(&group, 20).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(30), rounds).await.unwrap();
+    group.stop();
 }
 
 #[tokio::test]

@@ -143,6 +143,14 @@ impl Hands<'_> {
 }
 
 impl Effects for Hands<'_> {
+    fn now(&self) -> Duration {
+        self.rounds.now
+    }
+
+    fn queued_commands(&self) -> usize {
+        0
+    }
+
     fn publish(&mut self, view: CoreView) {
         self.rounds.published = view.clone();
         self.rounds.change(|rounds| rounds.update(view));
