@@ -3,19 +3,19 @@
 
 mod applied_entries;
 mod group_commit;
+mod proposals;
 
 pub use applied_entries::{AppliedEntry, ReadLogError};
+pub(super) use proposals::{EntryRoom, Proposal};
 
 use super::applier::{self, ApplierTask, LocalBatch};
-use super::batch::Batch;
 use super::log::{CachedLog, LogError, LogRetention, LogStore, SnapshotSource};
 use super::logger;
-use super::node::{GroupError, GroupMembers, GroupStatus, MemberProgress, Waiter};
+use super::node::{GroupError, GroupMembers, GroupStatus, MemberProgress};
 use super::read_index::{CoreView, LedGroup};
 use cairn_common::ids::{NodeId, Stamp};
-use cairn_common::limits::{ENTRY_COMMANDS_MAX, ENTRY_MAX_BYTES};
+use cairn_common::limits::ENTRY_MAX_BYTES;
 use cairn_common::seam::seeded_bug;
-use cairn_common::wire::command::{CommandOutput, Envelope};
 use group_commit::GroupCommit;
 use protobuf::Message as _;
 use raft::eraftpb::{ConfChangeV2, ConfState, Entry, EntryType, HardState, Message, MessageType, Snapshot};
@@ -32,31 +32,6 @@ const HEARTBEAT_TICKS: usize = 2;
 const ELECTION_TICKS: usize = 10;
 /// Ticks after which a snapshot is offered again to a member that does not fetch it.
 const SNAPSHOT_TICKS: u32 = 40;
-
-/// A command on its way into an entry.
-pub(super) struct Proposal {
-    pub(super) envelope: Envelope,
-    /// The same, encoded by the proposer.
-    pub(super) encoded: Vec<u8>,
-    pub(super) waiter: Waiter,
-}
-
-/// What an entry that is not full still takes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct EntryRoom {
-    commands: usize,
-    bytes: usize,
-}
-
-impl EntryRoom {
-    pub(super) const WHOLE: EntryRoom = EntryRoom { commands: ENTRY_COMMANDS_MAX, bytes: ENTRY_MAX_BYTES };
-
-    /// What one more command leaves; `None`: it fills the entry.
-    pub(super) fn after(self, proposal: &Proposal) -> Option<EntryRoom> {
-        let left = EntryRoom { commands: self.commands - 1, bytes: self.bytes.saturating_sub(proposal.encoded.len()) };
-        (left.commands > 0 && left.bytes > 0).then_some(left)
-    }
-}
 
 /// A change of the group's members.
 pub(super) struct MemberChange {
@@ -199,15 +174,6 @@ impl<L: LogStore> Core<L> {
     /// A group of one need not wait for an election.
     pub(super) fn stand_if_alone(&mut self) -> Result<(), String> {
         if self.is_only_voter() { self.raw.campaign().map_err(|error| error.to_string()) } else { Ok(()) }
-    }
-
-    pub(super) fn add_proposal(&mut self, proposal: Proposal) {
-        self.pending.push_back(proposal);
-    }
-
-    /// Whether more proposals should wait outside.
-    pub(super) fn is_full(&self) -> bool {
-        self.pending.len() >= ENTRY_COMMANDS_MAX
     }
 
     /// Takes a message of another member that the read rounds have passed on. An error ends the member: its log lacks what it has acknowledged.
@@ -468,74 +434,6 @@ impl<L: LogStore> Core<L> {
         ours.then(|| number.try_into().map(u64::from_be_bytes).ok()).flatten()
     }
 
-    /// While an entry is on its way to a majority, commands wait for the next one unless they fill it: each entry costs every member a sync, two messages and a
-    /// write of the state, which is more than most commands do. After that they may wait briefly for more ([`GroupCommit`]).
-    fn is_entry_due(&self) -> bool {
-        !self.pending.is_empty() && self.entry_room().is_none()
-    }
-
-    /// What further commands must fill before an entry is due; `None`: the core must see the next command at once.
-    pub(super) fn entry_room(&self) -> Option<EntryRoom> {
-        let commands = if self.in_flight.is_empty() { self.group_commit.awaited()?.0 } else { ENTRY_COMMANDS_MAX };
-        let empty = EntryRoom { commands: commands.min(ENTRY_COMMANDS_MAX), ..EntryRoom::WHOLE };
-        self.pending.iter().try_fold(empty, EntryRoom::after)
-    }
-
-    /// When an entry is due even if no further command comes, by [`Effects::now`].
-    pub(super) fn entry_deadline(&self) -> Option<Duration> {
-        self.group_commit.awaited().map(|(_, deadline)| deadline)
-    }
-
-    /// The caller has slept until [`Core::entry_deadline`] or a tick: commands are held back no longer, whatever its clock shows.
-    pub(super) fn end_wait(&mut self) {
-        self.group_commit.end_wait();
-    }
-
-    /// Makes entries of the commands that wait.
-    fn propose(&mut self, wall_ms: u64, now: Duration) -> Result<(), String> {
-        self.group_commit.update(now, self.pending.len());
-        if self.raw.raft.state != StateRole::Leader {
-            let leader = self.leader();
-            for proposal in self.pending.drain(..) {
-                let _ = proposal.waiter.send(Err(GroupError::NotLeader(leader)));
-            }
-            return Ok(());
-        }
-        while self.established && self.is_entry_due() {
-            let (mut bytes, mut commands, mut encoded, mut waiters) = (0, Vec::new(), Vec::new(), Vec::new());
-            while let Some(next) = self.pending.front()
-                && (commands.is_empty() || bytes + next.encoded.len() <= ENTRY_MAX_BYTES)
-            {
-                let Some(next) = self.pending.pop_front() else { break };
-                bytes += next.encoded.len();
-                commands.push(next.envelope);
-                encoded.push(next.encoded);
-                waiters.push(next.waiter);
-            }
-            self.group_commit.proposed(now);
-            let base = Stamp::from_ms(wall_ms).max(self.stamp.next(1));
-            let batch = Batch::new(base, commands);
-            let entry = Batch::assemble(batch.level(), base, &encoded);
-            self.proposals += 1;
-            if let Err(error) = self.raw.propose(self.context(self.proposals), entry.into()) {
-                tracing::debug!(%error, "an entry was not taken");
-                let leader = self.leader();
-                for waiter in waiters {
-                    let _ = waiter.send(Err(GroupError::NotLeader(leader)));
-                }
-                return Ok(());
-            }
-            self.stamp = base.next(batch.commands.len() as u64 - 1);
-            if seeded_bug("reply-before-commit") {
-                for waiter in waiters.drain(..) {
-                    let _ = waiter.send(Ok(Ok(CommandOutput::Nothing)));
-                }
-            }
-            self.in_flight.insert(self.proposals, LocalBatch { batch, waiters });
-        }
-        Ok(())
-    }
-
     /// Stores, sends and hands on what raft-rs asks for, in its order.
     fn handle_ready(&mut self, effects: &mut dyn Effects) -> Result<(), String> {
         let mut ready = self.raw.ready();
@@ -650,7 +548,6 @@ impl<L: LogStore> Core<L> {
 mod tests {
     use super::super::log::{EngineLog, MemoryLog, TakenSnapshot};
     use super::*;
-    use cairn_common::wire::command::Command;
     use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
     struct IsRead(AtomicBool);
@@ -705,69 +602,6 @@ mod tests {
         }
         (0..ELECTION_TICKS).for_each(|_| core.tick());
         assert!(!core.members().progress[1].active);
-    }
-
-    /// Each sync takes a millisecond. Remembers how many commands the committed entries have.
-    #[derive(Default)]
-    struct SlowSyncs {
-        now: Duration,
-        queued: usize,
-        entries: Vec<usize>,
-    }
-
-    impl Effects for SlowSyncs {
-        fn now(&self) -> Duration {
-            self.now
-        }
-
-        fn queued_commands(&self) -> usize {
-            self.queued
-        }
-
-        fn publish(&mut self, view: CoreView) {
-            self.now += Duration::from_millis(view.last - view.committed);
-        }
-
-        fn send(&mut self, _: Vec<Message>) {}
-
-        fn work(&mut self, work: ApplierTask) -> Result<(), String> {
-            if let ApplierTask::Entry(_, Some(local)) = work {
-                self.entries.push(local.waiters.len());
-            }
-            Ok(())
-        }
-
-        fn install(&mut self, _: u64, _: u64) -> Result<Stamp, String> {
-            Err("it is alone".to_owned())
-        }
-    }
-
-    #[test]
-    fn an_entry_waits_for_the_writers_of_the_last_until_all_are_back_or_its_deadline() {
-        let conf = ConfState { voters: vec![1], ..ConfState::default() };
-        let config = CoreConfig { node: NodeId(1), conf, applied: (0, Stamp(0)), run: 1, snapshots: None };
-        let (mut core, mut effects) = (Core::open(config, MemoryLog::default()).unwrap(), SlowSyncs::default());
-        core.stand_if_alone().unwrap();
-        core.advance(1, &mut effects).unwrap();
-        core.applied(1, Stamp(0)).unwrap();
-        let write = |core: &mut Core<MemoryLog>, effects: &mut SlowSyncs, commands| {
-            for _ in 0..commands {
-                let envelope = Envelope { session: None, command: Command::OpenWindow, judged: None };
-                core.add_proposal(Proposal { envelope, encoded: vec![0], waiter: oneshot::channel().0 });
-            }
-            core.advance(1, effects).unwrap();
-            std::mem::take(&mut effects.entries)
-        };
-        effects.queued = 1;
-        assert_eq!(write(&mut core, &mut effects, 3), [3]);
-        effects.queued = 0;
-        assert!(write(&mut core, &mut effects, 3).is_empty());
-        assert_eq!(core.entry_room().map(|room| room.commands), Some(1));
-        assert_eq!(write(&mut core, &mut effects, 1), [4]);
-        assert!(write(&mut core, &mut effects, 1).is_empty());
-        effects.now = core.entry_deadline().unwrap();
-        assert_eq!(write(&mut core, &mut effects, 0), [1]);
-        assert_eq!(write(&mut core, &mut effects, 1), [1]);
     }
 
     /// Opens a member on a log of many entries, none of which the state has applied, and returns where its log ends.
