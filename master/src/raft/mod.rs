@@ -27,6 +27,7 @@ pub use log::{
     TakenSnapshot,
 };
 pub use node::{GroupConfig, GroupError, GroupMembers, GroupStatus, MemberProgress, Outbox, RaftMember};
+pub(crate) use read_index::is_answer_to_tick;
 
 pub use ::raft::eraftpb::ConfState;
 use cairn_common::ids::Stamp;

@@ -3,7 +3,7 @@
 use super::open::end_process;
 use super::{MasterServer, PeerConnections};
 use crate::query::QueryError;
-use crate::raft::ConfState;
+use crate::raft::{ConfState, is_answer_to_tick};
 use crate::server::disk_reserve::SpaceLevel;
 use crate::server::peers::{LogProgress, MemberReport, PeerReply, SnapshotTag};
 use crate::server::state_digests::StateDigest;
@@ -139,9 +139,7 @@ impl MasterServer {
 
     /// Takes messages of another member.
     pub(crate) async fn receive_raft(self: &Arc<Self>, from: NodeId, messages: Vec<Message>) {
-        // A member whose disk hangs still answers the heartbeats of read rounds, which have a context.
-        let takes_part = |it: &Message| it.get_msg_type() == MessageType::MsgHeartbeatResponse && it.context.is_empty();
-        if messages.iter().any(takes_part) {
+        if messages.iter().any(is_answer_to_tick) {
             self.runs.note_answer(from);
         }
         if self.group.would_begin_read_round(&messages) {

@@ -275,7 +275,8 @@ impl RaftMember {
 
     /// Whether one of these messages may end a read round while readers wait for the next.
     pub fn would_begin_read_round(&self, messages: &[Message]) -> bool {
-        messages.iter().any(read_index::is_answer) && self.reads.change(|rounds| rounds.has_waiters()) == Ok(true)
+        messages.iter().any(read_index::is_answer_to_round)
+            && self.reads.change(|rounds| rounds.has_waiters()) == Ok(true)
     }
 
     /// Reports that a member could not be reached.

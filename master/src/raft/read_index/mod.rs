@@ -46,11 +46,16 @@ pub(super) struct ReadEffects {
 }
 
 /// Whether a message answers one of a round.
-pub(super) fn is_answer(message: &Message) -> bool {
+pub(super) fn is_answer_to_round(message: &Message) -> bool {
     match message.get_msg_type() {
         MessageType::MsgHeartbeatResponse => message.context.len() == HEARTBEAT_CONTEXT_BYTES,
         other => other == MessageType::MsgReadIndexResp,
     }
+}
+
+/// Whether a message answers the heartbeat of a tick, which only a member's core does. One whose disk hangs still answers those of rounds.
+pub(crate) fn is_answer_to_tick(message: &Message) -> bool {
+    message.get_msg_type() == MessageType::MsgHeartbeatResponse && message.context.is_empty()
 }
 
 /// Those that one round answers.
@@ -154,7 +159,7 @@ impl ReadRounds {
             MessageType::MsgHeartbeat if message.context.len() == HEARTBEAT_CONTEXT_BYTES => {
                 return self.confirm(message);
             }
-            MessageType::MsgHeartbeatResponse if is_answer(&message) => self.take_confirmation(&message),
+            MessageType::MsgHeartbeatResponse if is_answer_to_round(&message) => self.take_confirmation(&message),
             MessageType::MsgReadIndex => self.take_question(message),
             MessageType::MsgReadIndexResp => {
                 self.take_answer(&message);

@@ -51,7 +51,7 @@ fn who_comes_while_a_round_is_under_way_waits_for_the_next() {
     let _early = joined(&mut leader);
     let (first, _) = advance(&mut leader);
     assert_eq!(addressed(&first), [(MsgHeartbeat, 2), (MsgHeartbeat, 3)]);
-    assert!(!leader.has_waiters() && !is_answer(&first[0]) && is_answer(&confirmation(&first[0])));
+    assert!(!leader.has_waiters() && !is_answer_to_round(&first[0]) && is_answer_to_round(&confirmation(&first[0])));
     let _late = joined(&mut leader);
     assert!(leader.has_waiters());
     assert_eq!(advance(&mut leader), (vec![], 0));
@@ -127,6 +127,17 @@ fn a_heartbeat_of_another_term_beyond_the_log_or_of_raft_rs_is_left_to_the_core(
     }
     assert_eq!(follower.step(heartbeat), None);
     assert_eq!(addressed(&advance(&mut follower).0), [(MsgHeartbeatResponse, 1)]);
+}
+
+#[test]
+fn nothing_that_a_member_answers_without_its_core_passes_for_an_answer_to_a_tick() {
+    let (mut leader, mut follower) = (member(1, leading(&[1, 2, 3], &[])), member(2, following()));
+    let _reader = joined(&mut leader);
+    let of_round = advance(&mut leader).0.remove(0);
+    assert!(!is_answer_to_tick(&confirmation(&of_round)));
+    let of_tick = Message { context: Default::default(), ..of_round };
+    assert_eq!(deliver(&mut follower, &of_tick), (vec![], 0));
+    assert!(!is_answer_to_tick(&of_tick) && is_answer_to_tick(&Message { msg_type: MsgHeartbeatResponse, ..of_tick }));
 }
 
 #[test]
