@@ -219,10 +219,12 @@ impl LogStore for TimedLog {
 }
 
 #[tokio::test]
-async fn a_command_that_waits_for_others_in_vain_is_executed_although_the_clock_stands() {
-    let log = TimedLog::default();
-    let group = RaftMember::start(config(1, 1), Recorder::new(&[1]), log.clone(), Arc::new(log)).unwrap();
+async fn a_command_that_waits_for_others_in_vain_needs_neither_a_tick_nor_a_running_clock() {
+    let log = TimedLog { now_ms: Arc::new(AtomicU64::new(3_600_000)), ..TimedLog::default() };
+    let group = RaftMember::start(config(1, 1), Recorder::new(&[1]), log.clone(), Arc::new(log.clone())).unwrap();
     propose(&group, 0).await;
+    // The next tick is an hour away now.
+    log.now_ms.store(0, Ordering::SeqCst);
     // Most rounds end with an entry of several commands.
     let rounds = async {
         for _ in 0..10 {
