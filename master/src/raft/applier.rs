@@ -115,7 +115,7 @@ impl<M: StateMachine> Applier<M> {
     /// Applies one entry and answers its waiters.
     fn apply(&mut self, entry: &Entry, local: Option<LocalBatch>) -> Result<(), ApplyError> {
         if entry.data.is_empty() {
-            // A new leader's first entry.
+            // A new leader's first entry, or one in place of a change of members that raft-rs has dropped.
             self.machine.apply(entry.index, entry.term, self.stamp, &[])?;
             return Ok(());
         }

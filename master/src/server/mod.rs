@@ -77,7 +77,7 @@ use open::{last_ms, open_log, start_group};
 use peers::{FetchedStates, SnapshotServer};
 use periodic::BackgroundTasks;
 use process_fence::ProcessFence;
-use raft::eraftpb::ConfChangeV2;
+use raft::eraftpb::{ConfChangeV2, ConfState};
 use state_digests::Checkpoints;
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
@@ -575,8 +575,8 @@ impl MasterServer {
         self.group.members()
     }
 
-    pub(crate) async fn change_members(&self, change: ConfChangeV2) -> Result<(), MasterError> {
-        self.group.change_members(change).await.map_err(|error| self.group_error(&error))
+    pub(crate) async fn change_members(&self, from: ConfState, change: ConfChangeV2) -> Result<(), MasterError> {
+        self.group.change_members(from, change).await.map_err(|error| self.group_error(&error))
     }
 
     /// Requests a leadership transfer, which may not happen.

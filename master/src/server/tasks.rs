@@ -97,14 +97,14 @@ fn is_any_disk_draining(membership: &Membership) -> bool {
 
 /// Brings the members of the group to what the membership asks for, one change at a time.
 async fn adjust_group(server: &MasterServer) -> Result<(), MasterError> {
-    let members = server.members()?;
-    match group_plan::next_step_of_leader(&members.membership, &server.group_members(), server.node) {
+    let (members, group) = (server.members()?, server.group_members());
+    match group_plan::next_step_of_leader(&members.membership, &group, server.node) {
         None => Ok(()),
         Some(GroupStep::Change(change)) => {
             let (what, nodes) = change.parts();
             let nodes: Vec<String> = nodes.iter().map(|node| server.called(*node)).collect();
             tracing::info!(change = what, ?nodes, "changing the members of the Raft group");
-            server.change_members(change.to_raft()).await
+            server.change_members(group.conf, change.to_raft()).await
         }
         Some(GroupStep::TransferLeader(to)) => {
             tracing::info!(to = server.called(to), "this master leaves the group and hands over");

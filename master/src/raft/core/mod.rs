@@ -35,6 +35,8 @@ const SNAPSHOT_TICKS: u32 = 40;
 
 /// A change of the group's members.
 pub(super) struct MemberChange {
+    /// The members that it was planned for, as [`Core::members`] gave them.
+    pub(super) from: ConfState,
     pub(super) change: ConfChangeV2,
     pub(super) waiter: oneshot::Sender<Result<(), GroupError>>,
 }
@@ -214,22 +216,31 @@ impl<L: LogStore> Core<L> {
         }
     }
 
-    /// Proposes a change of members. Only a leader can, one at a time.
-    pub(super) fn change(&mut self, MemberChange { change, waiter }: MemberChange) {
+    /// Proposes a change of members. Only a leader can, one at a time. The waiter is answered in every case.
+    pub(super) fn change(&mut self, MemberChange { from, change, waiter }: MemberChange) {
+        match self.propose_change(&from, change) {
+            Ok(number) => drop(self.changes.insert(number, waiter)),
+            Err(error) => drop(waiter.send(Err(error))),
+        }
+    }
+
+    /// Returns the number in the context of its entry.
+    fn propose_change(&mut self, from: &ConfState, change: ConfChangeV2) -> Result<u64, GroupError> {
         if !self.is_established() {
-            let _ = waiter.send(Err(GroupError::NotLeader(self.leader())));
-            return;
+            return Err(GroupError::NotLeader(self.leader()));
+        }
+        // Other threads see the members as of the last tick, which a slow sync holds up.
+        if *from != self.raw.raft.prs().conf().to_conf_state() {
+            return Err(GroupError::Overloaded);
         }
         self.proposals += 1;
-        match self.raw.propose_conf_change(self.context(self.proposals), change) {
-            Ok(()) => {
-                self.changes.insert(self.proposals, waiter);
-            }
-            Err(error) => {
-                tracing::debug!(%error, "a change of members was not taken");
-                let _ = waiter.send(Err(GroupError::Overloaded));
-            }
+        if let Err(error) = self.raw.propose_conf_change(self.context(self.proposals), change) {
+            tracing::debug!(%error, "a change of members was not taken");
+            return Err(GroupError::Overloaded);
         }
+        // While another change is under way, raft-rs reports success and appends an empty entry without the context.
+        let is_appended = self.raw.raft.pending_conf_index == self.raw.raft.raft_log.last_index();
+        if is_appended { Ok(self.proposals) } else { Err(GroupError::Overloaded) }
     }
 
     pub(super) fn transfer_leader(&mut self, to: NodeId) {
@@ -548,6 +559,7 @@ impl<L: LogStore> Core<L> {
 mod tests {
     use super::super::log::{EngineLog, MemoryLog, TakenSnapshot};
     use super::*;
+    use crate::group_plan::GroupChange;
     use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
     struct IsRead(AtomicBool);
@@ -602,6 +614,26 @@ mod tests {
         }
         (0..ELECTION_TICKS).for_each(|_| core.tick());
         assert!(!core.members().progress[1].active);
+    }
+
+    #[test]
+    fn a_change_is_refused_if_it_was_planned_for_other_members_or_another_is_under_way() {
+        let conf = ConfState { voters: vec![1], ..ConfState::default() };
+        let config =
+            CoreConfig { node: NodeId(1), conf: conf.clone(), applied: (0, Stamp(0)), run: 1, snapshots: None };
+        let mut core = Core::open(config, MemoryLog::default()).unwrap();
+        core.stand_if_alone().unwrap();
+        core.established = true;
+        let mut add_learner = |from: &ConfState, node| {
+            let (waiter, mut answer) = oneshot::channel();
+            let change = GroupChange::AddLearners(vec![NodeId(node)]).to_raft();
+            core.change(MemberChange { from: from.clone(), change, waiter });
+            answer.try_recv().ok()
+        };
+        let refused = Some(Err(GroupError::Overloaded));
+        assert_eq!(add_learner(&ConfState { learners: vec![4], ..conf.clone() }, 2), refused);
+        assert_eq!(add_learner(&conf, 2), None, "it waits for its commit");
+        assert_eq!(add_learner(&conf, 3), refused);
     }
 
     /// Opens a member on a log of many entries, none of which the state has applied, and returns where its log ends.

@@ -43,7 +43,7 @@ pub enum GroupError {
     /// Another member leads, if known which; nothing was done.
     #[error("this master does not lead")]
     NotLeader(Option<NodeId>),
-    /// Too many commands wait, or another change of members is under way; nothing was done.
+    /// Too many commands wait, or another change of members came first; nothing was done.
     #[error("too many commands wait")]
     Overloaded,
     /// The command may or may not be executed.
@@ -242,10 +242,11 @@ impl RaftMember {
         answer.await.unwrap_or(Err(GroupError::Unknown))
     }
 
-    /// Changes the members. `Ok`: the change is durable on a majority and in force here. One change at a time.
-    pub async fn change_members(&self, change: ConfChangeV2) -> Result<(), GroupError> {
+    /// Changes the members if they are still `from`, as [`RaftMember::members`] gave them. `Ok`: the change is durable on a majority and in force
+    /// here. One change at a time.
+    pub async fn change_members(&self, from: ConfState, change: ConfChangeV2) -> Result<(), GroupError> {
         let (waiter, answer) = oneshot::channel();
-        self.inputs.offer(CoreInput::Change(Box::new(MemberChange { change, waiter })))?;
+        self.inputs.offer(CoreInput::Change(Box::new(MemberChange { from, change, waiter })))?;
         answer.await.unwrap_or(Err(GroupError::Unknown))
     }
 

@@ -11,7 +11,7 @@ use super::rng::SimRng;
 use cairn_common::ids::{NodeId, Stamp};
 use cairn_common::wire::command::{Command, CommandResult, Envelope};
 use cairn_common::wire::master::Caller;
-use raft::eraftpb::{ConfChangeV2, Message, MessageType};
+use raft::eraftpb::{ConfChangeV2, ConfState, Message, MessageType};
 use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
@@ -44,6 +44,10 @@ pub(super) struct Running {
     progress: RefCell<VecDeque<ApplierEvent>>,
     writes: Vec<PendingOperation<Result<CommandResult, GroupError>>>,
     reads: Vec<PendingOperation<()>>,
+    /// The group as it was when its next change was last planned.
+    planned_on: GroupMembers,
+    /// The answer to the last change, which the next plan waits for.
+    changing: Option<oneshot::Receiver<Result<(), GroupError>>>,
 }
 
 /// Its read rounds, which go on while its core is held up.
@@ -106,6 +110,8 @@ impl Member {
             progress: RefCell::default(),
             writes: Vec::new(),
             reads: Vec::new(),
+            planned_on: GroupMembers::default(),
+            changing: None,
         });
         Ok(())
     }
@@ -248,10 +254,21 @@ impl Running {
         self.reads.push(PendingOperation { value: 0, floor, answer });
     }
 
-    pub(super) fn change(&mut self, change: ConfChangeV2) {
-        // The caller checks the group for the outcome.
-        let (waiter, _) = oneshot::channel();
-        self.core.change(MemberChange { change, waiter });
+    /// The group to plan its next change on; `None`: the last one has no answer yet. `is_stale`: the core has not shown it anew since the last plan.
+    pub(super) fn view_for_plan(&mut self, is_stale: bool) -> Option<GroupMembers> {
+        if self.changing.as_mut().is_some_and(|answer| answer.try_recv() == Err(TryRecvError::Empty)) {
+            return None;
+        }
+        if !is_stale {
+            self.planned_on = self.core.members();
+        }
+        Some(self.planned_on.clone())
+    }
+
+    pub(super) fn change(&mut self, from: ConfState, change: ConfChangeV2) {
+        let (waiter, answer) = oneshot::channel();
+        self.core.change(MemberChange { from, change, waiter });
+        self.changing = Some(answer);
     }
 
     pub(super) fn transfer_leader(&mut self, to: NodeId) {

@@ -31,6 +31,8 @@ use std::time::Duration;
 const STEP_MS: u64 = 10;
 /// Time between two ticks of a member.
 const TICK_MS: u64 = 50;
+/// Time between two plans of a leader for its group. Every third is made on a stale view.
+const PLAN_MS: u64 = 200;
 /// How long faults are injected.
 const FAULTY_MS: u64 = 15_000;
 /// How long the group has to converge afterwards.
@@ -266,11 +268,14 @@ impl Simulation {
             }
         }
         drop(history);
-        if self.now_ms.is_multiple_of(200) && running.status().leading {
-            match group_plan::next_step_of_leader(&self.membership, &running.members(), NodeId(id)) {
+        if self.now_ms.is_multiple_of(PLAN_MS)
+            && running.status().leading
+            && let Some(group) = running.view_for_plan(self.now_ms.is_multiple_of(3 * PLAN_MS))
+        {
+            match group_plan::next_step_of_leader(&self.membership, &group, NodeId(id)) {
                 None => {}
                 Some(GroupStep::Change(change)) => {
-                    running.change(change.to_raft());
+                    running.change(group.conf, change.to_raft());
                     self.changes += 1;
                 }
                 Some(GroupStep::TransferLeader(to)) => running.transfer_leader(to),
