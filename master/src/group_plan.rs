@@ -194,8 +194,11 @@ fn least_needed(members: &BTreeSet<NodeId>, group: &GroupView<'_>, count: usize)
     candidates
 }
 
-/// The next step of the member that leads, from what it knows.
+/// The next step of the member that leads, from what it knows. None from a view taken before it led, in which all members seem silent.
 pub(crate) fn next_step_of_leader(membership: &Membership, members: &GroupMembers, own: NodeId) -> Option<GroupStep> {
+    if members.progress.is_empty() {
+        return None;
+    }
     let caught_up = members.caught_up();
     let active = members.progress.iter().filter(|member| member.active).map(|member| member.node).collect();
     next_step(membership, &GroupView { conf: &members.conf, caught_up: &caught_up, active: &active, leader: Some(own) })
@@ -212,6 +215,7 @@ pub(crate) fn is_settled(membership: &Membership, conf: &ConfState) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::raft::MemberProgress;
     use cairn_common::ids::{BootCount, ClusterId, Generation};
     use cairn_common::membership::{Node, Roles};
     use std::collections::BTreeMap;
@@ -434,6 +438,15 @@ mod tests {
         let group = conf(&[1, 2], &[]);
         let deaf = GroupView { conf: &group, caught_up: &[], active: &BTreeSet::new(), leader: Some(NodeId(1)) };
         assert_eq!(next_step(&live(3, &[2]), &deaf), None, "nobody is there to take over");
+    }
+
+    #[test]
+    fn nobody_loses_a_vote_before_the_leader_sees_who_answers() {
+        let (three, all) = (live(3, &[1, 2, 3, 4, 5]), [1, 2, 3, 4, 5]);
+        let mut members = GroupMembers { conf: conf(&all, &[]), ..GroupMembers::default() };
+        assert_eq!(next_step_of_leader(&three, &members, NodeId(1)), None);
+        members.progress = (1..=5).map(|id| MemberProgress { node: NodeId(id), matched: 1, active: id != 2 }).collect();
+        assert_eq!(next_step_of_leader(&three, &members, NodeId(1)), change(GroupChange::Demote, &[2, 5]));
     }
 
     #[test]

@@ -38,12 +38,14 @@ pub(crate) async fn run(server: Weak<MasterServer>) {
             continue;
         }
         server.sample_figures();
-        for member in server.group_members().progress {
+        let progress = server.group_members().progress;
+        for member in &progress {
             server.snapshots.note_matched(member.node, member.matched);
         }
         // Just after an election, members that are up may not have answered yet.
         let term = server.status().term;
-        if led_term.replace(term) == Some(term)
+        if !progress.is_empty()
+            && led_term.replace(term) == Some(term)
             && let Err(error) = adjust_group(&server).await
         {
             tracing::debug!(%error, "the members of the Raft group are not changed yet");
