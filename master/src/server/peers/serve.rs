@@ -249,10 +249,11 @@ impl SnapshotSource for SnapshotServer {
     fn take(&self, member: NodeId) -> Option<TakenSnapshot> {
         let now = self.clock.monotonic();
         let mut kept = self.kept();
-        let is_unread = |it: &ServedSnapshot| it.member == Some(member) && it.next == 0;
-        // Offers that one member ignores must not use up the room of the others.
+        let is_unread = |it: &ServedSnapshot| it.member.is_some() && it.next == 0;
+        // Offers that members ignore must not use up the room of the others. A member that has caught up, or left, gets no further one.
         kept.retain(|_, it| !is_unread(it) || it.is_being_answered() || now.saturating_sub(it.asked) < STALLED);
-        let is_fresh = |it: &&ServedSnapshot| is_unread(it) && now.saturating_sub(it.made) < FRESH;
+        let is_fresh =
+            |it: &&ServedSnapshot| it.member == Some(member) && is_unread(it) && now.saturating_sub(it.made) < FRESH;
         let both = |snapshot: &ServedSnapshot| (snapshot.tag.clone(), snapshot.conf.clone());
         let fresh = kept.values().find(is_fresh).map(both);
         let (tag, conf) = match fresh {
@@ -367,6 +368,15 @@ mod tests {
         assert_eq!(kept(), [backup, last, next], "the log stays behind one that was given to its end");
         clock.0.fetch_add(IDLE.as_secs(), SeqCst);
         assert_eq!(kept(), [backup]);
+    }
+
+    #[test]
+    fn offers_that_other_members_ignore_do_not_hold_up_a_join() {
+        let (server, clock, _folder) = server();
+        let _ignored = Vec::from_iter((2..).take(KEPT_MAX).map(|member| offer(&server, member)));
+        assert!(SnapshotSource::take(&server, NodeId(9)).is_none(), "they may still be asked for");
+        clock.0.store(STALLED.as_secs(), SeqCst);
+        read_to_the_end(&server, offer(&server, 9));
     }
 
     #[test]
