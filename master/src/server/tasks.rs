@@ -23,11 +23,14 @@ const LOOKS: u32 = 5;
 const LOOKS_AT_LEVEL: u32 = 4 * LOOKS;
 /// Sessions ended by one command.
 const SESSIONS_AT_ONCE: usize = 1000;
+/// Steps of the release queue between two checks of the group. All that is due may take an hour.
+const RELEASES_AT_ONCE: usize = 4;
 
 /// Runs until the master stops.
 pub(crate) async fn run(server: Weak<MasterServer>) {
-    let (mut looks, mut led_term) = (0_u32, None);
-    while let Some(server) = periodic::next_tick(&server, PAUSE).await {
+    let (mut looks, mut led_term, mut has_more) = (0_u32, None, false);
+    while let Some(server) = periodic::next_tick(&server, if has_more { Duration::ZERO } else { PAUSE }).await {
+        let had_more = std::mem::take(&mut has_more);
         master_metrics::note(&server);
         server.staging.discard_before(server.status().applied);
         if let Err(error) = server.check_inline_budget() {
@@ -51,11 +54,12 @@ pub(crate) async fn run(server: Weak<MasterServer>) {
             tracing::debug!(%error, "the members of the Raft group are not changed yet");
         }
         looks = looks.wrapping_add(1);
-        if !looks.is_multiple_of(LOOKS) {
+        if !had_more && !looks.is_multiple_of(LOOKS) {
             continue;
         }
-        if let Err(error) = look(&server).await {
-            tracing::debug!(%error, "what has run out is not ended yet");
+        match look(&server).await {
+            Ok(more) => has_more = more,
+            Err(error) => tracing::debug!(%error, "what has run out is not ended yet"),
         }
         if looks.is_multiple_of(LOOKS_AT_LEVEL)
             && let Err(error) = server.raise_level().await
@@ -65,7 +69,8 @@ pub(crate) async fn run(server: Weak<MasterServer>) {
     }
 }
 
-async fn look(server: &MasterServer) -> Result<(), MasterError> {
+/// Returns whether more is due in the release queue.
+async fn look(server: &MasterServer) -> Result<bool, MasterError> {
     let now = server.stamp_now();
     let sessions = server.read_on_pool(move |view| query::sessions_due(view, now, SESSIONS_AT_ONCE)).await?;
     // With no session to end, the command only gives the state a newer stamp.
@@ -76,10 +81,15 @@ async fn look(server: &MasterServer) -> Result<(), MasterError> {
         let expire = || server.execute(Command::ChangeIam(Box::new(Extensible(IamCommand::ExpireKeys))));
         while let CommandOutput::Purged { more: true, .. } = expire().await? {}
     }
-    while server.read(|view| query::release_due(view, now))? {
-        let CommandOutput::Released { more: true, .. } = server.execute(Command::RunReleaseQueue).await? else { break };
+    if !server.read(|view| query::release_due(view, now))? {
+        return Ok(false);
     }
-    Ok(())
+    for _ in 0..RELEASES_AT_ONCE {
+        let CommandOutput::Released { more: true, .. } = server.execute(Command::RunReleaseQueue).await? else {
+            return Ok(false);
+        };
+    }
+    Ok(true)
 }
 
 /// What was confirmed at the newest stamp leaves its disk only after a newer one, which an idle cluster would never have. An operator waits for a

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod audit;
+mod backlog;
 mod bad_day;
 mod chunkservers;
 mod damage;
