@@ -251,7 +251,9 @@ impl MasterServer {
 
     /// An alarm if fragments cannot be restored for want of disks.
     pub(crate) fn disks_alarm(&self) -> Option<String> {
-        let (coding, code) = (self.members().ok()?.coding.clone()?, self.widest_code()?);
+        // A new cluster has its code before its first chunkserver.
+        let members = self.members().ok().filter(|members| members.ring().is_some())?;
+        let (coding, code) = (members.coding.clone()?, self.widest_code()?);
         let lack = self.lack_of_disks(&coding, code)?.reason;
         let earlier = if coding.code == Some(code) {
             ""

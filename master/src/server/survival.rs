@@ -134,7 +134,7 @@ impl MasterServer {
             current_voters: current.map(|node| node.zone.as_str()).collect(),
         };
         // Where disks are lacking, the next stripes lack fragments, even if all that exist are whole.
-        let (coding, lacks_disks) = (members.coding.clone().unwrap_or_default(), self.disks_alarm().is_some());
+        let (coding, lacks_disks) = (members.coding.clone().unwrap_or_default(), self.disks_to_spare().is_some());
         let holds = |node| replicas(&node) == Replicas::Confirmed;
         let of_code =
             |code| survival_of_stripes(&facts, coding.table(code).and_then(|it| it.survival(&coding.members, holds)));

@@ -1,15 +1,18 @@
-//! A thousand imitated chunkservers, whose disks are all full and which have all lost chunks. The short list has forty.
+//! The leader's alarms: of a new cluster, and of a thousand imitated chunkservers, whose disks are all full and which have all lost chunks. The short list has forty.
 
 use super::many_nodes::{grow, with_first_chunk};
-use super::{admin, ask, start};
+use super::{Talk, admin, ask, start};
 use cairn_common::chunk::ChunkAddress;
+use cairn_common::coding::CodeSetting;
 use cairn_common::ids::{NodeId, TenantId};
 use cairn_common::limits::LOST_NAMED_MAX;
 use cairn_common::seam::{Clock as _, SystemClock};
-use cairn_common::wire::encode;
+use cairn_common::wire::coding::SetCode;
+use cairn_common::wire::command::Command;
 use cairn_common::wire::master::{
     Actor, Call as _, CallContext, Heartbeat, Master as _, MasterCall, MasterReply, call,
 };
+use cairn_common::wire::{Extensible, encode};
 use std::time::Duration;
 
 fn add_trouble(heartbeat: &mut Heartbeat, node: NodeId, has_failed_disk: bool) {
@@ -58,5 +61,18 @@ async fn the_leader_stays_informative_when_every_node_is_in_trouble() {
     assert!(sent < text.len() / 5);
     let plain = ask(&server, &admin(), call::Metrics.into()).await;
     assert!(matches!(plain, Ok(MasterReply::Metrics(text)) if text.contains("cairn_disk_up")), "for 0.2.0");
+    server.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cluster_that_waits_for_its_first_chunkserver_lacks_no_fragments() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = start(folder.path()).await;
+    let set = Command::SetCode(Extensible(SetCode { setting: CodeSetting::Auto, compresses: None }));
+    Talk::open(&server, admin()).await.say(set).await.unwrap();
+    // The leader looks once a second.
+    tokio::time::sleep(Duration::from_millis(2500)).await;
+    let alarms = call::Status.send(&*server, &admin()).await.unwrap().alarms;
+    assert!(!alarms.concat().contains("stripes"), "{alarms:?}");
     server.stop().await;
 }
