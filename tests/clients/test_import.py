@@ -3,6 +3,7 @@
 import datetime
 import json
 import random
+import time
 import urllib.error
 import urllib.request
 
@@ -270,6 +271,27 @@ def test_only_who_administers_a_bucket_gives_objects_another_time(stores, tmp_pa
         writer.put_object(Bucket="dated", Key="a", Body=b"")
     admin.put_object(Bucket="dated", Key="a", Body=b"")
     assert admin.head_object(Bucket="dated", Key="a")["LastModified"].timestamp() == 86400
+
+
+def test_an_import_whose_hours_have_ended_leaves_the_gateway_to_another(stores, monkeypatch):
+    old = stores[0].boto3()
+    for bucket, count in (("by-night", 300), ("by-day", 1)):
+        old.create_bucket(Bucket=bucket)
+        for number in range(count):
+            old.put_object(Bucket=bucket, Key=f"{number}", Body=b"%10000d" % number)
+
+    def progress(bucket):
+        return import_bucket(stores, "status", bucket, check=False)
+
+    # A time zone in which it is 6 o'clock in 10 seconds.
+    behind = (int(time.time()) + 10 - 6 * 3600) % (24 * 3600)
+    monkeypatch.setenv("TZ", time.strftime("FAR%H:%M:%S", time.gmtime(behind)))
+    import_bucket(stores, f"{stores[0].s3}/by-night", "--in-cluster", "--hours", "22-6", "--limit-rate", "50K", "--jobs", "1")
+    eventually(lambda: "waits for the hours" in progress("by-night")[1][0]["state"])
+    import_bucket(stores, f"{stores[0].s3}/by-day", "--in-cluster")
+    eventually(lambda: progress("by-day")[0] == 0)
+    assert progress("by-night")[1][0]["copied"]["objects"] < 300
+    import_bucket(stores, "stop", "by-night")
 
 
 def test_gateways_share_an_import_and_go_on_without_one_of_them(stores, empty_cluster):

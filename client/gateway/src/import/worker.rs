@@ -9,10 +9,10 @@ use cairn_client::{Client, RateLimiter};
 use cairn_common::import::{Amount, ImportJob, ImportOptions, ImportPass, ImportReport, ImportTask, NextTask};
 use cairn_common::wire::master::Subject;
 use cairn_import::s3_client::S3Failure;
-use cairn_import::{Applied, Comparison, Difference, Flow, Importer, Setting};
-use futures::{FutureExt as _, TryStreamExt as _};
+use cairn_import::{Applied, Difference, Flow, Importer, Setting};
+use futures::{FutureExt as _, Stream, StreamExt as _, TryStreamExt as _};
 use std::convert::Infallible;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -24,6 +24,13 @@ const HOPELESS: u32 = 16;
 
 /// Why a task did not succeed.
 type Problem = Box<dyn std::error::Error + Send + Sync>;
+
+/// How a task has ended without a problem.
+enum TaskEnd {
+    Done,
+    /// It is taken again when the hours of its import begin.
+    OutOfHours,
+}
 
 /// Works until it is dropped, which is safe at any time.
 pub(crate) async fn run(context: &GatewayContext, own_s3: &OwnS3) -> Infallible {
@@ -71,8 +78,7 @@ impl Worker<'_> {
     async fn step(&self) -> Result<bool, Problem> {
         let Some(next) = self.current().await?.and_then(|job| job.next_task(self.now_ms())) else { return Ok(false) };
         let (Some(store), _) = self.context.own_client().old_store(&self.job.bucket).await? else { return Ok(false) };
-        let is_due = |pass: &ImportPass| pass.hours.is_none_or(|hours| hours.time_until(self.now_ms()).is_zero());
-        let Some(pass) = store.pass.filter(is_due) else { return Ok(false) };
+        let Some(pass) = store.pass.filter(|pass| self.is_in_hours(pass)) else { return Ok(false) };
         let options = match next {
             NextTask::Take(ImportTask::Sweep) => store.options,
             _ => ImportOptions { deletes: false, details: false, ..store.options },
@@ -118,17 +124,28 @@ impl Worker<'_> {
         task: &ImportTask,
         (importer, writer): (&Importer, &Client),
         pass: &ImportPass,
-    ) -> Result<(), Problem> {
+    ) -> Result<TaskEnd, Problem> {
         match task {
             ImportTask::Survey => {
                 let (report, _) = importer.report(0, 1).await?;
                 lock(&self.news).to_copy = Some(Amount { objects: report.missing, bytes: report.missing_bytes });
             }
             ImportTask::Range { after, until } => {
-                self.copy(importer, importer.compare().after(after).until(until), pass).await?;
+                // It does not wait for the next day: other imports may need this gateway.
+                let is_cut = AtomicBool::new(false);
+                let differences = importer.compare().after(after).until(until).into_stream().take_while(|_| {
+                    let is_late = !self.is_in_hours(pass);
+                    is_cut.store(is_late, Ordering::Relaxed);
+                    std::future::ready(!is_late)
+                });
+                self.copy(importer, differences, pass).await?;
+                if is_cut.into_inner() {
+                    return Ok(TaskEnd::OutOfHours);
+                }
             }
             ImportTask::Sweep => {
-                self.copy(importer, importer.compare(), pass).await?;
+                // This one waits: begun anew each day, the sweep of a large bucket might never end.
+                self.copy(importer, importer.compare().into_stream(), pass).await?;
                 if pass.lifecycle {
                     match importer.copy_setting(Setting::Lifecycle).await {
                         Err(failure) if !failure.passes() => self.fail("?lifecycle", &failure),
@@ -147,17 +164,22 @@ impl Worker<'_> {
                 lock(&self.news).report = Some(report);
             }
         }
-        Ok(())
+        Ok(TaskEnd::Done)
     }
 
-    async fn copy(&self, importer: &Importer, comparison: Comparison, pass: &ImportPass) -> Result<(), S3Failure> {
+    async fn copy(
+        &self,
+        importer: &Importer,
+        differences: impl Stream<Item = Result<Difference, S3Failure>>,
+        pass: &ImportPass,
+    ) -> Result<(), S3Failure> {
         let apply = |difference: Difference| async move {
             if let Some(hours) = pass.hours {
                 hours.wait(&*self.context.clock).await;
             }
             Ok((importer.apply(&difference).await, difference.key))
         };
-        let all = comparison.into_stream().map_ok(apply).try_buffer_unordered(pass.jobs.max(1).into());
+        let all = differences.map_ok(apply).try_buffer_unordered(pass.jobs.max(1).into());
         let (mut all, mut in_a_row) = (std::pin::pin!(all), 0);
         while let Some((applied, key)) = all.try_next().await? {
             in_a_row = if applied.as_ref().is_err_and(S3Failure::passes) { in_a_row + 1 } else { 0 };
@@ -226,7 +248,7 @@ impl Worker<'_> {
     async fn keep_telling(
         &self,
         task: &ImportTask,
-        mut ended: oneshot::Receiver<Result<(), Problem>>,
+        mut ended: oneshot::Receiver<Result<TaskEnd, Problem>>,
     ) -> Result<(), Problem> {
         loop {
             let end = tokio::select! {
@@ -234,8 +256,8 @@ impl Worker<'_> {
                 end = &mut ended => Some(end?),
                 () = self.context.clock.sleep(PAUSE) => None,
             };
-            if !self.tell(task, matches!(end, Some(Ok(())))).await? || end.is_some() {
-                return end.unwrap_or(Ok(()));
+            if !self.tell(task, matches!(end, Some(Ok(TaskEnd::Done)))).await? || end.is_some() {
+                return end.transpose().map(drop);
             }
             self.count_sharers().await;
         }
@@ -289,6 +311,10 @@ impl Worker<'_> {
     async fn current(&self) -> Result<Option<ImportJob>, Problem> {
         let found = self.context.own_client().import_job(&self.job.bucket).await?;
         Ok(found.filter(|job| job.started == self.job.started && job.report.is_none()))
+    }
+
+    fn is_in_hours(&self, pass: &ImportPass) -> bool {
+        pass.hours.is_none_or(|hours| hours.time_until(self.now_ms()).is_zero())
     }
 
     fn now_ms(&self) -> u64 {
