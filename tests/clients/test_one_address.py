@@ -318,6 +318,12 @@ def test_a_change_whose_answers_are_lost_is_not_called_undone(behind, tmp_path):
     assert b"may or may not" in told and b"nothing was changed" not in told, told
 
 
+@pytest.mark.parametrize("roles", [[], ["--roles", "gateway"]])
+def test_a_join_token_whose_answer_is_lost_is_made_again(behind, tmp_path, roles):
+    with behind_a_faulty_proxy(behind, tmp_path, lambda call: "cut" if call % 2 else None) as laptop:
+        assert laptop.run("admin", "join-token", "create", *roles).stdout.startswith(b"cairn-join-")
+
+
 def test_the_rate_limit_of_a_proxy_is_named(behind, tmp_path):
     with behind_a_faulty_proxy(behind, tmp_path, lambda call: 429) as laptop:
         told = b" ".join(laptop.run("ls", code=3).stderr.split())

@@ -14,6 +14,8 @@ enum Effect {
     None,
     /// Something, with the same result and reply however often it is sent.
     IdempotentChange,
+    /// It makes a secret that only its reply has, and that expires: one whose reply was lost is of no use to anybody.
+    ExpiringSecret,
     /// Something that a repetition would do again, or be refused for.
     Change,
 }
@@ -58,16 +60,15 @@ impl MasterRequest {
             | MasterRequest::Iam(_)
             | MasterRequest::CreateKey { .. }
             | MasterRequest::DeleteKey { .. }
-            | MasterRequest::CreateJoinToken
             | MasterRequest::RemoveNode { .. }
             | MasterRequest::SetWebhook { .. }
             | MasterRequest::RemoveWebhook { .. }
-            | MasterRequest::CreateJoinTokenFor(_)
             | MasterRequest::ApproveCertificateNames { .. }
             | MasterRequest::RotateClusterKey
             | MasterRequest::RetireClusterKey { .. }
             | MasterRequest::MoveWebhook { .. }
             | MasterRequest::ReplaceNode { .. } => Effect::Change,
+            MasterRequest::CreateJoinToken | MasterRequest::CreateJoinTokenFor(_) => Effect::ExpiringSecret,
             MasterRequest::TransferLeader { .. }
             | MasterRequest::SetOldStore { .. }
             | MasterRequest::AddDisk(_)
