@@ -51,6 +51,17 @@ def laptop(behind, tmp_path_factory):
         yield laptop
 
 
+def test_a_key_that_may_not_read_does_not_send_again_what_the_proxy_had_cut(laptop, behind, tmp_path):
+    tree, key = tmp_path / "tree", tmp_path / "key"
+    tree.mkdir()
+    (tree / "file").write_bytes(os.urandom(24 << 20))
+    behind.cli("mb", "backups")
+    behind.cli("admin", "key", "create", "backup", "--grant", "backups=write,list", "--out", key)
+    for sent in (1, 0):
+        told = laptop.relayed("--json", "--key-file", key, "sync", tree, "cairn://backups").stdout
+        assert json.loads(told.splitlines()[-1])["done"] == sent
+
+
 def test_login_saves_nothing_that_does_not_work(laptop, behind):
     config = laptop.folder / ".config/cairn/config.toml"
     before = config.read_text()

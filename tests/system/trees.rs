@@ -231,7 +231,7 @@ fn a_large_file_is_compared_to_its_last_byte_also_by_a_key_that_may_not_read() {
     cluster.cli_json(&[&["admin", "key", "create", "backup", "--out", text(&key)], &grants[..]].concat()).unwrap();
     let (sync, diff) = (["sync", text(&tree), "cairn://abc"], ["diff", text(&tree), "cairn://abc"]);
     assert_eq!(done(&cluster, &sync).len(), 1);
-    for sync in [sync.to_vec(), [&["--key-file", text(&key)], &sync[..]].concat()] {
+    for sync in [[&["--key-file", text(&key)], &sync[..]].concat(), sync.to_vec()] {
         assert_eq!(done(&cluster, &sync), [""; 0]);
         let mut bytes = std::fs::read(&file).unwrap();
         *bytes.last_mut().unwrap() ^= 1;

@@ -7,7 +7,7 @@
 //!
 //! For a large file the manifest comes first: it takes a call, but one hash of each byte in place of two, and no search for cuts.
 
-use crate::failure::Failure;
+use crate::failure::{Exit, Failure};
 use crate::plaintext_checksum::PlaintextCheck;
 use crate::platform;
 use cairn_client::Client;
@@ -17,6 +17,7 @@ use cairn_common::limits::{CHUNK_FIXED_BYTES, CHUNK_MIN_BYTES, INLINE_MAX_BYTES,
 use cairn_common::manifest::{Entry, Extent, Root, RootHasher};
 use cairn_common::name::FilePath;
 use cairn_common::seam::Pool;
+use cairn_common::wire::relay;
 use std::fs::{File, Metadata};
 use std::io::{self, BufReader, Read as _, Seek as _};
 use std::path::Path;
@@ -78,6 +79,13 @@ pub(crate) fn root_of_short(bytes: &[u8]) -> Root {
     RootHasher::of((!bytes.is_empty()).then(|| entry_of(bytes)).as_slice())
 }
 
+/// The root of a file that was cut by content and uploaded through a proxy which takes no long chunks. Reads it once.
+fn root_behind_proxy(file: impl io::Read) -> io::Result<Root> {
+    let mut rooter = Rooter { in_pieces: true, ..Rooter::new(Chunking::CONTENT) };
+    io::copy(&mut BufReader::with_capacity(READ_BYTES, file), &mut rooter)?;
+    Ok(rooter.finish())
+}
+
 /// A root does not name the domain.
 fn entry_of(chunk: &[u8]) -> Entry {
     Entry::chunk(ChunkAddress::of(Domain(0), chunk), chunk.len() as u32)
@@ -86,13 +94,15 @@ fn entry_of(chunk: &[u8]) -> Entry {
 /// The root of a stream under one way of cutting.
 struct Rooter {
     splitter: Chunker,
+    /// Whether long chunks count as their [`relay::pieces`].
+    in_pieces: bool,
     hasher: RootHasher,
     segment: Vec<Entry>,
 }
 
 impl Rooter {
     fn new(chunking: Chunking) -> Rooter {
-        Rooter { splitter: Chunker::new(chunking), hasher: RootHasher::new(), segment: Vec::new() }
+        Rooter { splitter: Chunker::new(chunking), in_pieces: false, hasher: RootHasher::new(), segment: Vec::new() }
     }
 
     fn push(&mut self, piece: &[u8]) {
@@ -103,6 +113,10 @@ impl Rooter {
     }
 
     fn chunk(&mut self, bytes: &[u8]) {
+        if self.in_pieces { relay::pieces(bytes).for_each(|piece| self.entry(piece)) } else { self.entry(bytes) }
+    }
+
+    fn entry(&mut self, bytes: &[u8]) {
         self.segment.push(entry_of(bytes));
         if self.segment.len() == SEGMENT_ENTRIES {
             self.hasher.segment(&self.segment);
@@ -115,6 +129,17 @@ impl Rooter {
             self.chunk(&chunk);
         }
         self.hasher.finish(&self.segment)
+    }
+}
+
+impl io::Write for Rooter {
+    fn write(&mut self, piece: &[u8]) -> io::Result<usize> {
+        self.push(piece);
+        Ok(piece.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
     }
 }
 
@@ -170,7 +195,16 @@ pub(crate) async fn is_same(
     if roots.are(length, root) {
         return Ok(true);
     }
-    match PlaintextCheck::of(client, stored, root).await? {
+    let check = match PlaintextCheck::of(client, stored, root).await {
+        // Others learn from the manifest how a proxy had the file cut.
+        Err(denied) if denied.exit == Exit::Denied && length > u64::from(relay::LIMITED_BYTES) => {
+            let file = local.rewound()?;
+            let own = pool.run(move || root_behind_proxy(file)).await.map_err(|error| local.unreadable(&error))?;
+            return if own == root { Ok(true) } else { Err(denied) };
+        }
+        check => check?,
+    };
+    match check {
         PlaintextCheck::Chunks => match compared {
             Some(compared) => compared,
             None => by_manifest().await,

@@ -6,22 +6,19 @@ use bytes::Bytes;
 use cairn_common::auth::Receipt;
 use cairn_common::chunk::{ChunkAddress, VerifiedChunk};
 use cairn_common::ids::{BootCount, NodeId, Slot};
-use cairn_common::limits::CHUNK_FIXED_BYTES;
 use cairn_common::net::token_to_header;
 use cairn_common::wire::chunk::{
     ChunkError, ChunkService, ChunkSlice, ChunkStat, ConfirmChunk, GetChunk, HeldChunk, PutChunk, SlotDigest,
     StatChunk, header,
 };
 use cairn_common::wire::encode;
-use cairn_common::wire::relay::{self, NodeCall, NodeReply, QuorumOutcome, QuorumWrite};
+use cairn_common::wire::relay::{self, LIMITED_BYTES, NodeCall, NodeReply, QuorumOutcome, QuorumWrite};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// How long a gateway may work on a chunk: it waits for silent nodes, and tries others.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// Longest chunk that is sent once a proxy has refused one, in bytes: nginx takes that much by default.
-const LIMITED_BYTES: u32 = CHUNK_FIXED_BYTES;
 /// Pauses before a write is sent again, after a gateway has gone or was busy.
 const RETRY_PAUSES: [Duration; 4] =
     [Duration::from_millis(100), Duration::from_secs(1), Duration::from_secs(3), Duration::from_secs(6)];
@@ -61,10 +58,9 @@ impl Relay {
         length > LIMITED_BYTES && self.is_limited.load(Ordering::Relaxed)
     }
 
-    /// The chunks to store in place of one that does not pass. They follow from its bytes alone, so a later upload finds them again.
+    /// The [chunks to store](relay::pieces) in place of one that does not pass.
     pub(crate) fn pieces(bytes: &Bytes) -> Vec<Bytes> {
-        let length = bytes.len().div_ceil(bytes.len().div_ceil(LIMITED_BYTES as usize));
-        bytes.chunks(length).map(|piece| bytes.slice_ref(piece)).collect()
+        relay::pieces(bytes).map(|piece| bytes.slice_ref(piece)).collect()
     }
 }
 

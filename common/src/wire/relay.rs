@@ -11,6 +11,7 @@ use crate::auth::{Receipt, WriteToken};
 use crate::chunk::ChunkAddress;
 use crate::encryption::Encryption;
 use crate::ids::NodeId;
+use crate::limits::CHUNK_FIXED_BYTES;
 use crate::name::FilePath;
 use crate::version::VersionSelector;
 use bytes::{Buf as _, Bytes};
@@ -36,6 +37,16 @@ pub const S3_TARGET: &str = "x-cairn-s3-target";
 pub const LOCAL_NODE: &str = "x-cairn-local-node";
 /// The media type of answers. Whatever has another one is not from a relay.
 pub const MEDIA_TYPE: &str = "application/vnd.cairn.relay";
+
+/// Longest chunk that is sent once a proxy has refused one, in bytes: nginx takes that much by default.
+pub const LIMITED_BYTES: u32 = CHUNK_FIXED_BYTES;
+
+/// The chunks to store in place of one that does not pass a proxy; a short one stays whole. They follow from its bytes alone, so a later upload
+/// or comparison finds them again.
+pub fn pieces(chunk: &[u8]) -> impl Iterator<Item = &[u8]> {
+    let length = chunk.len().max(1);
+    chunk.chunks(length.div_ceil(length.div_ceil(LIMITED_BYTES as usize)))
+}
 
 /// A call to one chunkserver. Variants are only ever appended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
