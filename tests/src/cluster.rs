@@ -1,5 +1,6 @@
 //! A cluster of real processes, run by `scripts/cluster` as people do.
 
+use crate::failure_logs::print_after_error;
 use crate::nginx::Nginx;
 use anyhow::{Context as _, Result, bail, ensure};
 use cairn_client::{Client, ClientConfig};
@@ -444,7 +445,8 @@ impl Cluster {
             let log = std::fs::read(&path).unwrap_or_default();
             let log = String::from_utf8_lossy(&log);
             let lines: Vec<&str> = log.lines().collect();
-            println!("--- the end of {}\n{}", path.display(), lines[lines.len().saturating_sub(LINES)..].join("\n"));
+            let end = lines[lines.len().saturating_sub(LINES)..].join("\n");
+            print_after_error(&format!("--- the end of {}\n{end}\n", path.display()));
         }
     }
 

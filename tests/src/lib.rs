@@ -10,6 +10,7 @@
 pub mod cluster;
 pub mod content;
 mod counters;
+mod failure_logs;
 pub mod faults;
 pub mod linearizability;
 pub mod network;
