@@ -96,7 +96,7 @@ impl Scene {
         Ok(())
     }
 
-    /// An open window protects what was written under it.
+    /// Waits for the fragments beyond the quorum, and ends the session: an open window protects what was written under it.
     pub(super) async fn reconnect(&mut self) -> Result<()> {
         std::mem::replace(&mut self.client, self.cluster.client().await?).close().await;
         Ok(())

@@ -33,6 +33,8 @@ pub fn pairs_of_disks_are_lost(bug: Option<&'static str>, pairs: &[[usize; 2]]) 
         scene.write_through_gateway("relayed")?;
         let status = scene.converted("4+2").await?;
         ensure!(status.survival.disks == 2 && status.stored_bytes < status.chunks.bytes * 152 / 100, "{status:?}");
+        // A write is acknowledged before its last fragment is synced, and survives only one disk until then.
+        audited(&scene.cluster).await?;
         for pair in pairs {
             let away = scene.take_out("node-1", pair)?;
             scene.check(&format!("reading without the disks {pair:?}")).await?;
@@ -67,7 +69,7 @@ pub fn too_many_disks_are_lost_and_return() -> Result<()> {
 /// Two of six disks are replaced, under load and with a kill in the middle. Once the cluster calls itself good, two others may fail.
 pub fn disks_are_replaced(bug: Option<&'static str>, seed: u64) -> Result<()> {
     block_on(async {
-        let scene = Scene::start(Plan { bug, ..plan(1, 6) }).await?;
+        let mut scene = Scene::start(Plan { bug, ..plan(1, 6) }).await?;
         scene.write("before", 3).await?;
         let options = LoadOptions { workers: 2, seed, name: "load".to_owned(), strict: false };
         let mut load = Load::start(&scene.client, &scene.oracle, &options);
@@ -78,6 +80,7 @@ pub fn disks_are_replaced(bug: Option<&'static str>, seed: u64) -> Result<()> {
         scene.cluster.start_process("node-1")?;
         load.advance(10).await?;
         load.finish().await?;
+        scene.reconnect().await?;
         scene.health_becomes("good").await.context("not healed")?;
         scene.take_out("node-1", &[0, 5])?;
         scene.check("reading what was rebuilt").await?;
@@ -281,7 +284,7 @@ pub fn growth(seed: u64, codes: &[&str]) -> Result<()> {
 /// Three of six disks are lost for good. The files are named as damaged, and uploading one again heals it.
 pub fn a_lost_stripe_is_uploaded_again() -> Result<()> {
     block_on(async {
-        let scene = Scene::start(plan(1, 6)).await?;
+        let mut scene = Scene::start(plan(1, 6)).await?;
         let body = TestBody { seed: 5, length: 2 << 20 };
         scene.client.put(&path("file")?, body.source(), PutOptions::default()).await?;
         scene.replace("node-1", &[0, 2, 4])?;
@@ -289,6 +292,7 @@ pub fn a_lost_stripe_is_uploaded_again() -> Result<()> {
         let listed = scene.cluster.cli(&["admin", "damaged"])?;
         ensure!(String::from_utf8_lossy(&listed.stdout).contains("load/file"), "{listed:?}");
         scene.client.put(&path("file")?, body.source(), PutOptions::default()).await?;
+        scene.reconnect().await?;
         scene.health_becomes("good").await?;
         scene.take_out("node-1", &[1, 3])?;
         ensure!(scene.cluster.fetch("file")? == body.bytes(), "other bytes were read");

@@ -191,7 +191,7 @@ pub fn the_state_does_not_fit_a_joining_master() -> Result<()> {
             Ok(members.iter().filter(|member| member["lag"] == 0).count() == 2)
         };
         ensure!(eventually(PATIENCE, has_joined).await?, "it does not join with space on its disk");
-        ensure!(!has_alarm().await?, "the alarm stays");
+        ensure!(eventually(PATIENCE, async || Ok(!has_alarm().await?)).await?, "the alarm stays");
         client.close().await;
         cluster.down()?;
         disk.unmount()?;

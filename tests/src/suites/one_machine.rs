@@ -135,6 +135,7 @@ pub fn pairs_of_disks_die_and_are_replaced(pairs: &[[usize; 2]]) -> Result<()> {
         let mut machine = Machine::start(plan(6)).await?;
         let (places, pid) = (machine.scene.cluster.disks(NODE), machine.pid()?);
         machine.scene.write("before", 1).await?;
+        machine.scene.reconnect().await?;
         for pair in pairs {
             for place in pair {
                 machine.disks[1 + place].cut_power()?;
