@@ -36,6 +36,6 @@ fn what_clients_see_of_five_masters_that_lose_two_is_linearizable() {
 
 #[test]
 fn what_was_acknowledged_outlasts_chaos_of_chunkservers() {
-    let counted = chaos::of_chunkservers(seed(), rounds(4, 40)).unwrap();
+    let counted = chaos::of_chunkservers(seed(), rounds(8, 40)).unwrap();
     println!("{counted:?}");
 }

@@ -1,7 +1,7 @@
 //! Chunkservers that are away for a while: restarted, stopped and continued, cut off from the network, put back to an earlier
 //! day. No client notices, nothing is lost, nothing comes back that was removed, and each ends in a deep audit.
 
-use super::healing::{PATIENCE, audited, declare_new, node};
+use super::healing::{PATIENCE, audited, declare_new, empty, node};
 use super::kills::{Counted, wait};
 use super::{block_on, client_with_bucket, eventually};
 use crate::cluster::{Cluster, Plan, Shape};
@@ -143,8 +143,7 @@ pub fn put_back() -> Result<()> {
         ensure!(!cluster.comes_up_within(name, 20)?, "a disk of an earlier day was taken for today's");
         let log = std::fs::read_to_string(cluster.folder().join(name).join("log"))?;
         ensure!(log.contains("put another disk or directory in its place"), "nobody is told what to do");
-        std::fs::remove_dir_all(&disk)?;
-        std::fs::create_dir(&disk)?;
+        empty(&disk)?;
         declare_new(&disk)?;
         cluster.start_process(name)?;
         load.finish().await?;

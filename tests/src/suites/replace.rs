@@ -1,6 +1,6 @@
 //! A node that is gone, and the one that takes its place.
 
-use super::healing::{PATIENCE, audited, declare_new, node, plan};
+use super::healing::{PATIENCE, audited, declare_new, empty, node, plan};
 use super::{block_on, client_with_bucket, eventually};
 use crate::cluster::Cluster;
 use crate::content::TestBody;
@@ -193,8 +193,7 @@ pub fn a_drain_that_leaves_chunks_lost() -> Result<()> {
 
 fn start_with_an_empty_disk(cluster: &Cluster, name: &str) -> Result<()> {
     let disk = &cluster.disks(name)[0];
-    std::fs::remove_dir_all(disk)?;
-    std::fs::create_dir(disk)?;
+    empty(disk)?;
     declare_new(disk)?;
     cluster.start_process(name)
 }

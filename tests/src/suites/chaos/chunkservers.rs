@@ -1,7 +1,7 @@
 //! Chaos of five chunkservers under load: two are away at overlapping times, killed, stopped, cut off or restarted, while a third has rot in its
 //! packs or has lost its disk. What was acknowledged must be there in the end, byte for byte, and every copy of it.
 
-use super::super::healing::audited;
+use super::super::healing::{audited, declare_new, empty};
 use super::super::kills::{Counted, wait};
 use super::super::outages::{Outage, come_back, leave};
 use super::super::{block_on, client_with_bucket};
@@ -34,7 +34,12 @@ pub fn of_chunkservers(seed: u64, rounds: u64) -> Result<Counted> {
             let mut load = Load::start(&client, &oracle, &options);
             load.advance(60).await?;
             let victim = dice.below(names.len() as u64) as usize;
-            destroy(&cluster, &names[victim], &mut dice).with_context(|| format!("before round {first}"))?;
+            let destroyed = if (first / ROUNDS_UNTIL_WHOLE).is_multiple_of(2) {
+                flip_bits(&cluster, &names[victim], &mut dice)
+            } else {
+                replace_disk(&cluster, &names[victim])
+            };
+            destroyed.with_context(|| format!("before round {first}"))?;
             for round in first..rounds.min(first + ROUNDS_UNTIL_WHOLE) {
                 let others = |n: u64| &names[(victim + 1 + n as usize) % names.len()];
                 let one = dice.below(names.len() as u64 - 1);
@@ -66,15 +71,18 @@ async fn two_away(cluster: &Cluster, names: [&String; 2], dice: &mut TestRng) ->
     come_back(cluster, names[1], other).with_context(|| format!("{other:?}"))
 }
 
-/// Bits of a node's packs turn over, or its disk is replaced by an empty one.
-fn destroy(cluster: &Cluster, name: &str, dice: &mut TestRng) -> Result<()> {
+/// Restarts a node with an empty disk in place of its own.
+fn replace_disk(cluster: &Cluster, name: &str) -> Result<()> {
     let disk = cluster.disks(name).remove(0);
-    if dice.below(2) == 0 {
-        cluster.kill(name, "KILL")?;
-        std::fs::remove_dir_all(&disk)?;
-        std::fs::create_dir(&disk)?;
-        return cluster.start_process(name);
-    }
+    cluster.kill(name, "KILL")?;
+    empty(&disk)?;
+    declare_new(&disk)?;
+    cluster.start_process(name)
+}
+
+/// Bits of a node's packs turn over.
+fn flip_bits(cluster: &Cluster, name: &str, dice: &mut TestRng) -> Result<()> {
+    let disk = cluster.disks(name).remove(0);
     let packs =
         std::fs::read_dir(disk.join("packs"))?.map(|entry| Ok(entry?.path())).collect::<Result<Vec<PathBuf>>>()?;
     ensure!(!packs.is_empty(), "{name} has no packs");
