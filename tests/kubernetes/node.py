@@ -268,6 +268,8 @@ def start_kubernetes(state, token):
     start(f"kube-proxy --kubeconfig kubeconfig --cluster-cidr {PODS} --conntrack-max-per-core 0 --oom-score-adj 0")
     (state / "hosts").touch()
     dnsmasq = start(f"dnsmasq --no-daemon --conf-file=/dev/null --no-resolv --no-hosts --local=/#/ --addn-hosts={state}/hosts")
+    # A SIGHUP ends it until it has started.
+    wait_for("dnsmasq", lambda: "started" in (state / "dnsmasq.log").read_text())
     threading.Thread(target=publish_names, args=(state / "hosts", get, dnsmasq), daemon=True).start()
     run("kubectl create --filename -", input=storage(state))
     wait_for("the controllers", lambda: get("/api/v1/namespaces/default/serviceaccounts/default"))
