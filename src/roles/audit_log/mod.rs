@@ -1,4 +1,4 @@
-//! Writes a master's audit log to a file, to journald or to a bucket, as JSON [`line`]s.
+//! Writes a master's audit log to a file, to journald or to a bucket, as JSON [`line`](mod@line)s.
 //!
 //! It has two promises. Administrative changes are in the replicated state, so each reaches the [`sink`] at least once, whatever crashes
 //! ([`cursor`]). Requests for files pass through memory and never wait for the log, so some can be lost, and those are counted ([`writer`]).
