@@ -139,6 +139,26 @@ fn an_index_of_another_volume_is_begun_anew() {
 }
 
 #[test]
+fn a_flush_that_hangs_holds_up_no_other_index() {
+    let (folder, indexes) = (tempfile::tempdir().unwrap(), RocksIndexes::with_memory(1 << 20, 4 << 20));
+    let [hanging, other] = ["hanging", "other"].map(|name| open(&indexes, &folder.path().join(name)));
+    // Whoever opens a pipe to write waits for a reader.
+    let tables = Vec::from_iter((1..40).map(|number| folder.path().join(format!("hanging/{number:06}.sst"))));
+    assert!(std::process::Command::new("mkfifo").args(&tables).status().unwrap().success());
+    hanging.write(&rows(0..10)).unwrap();
+    hanging.flush(false).unwrap();
+
+    other.write(&rows(0..10)).unwrap();
+    let (sender, flushed) = std::sync::mpsc::channel();
+    cairn_common::seam::spawn_thread("flush", move || sender.send(other.flush(true)));
+    let flushed = flushed.recv_timeout(std::time::Duration::from_secs(60));
+    let reader = |table| std::fs::File::options().read(true).write(true).open(table).ok();
+    let readers = Vec::from_iter(tables.iter().filter_map(reader));
+    drop((hanging, readers));
+    assert_eq!(flushed, Ok(Ok(())));
+}
+
+#[test]
 fn a_damaged_database_is_begun_anew() {
     let folder = tempfile::tempdir().unwrap();
     let indexes = RocksIndexes::with_memory(1 << 20, 4 << 20);

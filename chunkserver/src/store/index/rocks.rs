@@ -12,11 +12,11 @@ use cairn_common::ids::{Slot, VolumeId};
 use cairn_common::limits::INDEX_MEMTABLE_BYTES;
 use cairn_common::seam::share_of_open_files;
 use rocksdb::{
-    BlockBasedIndexType, BlockBasedOptions, Cache, DB, DBCompressionType, Direction, ErrorKind, FlushOptions,
+    BlockBasedIndexType, BlockBasedOptions, Cache, DB, DBCompressionType, Direction, Env, ErrorKind, FlushOptions,
     IteratorMode, LogLevel, Options, ReadOptions, WriteBatch, WriteBufferManager, WriteOptions,
 };
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// Key of the row that says whose index it is.
 const OWNER: &[u8] = b"m";
@@ -103,8 +103,20 @@ impl RocksIndexes {
     }
 }
 
+/// RocksDB has one thread that flushes and one that compacts for all databases of a process, the master's state among them. A disk that
+/// hangs would keep them. Each database uses one of either at a time, so each index brings two more.
+fn add_background_threads() -> Result<(), IndexError> {
+    static DATABASES: Mutex<i32> = Mutex::new(1);
+    let (mut databases, mut env) = (DATABASES.lock().unwrap_or_else(PoisonError::into_inner), Env::new()?);
+    *databases += 1;
+    env.set_high_priority_background_threads(*databases);
+    env.set_low_priority_background_threads(*databases);
+    Ok(())
+}
+
 impl Indexes for RocksIndexes {
     fn open(&self, folder: &Path, volume: VolumeId) -> Result<Arc<dyn ChunkIndex>, IndexError> {
+        add_background_threads()?;
         match self.open_owned(folder, volume) {
             Ok(index) => Ok(Arc::new(index)),
             Err(OpenError::BeyondRepair(reason)) => {
