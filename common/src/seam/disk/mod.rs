@@ -247,7 +247,12 @@ impl Disk for RealDisk {
             OpenMode::Write => options.write(true),
             OpenMode::CreateNew => options.write(true).create_new(true),
         };
-        Ok(Box::new(RealFile { file: at(path, patiently(|| options.open(path)))?, direct: OnceLock::new() }))
+        let file = at(path, patiently(|| options.open(path)))?;
+        if mode == OpenMode::Read {
+            // Noting the time of a read waits for the file system's journal, also in `read_cached`.
+            let _only_for_the_owner = rustix::fs::fcntl_setfl(&file, rustix::fs::OFlags::NOATIME);
+        }
+        Ok(Box::new(RealFile { file, direct: OnceLock::new() }))
     }
 
     fn create_dir_all(&self, path: &Path) -> io::Result<()> {

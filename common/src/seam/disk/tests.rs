@@ -80,6 +80,16 @@ fn a_cached_read_gives_what_the_cache_has_and_does_not_wait_for_the_rest() {
 }
 
 #[test]
+fn a_cached_read_writes_no_time_of_access() {
+    let folder = tempfile::tempdir().unwrap();
+    let (path, long_ago) = (folder.path().join("pack"), std::time::UNIX_EPOCH);
+    std::fs::write(&path, [7; 4096]).unwrap();
+    File::open(&path).unwrap().set_times(std::fs::FileTimes::new().set_accessed(long_ago)).unwrap();
+    RealDisk.open(&path, OpenMode::Read).unwrap().read_cached(4096, 0);
+    assert_eq!(path.metadata().unwrap().accessed().unwrap(), long_ago);
+}
+
+#[test]
 fn a_read_from_the_disk_does_not_go_through_the_cache() {
     assert!(holds_for_a_large_file(|file, plain| {
         file.drop_cache(START, LENGTH).unwrap();
