@@ -9,12 +9,12 @@ use cairn_common::membership::Membership;
 use cairn_common::seam::{Disk as _, Pool, RealDisk};
 use cairn_master::journal_end;
 use serde::{Deserialize, Serialize};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 const FILE: &str = "backed-up";
 
 /// What the file holds.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 struct Mark {
     cluster: String,
     joined: u64,
@@ -28,13 +28,14 @@ pub(in crate::roles) struct BackupMarks {
     cluster: ClusterId,
     /// The revision of the membership that the node joined, or 0. A restore, and a master that begins anew, have another one, and another log.
     joined: u64,
-    writing: Pool,
+    /// One for each disk, since any of them may hang.
+    writing: Vec<Pool>,
 }
 
 impl BackupMarks {
     pub(in crate::roles) fn new(disks: &[PathBuf], cluster: ClusterId, joined: Option<&Membership>) -> BackupMarks {
         let joined = joined.map_or(0, |joined| joined.revision);
-        BackupMarks { disks: disks.to_vec(), cluster, joined, writing: Pool::new(1) }
+        BackupMarks { disks: disks.to_vec(), cluster, joined, writing: disks.iter().map(|_| Pool::new(1)).collect() }
     }
 
     /// The highest index that this log is known to have had, by the marks and the journals; 0: none. Blocks on the disks.
@@ -48,16 +49,21 @@ impl BackupMarks {
     /// Notes an index that the log has durably. A disk that fails is left out: its chunkserver reports it.
     pub(super) async fn write(&self, index: u64) {
         let mark = Mark { cluster: self.cluster.to_string(), joined: self.joined, index };
-        let disks = self.disks.clone();
-        let write = move || {
-            // Nothing is written where a disk is not mounted.
-            for disk in disks.iter().filter(|disk| disk.join("volume.identity").exists()) {
-                let bytes = serde_json::to_vec(&mark).map_err(std::io::Error::from);
-                if let Err(error) = bytes.and_then(|bytes| RealDisk.replace(&disk.join(FILE), &bytes)) {
-                    tracing::debug!(%error, disk = %disk.display(), "the newest backup is not noted on a disk");
-                }
-            }
-        };
-        self.writing.run(write).await;
+        let writes = self.disks.iter().zip(&self.writing).map(|(disk, pool)| {
+            let (disk, mark) = (disk.clone(), mark.clone());
+            pool.run(move || write_on(&disk, &mark))
+        });
+        futures::future::join_all(writes).await;
+    }
+}
+
+fn write_on(disk: &Path, mark: &Mark) {
+    // Nothing is written where a disk is not mounted.
+    if !disk.join("volume.identity").exists() {
+        return;
+    }
+    let bytes = serde_json::to_vec(mark).map_err(std::io::Error::from);
+    if let Err(error) = bytes.and_then(|bytes| RealDisk.replace(&disk.join(FILE), &bytes)) {
+        tracing::debug!(%error, disk = %disk.display(), "the newest backup is not noted on a disk");
     }
 }
