@@ -39,12 +39,14 @@ impl SimFile {
 
 impl DiskFile for SimFile {
     fn read_exact_at(&self, bytes: &mut [u8], offset: u64) -> io::Result<()> {
+        self.disk.hangs.pass(DiskOp::Read, &self.path);
         let mut state = self.state()?;
         state.begin(DiskOp::Read, &self.path)?;
         state.file(self.file).read(bytes, offset)
     }
 
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
+        self.disk.hangs.pass(DiskOp::Write, &self.path);
         let mut state = self.for_writing()?;
         let end = offset.checked_add(bytes.len() as u64).ok_or(io::ErrorKind::InvalidInput)?;
         state.room_for(self.file, end)?;

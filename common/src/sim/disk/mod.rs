@@ -8,9 +8,11 @@
 
 mod content;
 mod file;
+mod hang;
 mod names;
 mod plan;
 
+pub use hang::HangingCalls;
 pub use plan::{CrashPolicy, DiskErrno, DiskFault, DiskOp, PowerCut};
 
 use super::SeededRandom;
@@ -28,6 +30,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 #[derive(Clone, Debug)]
 pub struct SimDisk {
     state: Arc<Mutex<SimDiskState>>,
+    hangs: Arc<hang::Hangs>,
 }
 
 #[derive(Debug)]
@@ -84,7 +87,7 @@ impl SimDisk {
             life: 1,
             power: true,
         };
-        SimDisk { state: Arc::new(Mutex::new(state)) }
+        SimDisk { state: Arc::new(Mutex::new(state)), hangs: Arc::default() }
     }
 
     /// Plans an error.
