@@ -56,7 +56,10 @@ const LOOKS: u32 = 50;
 const PAUSE: Duration = Duration::from_millis(200);
 
 fn in_use(path: &Path) -> String {
-    format!("{} is in use by another cairn process; stop that one first, or use another directory", path.display())
+    format!(
+        "{} is in use by another cairn process; stop that one first, or use another directory. If even `kill -9` leaves it, it waits for a disk that hangs: thaw that, or restart the machine",
+        path.display()
+    )
 }
 
 /// Refuses a file with a secret that any user of the machine may have read. What only its group could read is narrowed with the rest of the

@@ -11,20 +11,29 @@ use rustix::process::{DumpableBehavior, Resource, Rlimit, set_dumpable_behavior,
 use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
 
+/// Pools bound the threads that block. This leaves room for the 17 to 33 that each hanging disk of a large node may keep.
+const BLOCKING_THREADS_MAX: usize = 4096;
+/// How long the end of the process waits for those threads. A call to a disk that hangs never returns.
+const THREADS_PATIENCE: Duration = Duration::from_secs(10);
+
 /// Runs the roles until SIGTERM or SIGINT, then ends gracefully.
 pub(super) fn run(settings: RoleSettings) -> anyhow::Result<()> {
     disable_core_dumps().context("core dumps cannot be switched off, and this process holds keys")?;
     logging::start(settings.log_format, settings.access_log);
     super::open_files::raise_limit();
     end_process_on_panic();
-    let runtime =
-        tokio::runtime::Builder::new_multi_thread().enable_all().build().context("cannot start the runtime")?;
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .max_blocking_threads(BLOCKING_THREADS_MAX)
+        .enable_all()
+        .build()
+        .context("cannot start the runtime")?;
     let folders = [&[settings.data.clone()][..], &settings.disks].concat();
     let ended = runtime.block_on(async {
         let (shutdown, health) = (Shutdown::new(), Health::new());
         end_on_signals(shutdown.clone(), health.clone(), settings.shutdown_delay)?;
         server::serve(settings, shutdown, health).await
     });
+    runtime.shutdown_timeout(THREADS_PATIENCE);
     ended.map_err(|error| match modes::advice(&format!("{error:#}"), &folders) {
         Some(advice) => error.context(advice),
         None => error,
