@@ -158,7 +158,11 @@ impl NodeDisks {
             );
         };
         let adder = adder.upgrade().context("the chunkserver has stopped")?;
-        let (given, others) = (PathBuf::from(&order.disk.path), known.clone());
+        let (given, hanging) = (PathBuf::from(&order.disk.path), adder.hanging_paths());
+        if hanging.contains(&given) {
+            return Err(AddDiskError::Hangs(given).into());
+        }
+        let others = Vec::from_iter(known.iter().filter(|known| !hanging.contains(known)).cloned());
         let path = self.pool.run(move || directory(&given, &others)).await?;
         let config = DiskConfig { path: path.clone(), capacity_bytes: self.capacity_bytes, may_be_new: true };
         let mut origin = adder.inspect(&config).await?;

@@ -1,7 +1,7 @@
 //! Disks that fail while their node goes on, and disks that are full.
 
 use cairn_tests::settings::seed;
-use cairn_tests::suites::disks::{Fault, all_full, one_disk};
+use cairn_tests::suites::disks::{Fault, all_full, hanging_disk, one_disk};
 use cairn_tests::suites::open_files;
 
 fn fails(fault: Fault) {
@@ -37,6 +37,11 @@ fn a_disk_without_inodes_leaves_chunks_to_the_other_and_goes_on_when_there_are_s
 #[test]
 fn a_disk_that_stalls_leaves_chunks_to_the_other_until_it_is_well_again() {
     fails(Fault::Stalled);
+}
+
+#[test]
+fn a_disk_that_hangs_is_made_up_for_and_comes_back_by_itself() {
+    println!("{:?}", hanging_disk().unwrap());
 }
 
 fn strangers(connections: usize) {

@@ -8,12 +8,11 @@ use super::disks::{Candidate, check_belonging, look};
 use super::{ChunkserverConfig, ChunkserverIdentity, ChunkserverSeams, DiskConfig, StartError};
 use crate::service::Service;
 use crate::store::volume::{FolderError, FolderState, Volume, VolumeFolder, VolumeIdentity};
-use crate::tasks::{Signals, probe};
+use crate::tasks::{Probe, Signals};
 use crate::upkeep::UpkeepProgress;
 use cairn_common::ids::{BootCount, VolumeId};
 use cairn_common::membership::VolumeState;
 use cairn_common::remedy::NodeRemedy;
-use cairn_common::seam::Pool;
 use cairn_common::wire::Extensible;
 use cairn_common::wire::command::{Command, CommandOutput};
 use cairn_common::wire::disks::{AdmitDisk, DiskOrigin};
@@ -47,7 +46,7 @@ pub enum AddDiskError {
     Refused(PathBuf, MasterError),
     /// The disk that was in its directory is still being read or written.
     #[error(
-        "the disk that was in {0} hangs, and cannot be closed: mount the new one in another directory, or start the node again"
+        "the disk that was in {0} hangs, and cannot be closed: wait until it answers, or mount a new one in another directory"
     )]
     Hangs(PathBuf),
     /// Its volume does not start.
@@ -60,13 +59,12 @@ pub struct DiskAdder {
     identity: ChunkserverIdentity,
     boot: BootCount,
     config: ChunkserverConfig,
+    /// Its `reading` is not the pool of the store, which a disk that hangs may have used up.
     seams: ChunkserverSeams,
     master: Arc<dyn Master>,
     service: Arc<Service>,
     progress: Arc<UpkeepProgress>,
     signals: Signals,
-    /// Not the pool of the readers, which a disk that hangs may have used up.
-    pool: Pool,
     left: Mutex<LeftVolumes>,
 }
 
@@ -87,8 +85,8 @@ impl DiskAdder {
         master: Arc<dyn Master>,
         (service, progress, signals): (Arc<Service>, Arc<UpkeepProgress>, Signals),
     ) -> DiskAdder {
-        let (pool, left) = (Pool::new(2), Mutex::default());
-        DiskAdder { identity, boot, config, seams, master, service, progress, signals, pool, left }
+        let (seams, left) = (ChunkserverSeams { reading: seams.reading.another(), ..seams }, Mutex::default());
+        DiskAdder { identity, boot, config, seams, master, service, progress, signals, left }
     }
 
     /// The volumes of the node as they are now, in service or not.
@@ -101,6 +99,12 @@ impl DiskAdder {
         self.service.failed_disks().iter().map(|disk| disk.path.clone()).collect()
     }
 
+    /// The directories of its disks that hang. A look at one of them may never return.
+    pub fn hanging_paths(&self) -> Vec<PathBuf> {
+        let hanging = self.service.store().each_volume().filter(|volume| volume.hang().is_some());
+        hanging.map(|volume| volume.folder().root().to_owned()).collect()
+    }
+
     /// What the directory is to this node, or why it cannot become its disk. Changes nothing. Cancel-safe.
     pub async fn inspect(&self, config: &DiskConfig) -> Result<DiskOrigin, AddDiskError> {
         Ok(self.origin(config, self.identity_in(config).await?.as_ref()))
@@ -108,7 +112,7 @@ impl DiskAdder {
 
     async fn identity_in(&self, config: &DiskConfig) -> Result<Option<VolumeIdentity>, AddDiskError> {
         let (disk, path) = (Arc::clone(&self.seams.disk), config.path.clone());
-        let identity = match self.pool.run(move || VolumeFolder::unlocked(disk, &path).state()).await? {
+        let identity = match self.seams.reading.run(move || VolumeFolder::unlocked(disk, &path).state()).await? {
             FolderState::Empty => return Ok(None),
             FolderState::Retired(..) => return Err(AddDiskError::Retired(config.path.clone())),
             FolderState::Volume(identity) => identity,
@@ -163,10 +167,20 @@ impl DiskAdder {
         self.service.failed_disks().retain(|disk| disk.path != path && disk.volume != Some(volume.id()));
         self.service.store().change_volumes(|volumes| volumes.push(Arc::clone(&volume)));
         volume.set_draining(self.state_of(volume.id()) == Some(VolumeState::Draining));
-        tokio::spawn(probe::run(Arc::downgrade(&volume), Arc::clone(&self.seams.clock), self.signals.clone()));
+        tokio::spawn(self.probe().run(Arc::downgrade(&volume)));
         self.compare_again();
         tracing::info!(disk = %path.display(), volume = %volume.id(), ?origin, "a disk was put into service");
         Ok(origin)
+    }
+
+    /// What watches a volume of this node.
+    pub(crate) fn probe(&self) -> Probe {
+        Probe {
+            service: Arc::downgrade(&self.service),
+            progress: Arc::clone(&self.progress),
+            clock: Arc::clone(&self.seams.clock),
+            signals: self.signals.clone(),
+        }
     }
 
     fn compare_again(&self) {
@@ -176,6 +190,10 @@ impl DiskAdder {
 
     /// Takes the volumes that `is_meant` out of the store, and returns when they have no file open. They are reported as out of service.
     async fn close(&self, left: &mut LeftVolumes, is_meant: impl Fn(&Volume) -> bool) -> Result<(), AddDiskError> {
+        // Left as it is, it comes back by itself.
+        if let Some(volume) = self.volumes().iter().find(|volume| is_meant(volume) && volume.hang().is_some()) {
+            return Err(AddDiskError::Hangs(volume.folder().root().to_owned()));
+        }
         for volume in self.volumes().iter().filter(|volume| is_meant(volume)) {
             volume.take_out();
             let (path, reason) = (volume.folder().root().to_owned(), volume.report().fault.unwrap_or_default());
@@ -194,7 +212,7 @@ impl DiskAdder {
             match Arc::try_unwrap(left.open.swap_remove(at)) {
                 Ok(volume) => {
                     left.closed.push((volume.folder().root().to_owned(), volume.id()));
-                    self.pool.run(move || drop(volume)).await;
+                    self.seams.reading.run(move || drop(volume)).await;
                 }
                 Err(volume) => {
                     let path = volume.folder().root().to_owned();
@@ -218,7 +236,7 @@ impl DiskAdder {
     ) -> Result<Arc<Volume>, AddDiskError> {
         let (node, seams, master, path) = (self.identity.node, &self.seams, &*self.master, config.path.clone());
         let (disk, at) = (Arc::clone(&seams.disk), path.clone());
-        let (folder, _, declared) = self.pool.run(move || look(disk, at)).await?;
+        let (folder, _, declared) = self.seams.reading.run(move || look(disk, at)).await?;
         let known = identity.as_ref().map(|identity| (identity.volume, identity.boot));
         let command =
             Command::AdmitDisk(Extensible(AdmitDisk { node, boot: self.boot, label: folder.label(), known, replaces }));

@@ -17,8 +17,8 @@ pub use disks::{FailedDisk, owner_of};
 use crate::api::{ChunkFrames, NodeVerifier, chunk_routes};
 use crate::service::Service;
 use crate::store::Store;
-use crate::store::volume::{FolderError, Volume};
-use crate::tasks::{Heartbeats, Signals, probe};
+use crate::store::volume::{FolderError, Hang, Volume};
+use crate::tasks::{Heartbeats, Signals};
 use crate::upkeep::{ChunkserverConnector, Context, Peers, RemoteChunkservers, UpkeepProgress};
 use cairn_common::auth::{NodeKey, TokenKeys};
 use cairn_common::ids::{BootCount, ClusterId, Generation, NodeId, VolumeId};
@@ -30,7 +30,11 @@ use cairn_common::seam::{Clock, Pool, Shortage};
 use cairn_common::wire::master::{Master, MasterError};
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::task::JoinSet;
+
+/// How long a stop waits for a disk. Supervisors wait 90 seconds for all of it.
+const STOP_PATIENCE: Duration = Duration::from_secs(30);
 
 /// A chunkserver that does not start.
 #[derive(Debug, thiserror::Error)]
@@ -122,7 +126,7 @@ impl Chunkserver {
         let ways = RemoteChunkservers::new(identity.cluster, Arc::clone(&seams.transport), clock, random);
         let mut server = Chunkserver::start_among(identity, config, seams, master, Box::new(ways)).await?;
         for volume in server.service.store().volumes().iter() {
-            server.tasks.spawn(probe::run(Arc::downgrade(volume), Arc::clone(&server.clock), server.signals.clone()));
+            server.tasks.spawn(server.adder.probe().run(Arc::downgrade(volume)));
         }
         Ok(server)
     }
@@ -246,15 +250,28 @@ impl Chunkserver {
     }
 
     /// Finishes queued changes, flushes the indexes and writes the clean-stop markers. The listeners should be stopped first.
+    /// A disk that hangs, or takes 30 seconds, is left open and locked until the process ends.
     pub async fn stop(mut self) {
         self.signals.stop();
         while self.tasks.join_next().await.is_some() {}
-        for volume in self.service.store().volumes().iter() {
-            match volume.stop().await {
-                Ok(()) => {}
-                Err(error) => tracing::warn!(volume = %volume.id(), %error, "a volume did not stop cleanly"),
+        let stop = async |volume: &Arc<Volume>| {
+            let stopped = tokio::select! {
+                biased;
+                stopped = volume.stop() => stopped,
+                () = self.clock.sleep(STOP_PATIENCE) => {
+                    volume.set_hang(Some(Hang::Writes));
+                    Err(Hang::Writes.into())
+                }
+            };
+            if let Err(error) = stopped {
+                tracing::warn!(disk = volume.folder().label(), %error, "a volume did not stop cleanly");
             }
-        }
+            if volume.hang().is_some() {
+                // Closing it would wait for its disk.
+                std::mem::forget(Arc::clone(volume));
+            }
+        };
+        futures::future::join_all(self.service.store().volumes().iter().map(stop)).await;
     }
 }
 

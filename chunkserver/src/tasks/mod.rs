@@ -2,8 +2,9 @@
 
 mod heartbeat;
 mod missed_writes;
-pub(crate) mod probe;
+mod probe;
 mod signals;
 
 pub(crate) use heartbeat::Heartbeats;
+pub(crate) use probe::Probe;
 pub(crate) use signals::Signals;

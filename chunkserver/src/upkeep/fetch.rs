@@ -68,7 +68,9 @@ impl Context {
                 }
             }
         }
-        if lost { FetchOutcome::Lost } else { FetchOutcome::Deferred }
+        // It may be on a disk of this node that hangs.
+        let is_lost = lost && self.store.stat(chunk.address).await.is_ok();
+        if is_lost { FetchOutcome::Lost } else { FetchOutcome::Deferred }
     }
 
     async fn is_held_by(&self, node: NodeId, question: StatChunk) -> bool {

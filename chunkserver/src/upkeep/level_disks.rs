@@ -50,7 +50,9 @@ impl Context {
         let end = self.clock.monotonic() + SLICE;
         // Only with a new pass: two fragments that cannot be moved apart would keep the search going for ever.
         if levelled.is_none() && self.may_share_disks.swap(false, Ordering::SeqCst) {
-            self.cursors().unseparated = volumes.iter().map(|volume| volume.id()).collect();
+            // One that hangs is searched when it is back.
+            let hanging = self.store.each_volume().filter(|volume| volume.hang().is_some());
+            self.cursors().unseparated = volumes.iter().cloned().chain(hanging).map(|volume| volume.id()).collect();
         }
         self.separate_fragments(&volumes, end).await?;
         let levelled = levelled.unwrap_or_default();

@@ -126,7 +126,9 @@ impl Context {
         self.progress.change(|upkeep| {
             upkeep.round_ms = round_ms;
             upkeep.lost = round.lost.clone();
-            upkeep.emptied = at_epoch_if(round.foreign.chunks == 0);
+            // What is on a disk that hangs, or that has just come back, was not seen.
+            let has_seen_all = !self.store.has_hanging_disk() && doubts == self.progress.doubts();
+            upkeep.emptied = at_epoch_if(round.foreign.chunks == 0 && has_seen_all);
         });
         self.progress.set_complete(at_epoch_if(round.missing.chunks == 0), doubts);
         self.clear_quarantines(&mut round.candidates, round.horizon).await;

@@ -20,19 +20,25 @@ pub enum PoolMode {
 #[derive(Clone, Debug)]
 pub struct Pool {
     permits: Arc<Semaphore>,
+    size: usize,
     threads: PoolMode,
 }
 
 impl Pool {
     /// A pool that runs `threads` closures at a time; more wait.
     pub fn new(threads: usize) -> Pool {
-        Pool { permits: Arc::new(Semaphore::new(threads)), threads: PoolMode::Dedicated }
+        Pool { permits: Arc::new(Semaphore::new(threads)), size: threads, threads: PoolMode::Dedicated }
     }
 
     /// A pool for simulations: closures run on the calling thread, one after the other.
     #[cfg(feature = "sim")]
     pub fn of_callers() -> Pool {
-        Pool { permits: Arc::new(Semaphore::new(1)), threads: PoolMode::Inline }
+        Pool { permits: Arc::new(Semaphore::new(1)), size: 1, threads: PoolMode::Inline }
+    }
+
+    /// A pool of the same size and kind that shares nothing with this one, as a clone would.
+    pub fn another(&self) -> Pool {
+        Pool { permits: Arc::new(Semaphore::new(self.size)), ..*self }
     }
 
     /// Which threads it uses.

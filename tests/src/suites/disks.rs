@@ -162,6 +162,23 @@ impl DiskScene {
         ensure!(eventually(RECOVERY, room).await?, "room that came back is not used: {:?}", self.report().await?);
         Ok(())
     }
+
+    /// Checks the cluster and every file, and takes all down.
+    async fn finish(self) -> Result<Counted> {
+        let DiskScene { cluster, mut disk, store, images, client, oracle } = self;
+        let processes = cluster.processes()?;
+        ensure!(processes.iter().all(|process| process.pid.is_some()), "a node died of one disk: {processes:?}");
+        audited(&cluster).await?;
+        drop_caches()?;
+        check_everything(&client, &oracle, "").await?;
+        client.close().await;
+        cluster.down()?;
+        disk.unmount()?;
+        cluster.wipe()?;
+        drop((disk, store));
+        std::fs::remove_dir_all(&images)?;
+        Ok(Counted::of(1, &oracle))
+    }
 }
 
 /// One of a node's two disks fails.
@@ -175,19 +192,23 @@ pub fn one_disk(fault: Fault, seed: u64) -> Result<Counted> {
         scene.strike(fault).await?;
         load.finish().await?;
         scene.is_told(fault).await?;
-        let processes = scene.cluster.processes()?;
-        ensure!(processes.iter().all(|process| process.pid.is_some()), "a node died of one disk: {processes:?}");
+        scene.finish().await
+    })
+}
+
+/// The writes of one of a node's two disks hang for minutes. The node restores its chunks on the other, and takes it back by itself.
+pub fn hanging_disk() -> Result<Counted> {
+    block_on(async {
+        let scene = DiskScene::start(Fault::Stalled).await?;
+        scene.write("before", 24).await?;
+        let frozen = scene.disk.freeze()?;
+        scene.write("hanging", 48).await?;
+        let hangs = |report: &VolumeReport| report.fault.as_ref().is_some_and(|fault| fault.contains("hangs"));
+        scene.reported("a disk that hangs", hangs).await?;
         audited(&scene.cluster).await?;
-        drop_caches()?;
-        check_everything(&scene.client, &scene.oracle, "").await?;
-        let DiskScene { cluster, mut disk, store, images, client, oracle } = scene;
-        client.close().await;
-        cluster.down()?;
-        disk.unmount()?;
-        cluster.wipe()?;
-        drop((disk, store));
-        std::fs::remove_dir_all(&images)?;
-        Ok(Counted::of(1, &oracle))
+        frozen.thaw()?;
+        scene.reported("a disk that is back", |report| report.fault.is_none()).await?;
+        scene.finish().await
     })
 }
 

@@ -34,12 +34,12 @@ impl Store {
     ) -> Result<StoredCopy, PutError> {
         let (address, mut failed) = (fragment.address(), None);
         loop {
-            let (volumes, locks, asked) = (self.volumes(), Arc::clone(&self.stripe_locks), choice.clone());
-            let prepare = move || {
-                let (volume, claim) = claim(&volumes, &locks, address, &asked)?;
+            let (volumes, asked) = (self.volumes(), choice.clone());
+            let prepare = move |locks: &StripeLocks| {
+                let (volume, claim) = claim(&volumes, locks, address, &asked)?;
                 Some((volume.id(), prepare(&volume, address, claim)))
             };
-            let Some((id, target)) = self.pool.run(prepare).await else {
+            let Some((id, target)) = self.run_with_locks(prepare).await else {
                 let is_serving = self.volumes().iter().any(|volume| volume.is_serving());
                 return Err(failed.unwrap_or(if is_serving { PutError::NoOtherVolume } else { PutError::NoVolume }));
             };
@@ -63,7 +63,7 @@ impl Store {
             let mut serving = volumes.iter().filter(|volume| volume.is_serving());
             serving.find_map(|volume| Some((Arc::clone(volume), volume.prepare_unread(&address).ok()??)))
         };
-        let Some((volume, prepared)) = self.pool.run(find).await else { return Ok(None) };
+        let Some((volume, prepared)) = self.run(find).await else { return Ok(None) };
         let placed =
             volume.touch(address, touched, prepared).await.map_err(|error| PutError::of_append(&volume, &error))?;
         Ok(placed.map(|placed| placed.length))
@@ -72,8 +72,7 @@ impl Store {
     /// Whether a volume has more than one fragment of a stripe, or cannot say.
     pub(crate) async fn has_several_fragments(&self, volume: VolumeId, stripe: StripeId) -> bool {
         let volume = self.volumes().iter().find(|other| other.id() == volume).cloned();
-        self.pool
-            .run(move || volume.is_some_and(|volume| !volume.fragments_of(stripe).is_ok_and(|held| held.len() < 2)))
+        self.run(move || volume.is_some_and(|volume| !volume.fragments_of(stripe).is_ok_and(|held| held.len() < 2)))
             .await
     }
 
@@ -82,7 +81,7 @@ impl Store {
         let volumes = self.volumes();
         let has_space =
             move |volume: &Arc<Volume>| volume.space().is_ok_and(|space| space.free_bytes >= u64::from(length));
-        self.pool.run(move || allowed(&volumes, address, &choice).iter().any(has_space)).await
+        self.run(move || allowed(&volumes, address, &choice).iter().any(has_space)).await
     }
 }
 

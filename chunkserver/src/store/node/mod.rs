@@ -7,11 +7,13 @@
 mod drain;
 mod duplicates;
 mod fragments;
+mod readers;
 mod reported;
 mod unsettled;
 
 pub(crate) use fragments::DiskChoice;
 
+use self::readers::Readers;
 use self::reported::Reports;
 use self::unsettled::UnsettledChunks;
 use super::index::{ChunkRow, IndexError, ScanStart};
@@ -39,9 +41,8 @@ const READ_HERE_BYTES: u32 = 1 << 20;
 /// The volumes of a node.
 pub struct Store {
     volumes: RwLock<Arc<[Arc<Volume>]>>,
-    pool: Pool,
+    readers: Readers,
     reports: Reports,
-    stripe_locks: Arc<fragments::StripeLocks>,
     unsettled: UnsettledChunks,
     /// Whether a chunk may be on more than one volume.
     may_have_duplicates: AtomicBool,
@@ -139,9 +140,8 @@ impl Store {
     pub fn new(volumes: Vec<Arc<Volume>>, pool: Pool) -> Store {
         Store {
             volumes: RwLock::new(volumes.into()),
-            pool,
+            readers: Readers::new(pool),
             reports: Reports::new(),
-            stripe_locks: Arc::default(),
             unsettled: UnsettledChunks::default(),
             may_have_duplicates: AtomicBool::new(true),
         }
@@ -176,6 +176,11 @@ impl Store {
         self.volumes().iter().filter(|volume| volume.is_serving() && !volume.is_draining()).count().max(1)
     }
 
+    /// Whether the disk of any volume hangs.
+    pub(crate) fn has_hanging_disk(&self) -> bool {
+        self.volumes().iter().any(|volume| volume.hang().is_some())
+    }
+
     /// Whether one of them may take a chunk of `length` bytes. Waits for the disks.
     pub(crate) async fn has_room_for(&self, address: ChunkAddress, length: u32) -> bool {
         // Backups may use space that other chunks do not get.
@@ -187,7 +192,7 @@ impl Store {
         }
         let volumes = self.volumes();
         let is_full = move |volume: &Volume| volume.space().is_ok_and(|space| space.free_bytes < u64::from(length));
-        self.pool.run(move || volumes.iter().any(|it| it.is_serving() && !it.is_draining() && !is_full(it))).await
+        self.run(move || volumes.iter().any(|it| it.is_serving() && !it.is_draining() && !is_full(it))).await
     }
 
     /// Makes a chunk durable on one volume. `touched`: start of the upload window that wrote it. An existing replica is read from
@@ -198,7 +203,7 @@ impl Store {
             return self.put_fragment(chunk, touched, DiskChoice::default()).await;
         }
         let volumes = self.volumes();
-        let (targets, mut failed) = self.pool.run(move || targets(&volumes, &address)).await;
+        let (targets, mut failed) = self.run(move || targets(&volumes, &address)).await;
         for WriteCandidate { volume, prepared } in targets {
             match volume.put(chunk.clone(), touched, prepared).await {
                 Ok(placed) => return Ok(StoredCopy { volume: volume.id(), length: placed.length }),
@@ -223,7 +228,7 @@ impl Store {
         finding: DedupScope,
     ) -> Result<Option<StoredCopy>, PutError> {
         let volumes = self.volumes();
-        let prepared = self.pool.run(move || {
+        let prepared = self.run(move || {
             let mine = |volume: &&Arc<Volume>| {
                 let row = volume.find(&address).ok().flatten();
                 volume.is_serving() && row.is_some_and(|row| finding == DedupScope::Domain || row.touched == touched)
@@ -259,7 +264,7 @@ impl Store {
             }
             Err(error)
         };
-        self.pool.run(find).await
+        self.run(find).await
     }
 
     /// The scrub's progress: that of the disk that is furthest behind.
@@ -286,12 +291,7 @@ impl Store {
                 }
             }
         };
-        self.pool.run(leave).await;
-    }
-
-    /// Runs blocking work on the store's pool.
-    pub(crate) async fn run<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
-        self.pool.run(work).await
+        self.run(leave).await;
     }
 
     /// Bytes of a chunk. What the page cache has is copied here and now: that takes less time than asking another thread for it.
@@ -305,7 +305,7 @@ impl Store {
         self.run(move || reader.read(start, end)).await
     }
 
-    /// What is known about a chunk without reading it.
+    /// What is known about a chunk without reading it. An error also if it may be only on a disk that hangs: it must not count as lost.
     pub async fn stat(&self, address: ChunkAddress) -> Result<Option<ChunkStat>, IndexError> {
         let volumes = self.volumes();
         let find = move || {
@@ -316,9 +316,16 @@ impl Store {
                     return Ok(Some(ChunkStat { length, volume: volume.id(), verified_ms, slot_scrubbed_ms }));
                 }
             }
+            for volume in volumes.iter() {
+                if let Some(hang) = volume.hang()
+                    && volume.find(&address)?.is_some()
+                {
+                    return Err(IndexError(hang.to_string()));
+                }
+            }
             Ok(None)
         };
-        self.pool.run(find).await
+        self.run(find).await
     }
 
     /// Those of `chunks` that no volume in service is known to have.
@@ -331,7 +338,7 @@ impl Store {
             chunks.retain(|address| !volumes.iter().any(|volume| has(volume, address)));
             chunks
         };
-        self.pool.run(look).await
+        self.run(look).await
     }
 
     /// Verifies every replica of a chunk from disk; bad ones are quarantined. Returns whether a good one is left.
@@ -344,14 +351,14 @@ impl Store {
             }
             Ok(good)
         };
-        self.pool.run(check).await
+        self.run(check).await
     }
 
     /// Verifies a chunk from disk, and has every removal spare it that was decided on before `touched` or has been done by now: its
     /// length, if a good replica is on a volume in service, fsynced.
     pub async fn confirm(&self, address: ChunkAddress, touched: Stamp) -> Result<Option<u32>, PutError> {
         let volumes = self.volumes();
-        let prepared = self.pool.run(move || {
+        let prepared = self.run(move || {
             let serving = volumes.iter().filter(|volume| volume.is_serving());
             WriteCandidate::with_copy(serving, &address)
         });
@@ -376,7 +383,7 @@ impl Store {
             }
             Ok(false)
         };
-        self.pool.run(look).await
+        self.run(look).await
     }
 
     /// Removes every replica of a chunk, durably, each if `remove_if` agrees when no other change can intervene.
@@ -416,7 +423,7 @@ impl Store {
             }
             Ok(digests.into_values().collect())
         };
-        self.pool.run(digest).await
+        self.run(digest).await
     }
 
     /// The same from memory, while no chunk is known to be on two volumes. One that is counts twice, and cancels out of its digest.
@@ -432,9 +439,7 @@ impl Store {
             }
             Ok(Some(sum).filter(|sum| sum.chunks > 0))
         };
-        self.pool
-            .run(move || (first.0..first.0 + count).filter_map(|slot| of_slot(Slot(slot)).transpose()).collect())
-            .await
+        self.run(move || (first.0..first.0 + count).filter_map(|slot| of_slot(Slot(slot)).transpose()).collect()).await
     }
 
     /// Those of `chunks` that a volume in service has.
@@ -448,14 +453,14 @@ impl Store {
             }
             Ok(newest)
         };
-        self.pool.run(move || chunks.into_iter().filter_map(|address| find(address).transpose()).collect()).await
+        self.run(move || chunks.into_iter().filter_map(|address| find(address).transpose()).collect()).await
     }
 
     /// What is held in a slot, by address, after `after`, at most [`INVENTORY_PAGE_MAX`].
     pub async fn inventory(&self, slot: Slot, after: Option<ChunkAddress>) -> Result<Vec<HeldChunk>, IndexError> {
         let volumes = self.volumes();
         let after = after.map_or(ScanStart::SlotStart(slot), |address| ScanStart::Chunk(slot, address));
-        self.pool.run(move || merged(&volumes, after, slot, INVENTORY_PAGE_MAX)).await
+        self.run(move || merged(&volumes, after, slot, INVENTORY_PAGE_MAX)).await
     }
 
     /// Asks every disk for its space, so that [`Store::reports`] are up to date. Waits for the disks.
@@ -468,7 +473,7 @@ impl Store {
                 }
             }
         };
-        self.pool.run(ask).await;
+        self.run(ask).await;
     }
 
     /// Each volume's status, as far as is known without waiting for any disk.

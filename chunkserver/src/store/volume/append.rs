@@ -71,6 +71,8 @@ impl Appender {
             weight += job.weight();
             jobs.push(job);
         }
+        let hangs = Arc::clone(&self.shared.hangs);
+        let _writing = hangs.writing(self.shared.clock.monotonic());
         let Some(answer) = self.process(jobs) else { return ControlFlow::Continue(()) };
         queue.close();
         while let Ok(job) = queue.try_recv() {

@@ -38,8 +38,10 @@ impl Volume {
     /// Raises the format of the volume, once and durably, so that no release that would take fragments for damage starts with it. Blocks on
     /// the disk.
     pub(crate) fn allow_fragments(&self) -> Result<(), AppendError> {
+        self.shared.hangs.check_writes()?;
         let mut has_fragments = self.shared.has_fragments.lock().unwrap_or_else(PoisonError::into_inner);
         if !*has_fragments {
+            let _writing = self.shared.hangs.writing(self.shared.clock.monotonic());
             let identity = VolumeIdentity { has_fragments: true, ..self.shared.identity.clone() };
             self.shared.folder.write_identity(&identity).map_err(|error| match Shortage::of(&error) {
                 Some(shortage) => AppendError::Short(shortage),

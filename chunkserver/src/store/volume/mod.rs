@@ -17,6 +17,7 @@ mod compact;
 mod folder;
 mod fragments;
 mod group;
+mod hang;
 mod identity;
 mod inflight;
 mod job;
@@ -39,6 +40,7 @@ mod worker;
 pub use backups::{StoredBackups, identity_of};
 pub use compact::{CompactError, Compaction};
 pub use folder::{FolderError, FolderState, VolumeFolder};
+pub(crate) use hang::Hang;
 pub use identity::VolumeIdentity;
 pub(crate) use inflight::FragmentClaim;
 pub(crate) use job::PlacedChunk;
@@ -115,9 +117,9 @@ impl Volume {
         self.shared.health()
     }
 
-    /// Whether it takes changes.
+    /// Whether it takes changes: it is healthy, and its disk does not hang.
     pub fn is_serving(&self) -> bool {
-        self.health() == VolumeHealth::Serving
+        self.health() == VolumeHealth::Serving && self.hang().is_none()
     }
 
     /// Whether nothing new is to be stored on it, because it is draining.
@@ -131,7 +133,8 @@ impl Volume {
 
     /// Whether it is better left alone for a while, because it takes too long to make anything durable.
     pub(crate) fn is_slow(&self) -> bool {
-        self.shared.stalls.is_slow(self.shared.clock.monotonic())
+        let now = self.shared.clock.monotonic();
+        self.shared.stalls.is_slow(now) || self.shared.hangs.has_slow_write(now)
     }
 
     /// Every chunk on it counts as touched then, at least.
@@ -141,15 +144,18 @@ impl Volume {
 
     /// Its space, asked of the file system now. Blocks on the disk.
     pub fn space(&self) -> io::Result<Space> {
+        self.shared.hangs.check_reads().map_err(io::Error::other)?;
         self.shared.space()
     }
 
-    /// Reads a little from the device. Blocks on the disk.
+    /// Reads a little from the device. Blocks on the disk, also while that hangs.
     pub(crate) fn probe(&self) -> io::Result<()> {
         // Its index would write its files there.
         if self.shared.folder.has_successor() {
             self.take_out();
         }
+        // A file system of the network may hang for this alone. An error is the heartbeat's to report.
+        let _ = self.shared.space();
         self.shared.folder.probe()
     }
 
@@ -213,6 +219,7 @@ impl Volume {
             scrubbed.mark = mark;
             scrubbed.encode()
         };
+        let _writing = self.shared.hangs.writing(self.shared.clock.monotonic());
         self.shared.folder.leave_scrubbed(&bytes)
     }
 
@@ -235,7 +242,13 @@ impl Volume {
     pub fn report(&self) -> VolumeReport {
         let fault = match self.health() {
             VolumeHealth::Failed(reason) | VolumeHealth::Retired(reason) => Some(reason),
-            VolumeHealth::Serving => self.unreadable(),
+            VolumeHealth::Serving => self.unreadable().or_else(|| {
+                self.hang().map(|hang| {
+                    format!(
+                        "{hang}. See the kernel's log, and whether its file system is frozen. It serves again by itself once it answers"
+                    )
+                })
+            }),
         };
         let space = self.shared.last_space().filter(|_| fault.is_none());
         // Before the chunks are counted: a disk that says both that it is draining and that it is empty is taken out.
@@ -289,6 +302,7 @@ impl Volume {
 
     /// A chunk for reading, of which the bytes `first` are read next. Blocks on the disk.
     pub(crate) fn open(&self, address: &ChunkAddress, first: Range<u32>) -> Result<ChunkReader, ReadError> {
+        self.shared.hangs.check_reads().map_err(io::Error::other)?;
         match read::open(&self.shared, address, &first) {
             Err(ReadError::Absent) if self.take_back(address)? => read::open(&self.shared, address, &first),
             opened => opened,
@@ -366,12 +380,16 @@ impl Volume {
         self.ask(|answer| VolumeOp::Touch { address, touched, verified_ms, position, answer }).await
     }
 
-    /// Removes a chunk, durably, if `remove_if` says so at the moment at which nothing else can happen to it.
+    /// Removes a chunk, durably, if `remove_if` says so at the moment at which nothing else can happen to it. After an error for a disk
+    /// that hangs, the chunk is removed before the volume serves again, or not at all.
     pub(crate) async fn remove(
         &self,
         address: ChunkAddress,
         remove_if: RemoveIf,
     ) -> Result<RemoveOutcome, AppendError> {
+        // A caller that was told of a hang has gone on, and may have removed the replica that this one was to leave.
+        let (hangs, before) = (Arc::clone(&self.shared.hangs), self.shared.hangs.count());
+        let remove_if = Box::new(move |holding| hangs.count() == before && remove_if(holding));
         self.ask(|answer| VolumeOp::Remove { address, remove_if, answer }).await
     }
 
@@ -384,8 +402,10 @@ impl Volume {
         self.ask(|answer| VolumeOp::RestoreReserve { answer }).await
     }
 
-    /// Moves the live records of a sealed pack elsewhere and deletes it. Blocks on the disk.
+    /// Moves the live records of a sealed pack elsewhere and deletes it. Blocks on the disk, and on another compaction.
     pub fn compact(&self, pack: PackNumber) -> Result<Compaction, CompactError> {
+        self.shared.hangs.check_writes().map_err(AppendError::from)?;
+        let _alone = self.shared.compacting.lock().unwrap_or_else(PoisonError::into_inner);
         compact::compact(self, pack)
     }
 
@@ -399,11 +419,19 @@ impl Volume {
         self.queue.as_ref().expect("only dropping takes it")
     }
 
+    /// If the disk hangs meanwhile, that is an error, and it stays open whether the job is done.
     async fn ask<T>(&self, job: impl FnOnce(Answer<T>) -> VolumeOp) -> Result<T, AppendError> {
         let (answer, receiver) = oneshot::channel();
-        self.queue().send(job(answer)).await.map_err(|_| gone())?;
-        self.worker.sent().await;
-        receiver.await.map_err(|_| gone())?
+        let answered = async {
+            self.queue().send(job(answer)).await.map_err(|_| gone())?;
+            self.worker.sent().await;
+            receiver.await.map_err(|_| gone())?
+        };
+        tokio::select! {
+            biased;
+            hang = self.shared.hangs.begun() => Err(hang.into()),
+            answered = answered => answered,
+        }
     }
 
     fn ask_blocking<T>(&self, job: impl FnOnce(Answer<T>) -> VolumeOp) -> Result<T, AppendError> {
@@ -417,6 +445,7 @@ impl Volume {
     }
 
     fn send_blocking(&self, job: VolumeOp) -> Result<(), AppendError> {
+        self.shared.hangs.check_writes()?;
         if self.worker.send_blocking(self.queue(), job) { Ok(()) } else { Err(gone()) }
     }
 }

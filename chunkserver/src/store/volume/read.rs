@@ -7,6 +7,7 @@
 use super::super::index::{ChunkRow, IndexError, QuarantineReason, QuarantinedRow};
 use super::super::lru::Lru;
 use super::super::pack::{HEADER_BYTES, PackNumber, RecordError, WholeRecord, read_record};
+use super::hang::HangState;
 use super::shared::Shared;
 use super::turns::{ClientTurn, DiskTurns};
 use bytes::Bytes;
@@ -49,11 +50,17 @@ pub(crate) struct ChunkReader {
     location: Arc<Location>,
     file: Arc<dyn DiskFile>,
     turns: Arc<DiskTurns>,
+    hangs: Arc<HangState>,
     /// If its outboard came from the disk: its bytes follow, and upkeep is not to come between.
     _turn: Option<Arc<ClientTurn>>,
 }
 
 impl ChunkReader {
+    fn new(shared: &Shared, location: Arc<Location>, file: Arc<dyn DiskFile>, turn: Option<ClientTurn>) -> ChunkReader {
+        let (turns, hangs) = (Arc::clone(&shared.turns), Arc::clone(&shared.hangs));
+        ChunkReader { location, file, turns, hangs, _turn: turn.map(Arc::new) }
+    }
+
     /// Length of the chunk, or of a fragment's body, in bytes.
     pub(crate) fn length(&self) -> u32 {
         self.location.body_length
@@ -66,6 +73,7 @@ impl ChunkReader {
 
     /// Bytes of the chunk, as they are on disk or in its cache. The range must be within the chunk. Blocks on the disk.
     pub(crate) fn read(&self, start: u32, end: u32) -> io::Result<Bytes> {
+        self.hangs.check_reads().map_err(io::Error::other)?;
         let (_turn, mut bytes) = (self.turns.for_client(), vec![0; (end - start) as usize]);
         self.file.read_exact_at(&mut bytes, self.offset(start, end))?;
         Ok(bytes.into())
@@ -139,7 +147,7 @@ const LOOKUPS_MAX: u32 = 3;
 pub(super) fn open_known(shared: &Shared, address: &ChunkAddress) -> Option<ChunkReader> {
     let location = shared.locations.get(address).0?;
     let file = shared.known_file(location.row.position.pack)?;
-    Some(ChunkReader { location, file, turns: Arc::clone(&shared.turns), _turn: None })
+    Some(ChunkReader::new(shared, location, file, None))
 }
 
 /// Finds a chunk for reading, of which the bytes `first` are read next. Blocks on the disk.
@@ -160,7 +168,7 @@ fn open_once(shared: &Shared, address: &ChunkAddress, first: &Range<u32>) -> Res
     let (known, forgettings) = shared.locations.get(address);
     if let Some(location) = known {
         let file = shared.file(location.row.position.pack)?;
-        return Ok(ChunkReader { location, file, turns: Arc::clone(&shared.turns), _turn: None });
+        return Ok(ChunkReader::new(shared, location, file, None));
     }
     let row = shared.ask_index(|index| index.get(address))?.ok_or(ReadError::Absent)?;
     let (turn, file) = (shared.turns.for_client(), shared.file(row.position.pack)?);
@@ -173,7 +181,7 @@ fn open_once(shared: &Shared, address: &ChunkAddress, first: &Range<u32>) -> Res
     let body_length = row.length - if address.is_fragment() { outboard.len() as u32 } else { 0 };
     let location = Arc::new(Location { row, outboard, body_length });
     shared.locations.remember(*address, Arc::clone(&location), forgettings);
-    Ok(ChunkReader { location, file, turns: Arc::clone(&shared.turns), _turn: Some(Arc::new(turn)) })
+    Ok(ChunkReader::new(shared, location, file, Some(turn)))
 }
 
 /// The outboard or the head of the record at `offset`, not checked. A head that is too damaged to have a length is empty, which readers notice.

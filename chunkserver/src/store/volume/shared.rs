@@ -4,6 +4,7 @@ use super::super::index::{ChunkIndex, IndexBatch, IndexError, KeptDigests};
 use super::super::lru::Lru;
 use super::super::pack::{PackKey, PackNumber, Position};
 use super::folder::VolumeFolder;
+use super::hang::HangState;
 use super::identity::VolumeIdentity;
 use super::inflight::InflightWrites;
 use super::overcommit::OvercommitDetector;
@@ -58,6 +59,9 @@ pub(super) struct Shared {
     pub(super) quarantine: Quarantine,
     pub(super) arrivals: InflightWrites,
     pub(super) stalls: StallDetector,
+    pub(super) hangs: Arc<HangState>,
+    /// Held while a pack is compacted.
+    pub(super) compacting: Mutex<()>,
     pub(super) dry: OvercommitDetector,
     /// Damaged records that were found since the start.
     pub(super) damaged: AtomicU64,
@@ -130,6 +134,8 @@ impl Shared {
             quarantine,
             arrivals: InflightWrites::default(),
             stalls: StallDetector::default(),
+            hangs: Arc::default(),
+            compacting: Mutex::default(),
             dry: OvercommitDetector::default(),
             damaged: AtomicU64::new(damaged),
             groups: AtomicU64::new(0),
@@ -173,6 +179,7 @@ impl Shared {
         &self,
         ask: impl FnOnce(&dyn ChunkIndex) -> Result<T, IndexError>,
     ) -> Result<T, IndexError> {
+        self.hangs.check_reads().map_err(|hang| IndexError(hang.to_string()))?;
         ask(&*self.index).inspect_err(|error| self.index_failed(error))
     }
 
@@ -313,6 +320,8 @@ impl Shared {
     }
 
     pub(super) fn forget_file(&self, number: PackNumber) {
+        // Closed after the lock is free: that may wait for the disk, and async threads take the lock.
+        let _file = self.known_file(number);
         self.files.lock().unwrap_or_else(PoisonError::into_inner).remove(&number);
     }
 

@@ -2,6 +2,7 @@
 
 use super::masters::ring_of;
 use super::world::{World, chunks};
+use crate::store::volume::Hang;
 use crate::testing::chunk;
 use cairn_common::ids::{Epoch, NodeId};
 use cairn_common::limits::{COMPARED_SLOTS_MAX, COMPARED_SPARSE_SLOTS_MAX};
@@ -78,6 +79,18 @@ async fn reports_that_come_while_others_are_checked_wait_for_their_turn() {
             }
         };
         tokio::time::timeout(Duration::from_secs(30), quarantined).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn the_only_replica_is_not_lost_while_its_disk_hangs() {
+    let (world, chunk) = (World::new(1, &[1]).await, chunk(1, 1_000));
+    world.put(1, &chunk, 5).await;
+    world.refer(&chunk, 1);
+    for (hang, complete) in [(Some(Hang::Writes), 0), (Some(Hang::Reads), 0), (None, 1)] {
+        world.context(NodeId(1)).store.volumes()[0].set_hang(hang);
+        world.round(1).await;
+        assert_eq!((world.upkeep(1).complete, world.upkeep(1).lost), (Epoch(complete), Vec::new()), "{hang:?}");
     }
 }
 

@@ -3,6 +3,7 @@
 use super::masters::{Interlude, keys, membership, ring_of};
 use super::near::Near;
 use super::world::World;
+use crate::store::volume::Hang;
 use crate::testing::{NOW_MS, chunk};
 use crate::upkeep::round::RoundError;
 use crate::upkeep::{ChunkserverConnector, ClusterView, Peers};
@@ -30,6 +31,16 @@ pub(super) async fn a_chunk_of_others_goes_when_all_of_them_have_it() {
     assert!(!world.has(3, &chunk).await);
     assert_eq!((world.upkeep(3).dropped.chunks, world.upkeep(3).emptied), (1, Epoch(1)));
     assert!(world.has(1, &chunk).await && world.has(2, &chunk).await);
+}
+
+#[tokio::test]
+async fn a_node_is_not_empty_while_a_disk_of_it_hangs() {
+    let (world, chunk) = (World::new(2, &[1]).await, chunk(1, 1_000));
+    world.put(2, &chunk, 5).await;
+    world.refer(&chunk, 1);
+    world.context(NodeId(2)).store.volumes()[0].set_hang(Some(Hang::Reads));
+    world.round(2).await;
+    assert_eq!(world.upkeep(2).emptied, Epoch(0));
 }
 
 #[tokio::test]

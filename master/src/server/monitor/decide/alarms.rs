@@ -123,7 +123,7 @@ fn disk(node: &Node, report: &VolumeReport, facts: &ClusterFacts<'_>) -> Option<
             shell_word(label)
         )),
         None if report.slow => Some(format!(
-            "disk {label} of {name} takes seconds for every write: new chunks go to other disks. If that does not end, take it out \
+            "disk {label} of {name} takes seconds for every write: new chunks go to other disks. If that lasts for minutes, take it out \
              with `cairn admin disk drain {} {}`",
             shell_word(name),
             shell_word(label)
