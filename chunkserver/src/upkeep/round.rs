@@ -105,7 +105,7 @@ impl Context {
         let (Some(ring), Some(membership)) = (self.view.ring(), self.view.membership()) else {
             return Err(RoundError::Epoch);
         };
-        let doubts = self.progress.doubts();
+        let (doubts, had_hanging_disk) = (self.progress.doubts(), self.store.has_hanging_disk());
         let Placement { stamp: began, horizon, .. } = self.peers.placement(Vec::new()).await?;
         let mut round = Round { epoch: ring.epoch(), began, horizon, ..Round::default() };
         for group in groups(&ring, self.view.node(), membership.replicas, &self.view.orders().down) {
@@ -126,8 +126,8 @@ impl Context {
         self.progress.change(|upkeep| {
             upkeep.round_ms = round_ms;
             upkeep.lost = round.lost.clone();
-            // What is on a disk that hangs, or that has just come back, was not seen.
-            let has_seen_all = !self.store.has_hanging_disk() && doubts == self.progress.doubts();
+            // What is on a disk that hung at the beginning, at the end or only in between was not seen.
+            let has_seen_all = !had_hanging_disk && !self.store.has_hanging_disk() && doubts == self.progress.doubts();
             upkeep.emptied = at_epoch_if(round.foreign.chunks == 0 && has_seen_all);
         });
         self.progress.set_complete(at_epoch_if(round.missing.chunks == 0), doubts);

@@ -31,6 +31,8 @@ pub(super) struct References {
     pub(super) before_placement: Mutex<Option<Interlude>>,
     /// Runs after the next such answer was found, and before it is heard.
     pub(super) after_placement: Mutex<Option<Interlude>>,
+    /// Runs before the next question of another kind is answered, such as the first of a round.
+    pub(super) before_others: Mutex<Option<Interlude>>,
     /// How many steps of others at most go by before an answer is found, and again before it is heard.
     pub(super) delay: AtomicUsize,
 }
@@ -132,7 +134,7 @@ impl Master for References {
         }
         let asks_for_some = matches!(&call.request, MasterRequest::Placement { chunks } if !chunks.is_empty());
         self.delay(asks_for_some).await;
-        let before = if asks_for_some { self.before_placement.lock().unwrap().take() } else { None };
+        let before = if asks_for_some { &self.before_placement } else { &self.before_others }.lock().unwrap().take();
         if let Some(before) = before {
             before.await;
         }

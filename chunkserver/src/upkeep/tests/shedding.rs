@@ -44,6 +44,21 @@ async fn a_node_is_not_empty_while_a_disk_of_it_hangs() {
 }
 
 #[tokio::test]
+async fn a_round_during_which_a_disk_came_back_does_not_call_its_node_empty() {
+    let world = World::new(2, &[1]).await;
+    let context = Arc::clone(&world.nodes[&NodeId(2)].1);
+    let volume = Arc::clone(&context.store.volumes()[0]);
+    volume.set_hang(Some(Hang::Reads));
+    let ends_hang: Interlude = Box::pin(async move { volume.set_hang(None) });
+    let comes_and_goes: Interlude = Box::pin(async move { context.progress.volume_lost() });
+    for (meanwhile, emptied) in [(Some(ends_hang), 0), (Some(comes_and_goes), 0), (None, 1)] {
+        *world.masters.before_others.lock().unwrap() = meanwhile;
+        world.round(2).await;
+        assert_eq!(world.upkeep(2).emptied, Epoch(emptied));
+    }
+}
+
+#[tokio::test]
 pub(super) async fn a_copy_that_an_open_window_counts_on_is_not_dropped() {
     let world = World::new(3, &[1, 2]).await;
     let chunk = chunk(1, 1_000);

@@ -54,6 +54,7 @@ impl World {
             slots_max: AtomicUsize::new(COMPARED_SPARSE_SLOTS_MAX.into()),
             before_placement: Mutex::default(),
             after_placement: Mutex::default(),
+            before_others: Mutex::default(),
             delay: AtomicUsize::new(0),
         });
         let (near, clock) = (Near::default(), TestClock::new());
