@@ -44,6 +44,28 @@ fn what_lives_is_moved_and_the_pack_is_gone() {
     });
 }
 
+/// The store repeats work when any of its disks begins to hang, beside the first run of it.
+#[test]
+fn a_compaction_that_is_repeated_waits_for_the_first() {
+    let mut sim = Sim::new();
+    let volume = two_packs(&mut sim.rig);
+    let hanging = sim.disk.hang(DiskOp::Read, sim.rig.pack_path(1).to_str().unwrap());
+    let ends = std::thread::scope(|scope| {
+        let both = [(); 2].map(|()| scope.spawn(|| volume.compact(FIRST).unwrap()));
+        let mut reading = 0;
+        while reading == 0 {
+            // Time for the second to catch up, if it could.
+            std::thread::sleep(std::time::Duration::from_millis(100));
+            reading = hanging.waiting();
+        }
+        drop(hanging);
+        assert_eq!(reading, 1);
+        both.map(|thread| thread.join().unwrap())
+    });
+    assert_eq!(ends.iter().filter(|end| **end == Compaction::Kept).count(), 1, "{ends:?}");
+    assert_eq!(reads(&volume, 0..5), [const { Read::Right }; 5]);
+}
+
 #[test]
 fn a_pack_that_is_being_appended_to_is_kept() {
     let mut sim = Sim::new();
