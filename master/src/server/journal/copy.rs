@@ -40,7 +40,7 @@ impl DiskAccess {
         tokio::select! {
             biased;
             done = self.pool.run(move || work(&*disk, &root)) => done.map_err(|error| error.to_string()),
-            () = self.clock.sleep(patience) => Err(format!("it has not answered for {} s", patience.as_secs())),
+            () = self.clock.sleep(patience) => Err(format!("it takes more than {} s to answer", patience.as_secs())),
         }
     }
 }
