@@ -277,7 +277,9 @@ impl Doctor<'_> {
                     Some(fault) => (
                         CheckState::Fail,
                         fault.clone(),
-                        Some("replace the disk, and keep the old one until `cairn admin audit` has no findings"),
+                        Some(
+                            "if it does not come back, replace it, and keep it until `cairn admin audit` has no findings",
+                        ),
                     ),
                     None => room(volume.free_bytes, volume.capacity_bytes),
                 };

@@ -99,8 +99,10 @@ pub(super) async fn run(session: &CommandContext, args: AuditArgs) -> Result<Tal
     let findings = format!("{} findings", total.findings);
     match failed {
         None if total.findings == 0 => Ok(Tally::one(total.bytes)),
-        None if has_lost => Err(Failure::new(Exit::Corrupt, findings)
-            .advise("`cairn admin damaged --unavailable` lists the files of lost chunks; while data moves, audit again when it has")),
+        None if has_lost => Err(Failure::new(Exit::Corrupt, findings).advise(
+            "lost chunks may be on a node or disk that `cairn admin status` names as away: bring that back first. \
+                     `cairn admin damaged --unavailable` lists their files; while data moves, audit again when it has",
+        )),
         None => Err(Failure::new(Exit::Corrupt, findings)
             .advise("see `cairn admin status`; while data moves, audit again when it has")),
         // What was found so far was shown, and is not looked for again.
