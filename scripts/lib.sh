@@ -100,8 +100,13 @@ kubernetes_packages=(binutils busybox-static conntrack containerd containernetwo
 
 # Cargo's options for the program of scripts/quickstart, and for whatever is built together with tests. Both share their libraries.
 for_trial=(--profile trial --no-default-features --locked)
-# shellcheck disable=SC2034
 with_tests=("${for_trial[@]}" --workspace --config "$top/tests/profile.toml")
+
+# Clippy on all code. --all-targets leaves the system tests out, as they have `test = false`, and ignores a --test beside it.
+clippy_all() { # OPTION...
+  cargo clippy "${with_tests[@]}" --all-targets "$@"
+  cargo clippy "${with_tests[@]}" --test system "$@"
+}
 
 target_dir() { echo "${CARGO_TARGET_DIR:-$top/target}"; }
 

@@ -24,7 +24,7 @@ fn pipes_and_open_files_are_written_into_and_never_replaced() {
     assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
     let through_pipe = |arguments: &[&str]| {
         let place = pipe.clone();
-        let reader = std::thread::spawn(move || std::fs::read(place).unwrap());
+        let reader = cairn_common::seam::spawn_thread("reader", move || std::fs::read(place).unwrap());
         cluster.cli_json(arguments).unwrap();
         assert!(pipe.symlink_metadata().unwrap().file_type().is_fifo());
         reader.join().unwrap()
