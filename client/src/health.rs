@@ -72,13 +72,13 @@ impl NodeHealth {
     /// Counts a read of a stripe.
     pub(crate) fn stripe_read(&self) {
         let more = |credit: u32| (credit < HEDGES_SAVED_MAX * READS_PER_HEDGE).then_some(credit + 1);
-        let _ = self.hedge_credit.fetch_update(Ordering::Relaxed, Ordering::Relaxed, more);
+        let _ = self.hedge_credit.try_update(Ordering::Relaxed, Ordering::Relaxed, more);
     }
 
     /// Whether a read of a stripe may hedge now; it is counted then.
     pub(crate) fn may_hedge_stripe(&self) -> bool {
         self.hedge_credit
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |credit| credit.checked_sub(READS_PER_HEDGE))
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, |credit| credit.checked_sub(READS_PER_HEDGE))
             .is_ok()
     }
 

@@ -96,59 +96,73 @@ macro_rules! numeric_id {
 
 numeric_id!(
     /// Permanent id of a cluster process: ids are allocated by log entries and never reused.
-    NodeId(u32), "n"
+    NodeId(u32),
+    "n"
 );
 numeric_id!(
     /// One life of one disk (a *volume incarnation*): a wiped, replaced or cloned disk gets another.
-    VolumeId(u64), "v"
+    VolumeId(u64),
+    "v"
 );
 numeric_id!(
     /// How often a node has started; raised by a log entry at every start and stored on each of its disks before it serves.
-    BootCount(u32), "b"
+    BootCount(u32),
+    "b"
 );
 numeric_id!(
     /// Number of a ring; only grows.
-    Epoch(u64), "e"
+    Epoch(u64),
+    "e"
 );
 numeric_id!(
     /// Part of the cluster's identity and of every key: a restore from backup starts a new one.
-    Generation(u32), "g"
+    Generation(u32),
+    "g"
 );
 numeric_id!(
     /// Who may share replicas of a chunk: today a tenant, later an encryption key.
-    Domain(u32), "d"
+    Domain(u32),
+    "d"
 );
 numeric_id!(
     /// An owner of buckets and keys.
-    TenantId(u32), "t"
+    TenantId(u32),
+    "t"
 );
 numeric_id!(
     /// Permanent id of a bucket: a re-created name gets another number.
-    BucketId(u64), "bucket-"
+    BucketId(u64),
+    "bucket-"
 );
 numeric_id!(
     /// A client's conversation with the masters, which makes its retries exact.
-    SessionId(u64), "s"
+    SessionId(u64),
+    "s"
 );
 numeric_id!(
     /// A span of an upload under one lease.
-    WindowId(u64), "w"
+    WindowId(u64),
+    "w"
 );
 numeric_id!(
     /// A begun file version that is not committed yet, or a multipart upload.
-    UploadId(u64), "u"
+    UploadId(u64),
+    "u"
 );
 numeric_id!(
     /// An ordered list of chunks, immutable once closed.
-    ManifestId(u64), "m"
+    ManifestId(u64),
+    "m"
 );
 numeric_id!(
     /// A ring slot: the unit of placement, inventory and repair.
-    Slot(u16), "slot-"
+    Slot(u16),
+    "slot-"
 );
 numeric_id!(
     /// Which of a cluster's key generations a MAC was made with.
-    KeyId(u32), "k"
+    KeyId(u32),
+    "k"
 );
 
 impl TenantId {

@@ -63,7 +63,7 @@ impl FromStr for VersionId {
             return Ok(VersionId::Null);
         }
         let digits = text.len() == 16 && text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'));
-        let number = Some(text).filter(|_| digits).and_then(|text| u64::from_str_radix(text, 16).ok());
+        let number = digits.then_some(text).and_then(|text| u64::from_str_radix(text, 16).ok());
         number.map(|number| VersionId::At(Stamp(number))).ok_or(ParseVersionIdError)
     }
 }

@@ -307,7 +307,7 @@ async fn writes_go_on_while_policies_change() {
     let gateway = with_files(&[]).await;
     let ann = user(&gateway, "ann", vec![Edit::Attach("readwrite".to_owned())]).await;
     let changes = async {
-        for number in 0.. {
+        for number in 0..u64::MAX {
             let edit = inline(on("Deny", "s3:*", &format!("other-{number}/*")));
             gateway.admin.iam(None).edit(User.named("ann"), vec![edit]).await.unwrap();
         }

@@ -43,7 +43,7 @@ pub enum AddDiskError {
     Retired(PathBuf),
     /// The masters do not admit it.
     #[error("{0} is not admitted: {1}")]
-    Refused(PathBuf, MasterError),
+    Refused(PathBuf, Box<MasterError>),
     /// The disk that was in its directory is still being read or written.
     #[error(
         "the disk that was in {0} hangs, and cannot be closed: wait until it answers, or mount a new one in another directory"
@@ -262,5 +262,5 @@ fn is_working(volume: &Volume) -> bool {
 }
 
 fn refused(path: &Path, error: MasterError) -> AddDiskError {
-    AddDiskError::Refused(path.to_owned(), error)
+    AddDiskError::Refused(path.to_owned(), Box::new(error))
 }

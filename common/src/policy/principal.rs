@@ -168,7 +168,7 @@ impl From<KeyInfo> for Principal {
         // What buckets let all keys of their tenant do is not for one that only monitors.
         let is_stranger = monitors && !cluster_admin && grants.iter().all(Grant::is_monitoring);
         Principal {
-            tenant: Some(tenant).filter(|_| !is_stranger),
+            tenant: (!is_stranger).then_some(tenant),
             cluster_admin,
             monitors: monitors || cluster_admin,
             // It can make itself any key.

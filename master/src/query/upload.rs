@@ -62,7 +62,7 @@ pub fn appended(view: &dyn MetaView, named: &MultipartRef) -> Result<AppendedInf
     let state = view.row(&AppendStateKey(upload))?.unwrap_or_default().0;
     let growing = state.growing.map(|part| view.row(&PartKey { upload, number: part.number })).transpose()?;
     Ok(AppendedInfo {
-        length: Some(length).filter(|_| !state.is_length_deferred),
+        length: (!state.is_length_deferred).then_some(length),
         salt: growing.flatten().and_then(|part| part.salt),
     })
 }

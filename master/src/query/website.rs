@@ -16,10 +16,10 @@ use cairn_common::website::{Website, is_below};
 pub fn website(view: &dyn MetaView, name: &BucketName, domain: Option<&str>) -> Result<Option<Website>, QueryError> {
     let Some((bucket, website)) = site(view, name)? else { return Ok(None) };
     if let Some(domain) = domain {
-        return Ok(Some(website).filter(|_| !is_below(name.as_str(), domain)));
+        return Ok((!is_below(name.as_str(), domain)).then_some(website));
     }
     let is_anothers = hidden_behind(view, name, &bucket)?.is_some();
-    Ok(Some(website).filter(|_| !is_anothers))
+    Ok((!is_anothers).then_some(website))
 }
 
 /// Without a domain of websites: the bucket of another tenant that the host of a bucket's name shows instead.

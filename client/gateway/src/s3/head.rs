@@ -255,7 +255,7 @@ pub(super) fn read_query(headers: &HeaderMap, query: Query<'_>, addressee: Addre
     }
     let expires = field("X-Amz-Expires")?;
     let digits = !expires.is_empty() && expires.bytes().all(|byte| byte.is_ascii_digit());
-    let seconds = Some(expires).filter(|_| digits).and_then(|expires| expires.parse::<u32>().ok());
+    let seconds = digits.then_some(expires).and_then(|expires| expires.parse::<u32>().ok());
     // One that is valid for no time at all has expired.
     if seconds.is_none_or(|seconds| seconds > PRESIGN_MAX_S) {
         return Err(wrong("X-Amz-Expires must be a number of seconds, at most a week (604800)"));

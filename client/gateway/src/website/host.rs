@@ -27,7 +27,7 @@ pub(super) fn buckets(host: &str, domain: Option<&str>) -> impl Iterator<Item = 
     let is_address = host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
     let below = domain.map(|domain| is_below(host, domain));
     let first = host.split_once('.').map(|(first, _)| first);
-    let names = [Some(host).filter(|_| below != Some(true)), first.filter(|_| below != Some(false))];
+    let names = [(below != Some(true)).then_some(host), first.filter(|_| below != Some(false))];
     names.into_iter().flatten().filter(move |_| !is_address).filter_map(|name| BucketName::new(name).ok())
 }
 

@@ -55,7 +55,7 @@ impl<'a> FilesAsOf<'a> {
                     self.current.advance()?;
                 }
                 let seen = match interval {
-                    Some((_, past)) => Some(past.as_current()).filter(|_| past.since <= self.at),
+                    Some((_, past)) => (past.since <= self.at).then(|| past.as_current()),
                     None => here.and_then(seen_now),
                 };
                 if let Some(behind) = successor(&PastKey::of(self.bucket, &key)) {

@@ -80,7 +80,7 @@ pub fn run(bug: Option<&'static str>, seed: u64, rounds: u64, voters: u32) -> Re
             *report.faults.entry(fault).or_default() += 1;
             let again = world.round(&client, round, fault, &mut dice);
             let again = again.await.with_context(|| format!("round {round}, {fault:?}"))?;
-            report.again_ms.extend(Some(again).filter(|_| fault.takes_the_leader()));
+            report.again_ms.extend(fault.takes_the_leader().then_some(again));
             world.judge(&mut report).with_context(|| format!("round {round}, {fault:?}"))?;
         }
         converge(&world.cluster, voters + 1).await?;

@@ -72,7 +72,7 @@ impl Keys<'_> {
         let of_services =
             accounts.service_accounts.iter().map(|((user, access), account)| (user, access, Some(account)));
         for (parent, access, account) in of_users.chain(of_services) {
-            let user = Some(parent.as_str()).filter(|_| accounts.root.as_ref() != Some(parent));
+            let user = (accounts.root.as_ref() != Some(parent)).then_some(parent.as_str());
             let wanted = match user {
                 Some(user) if !users.contains(user) => Err(format!("its user {user} is not here as it is there")),
                 _ => wanted(user, account),

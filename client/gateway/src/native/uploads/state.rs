@@ -58,7 +58,7 @@ impl UploadState {
     }
 
     pub(super) fn headers(&self) -> HeaderMap {
-        let (upload, attributes) = (self.named.upload, Some(&self.attributes).filter(|_| !self.is_whole()));
+        let (upload, attributes) = (self.named.upload, (!self.is_whole()).then_some(&self.attributes));
         headers::of_progress(&UploadProgress { upload, offset: self.offset, length: self.length, attributes })
     }
 
