@@ -16,7 +16,6 @@ use cairn_common::wire::coding::{GetRecodeWork, Recode, RecodeItem, RecodeWork};
 use cairn_common::wire::command::Command;
 use cairn_common::wire::master::call;
 use futures::StreamExt as _;
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -28,7 +27,7 @@ const AT_ONCE: usize = 4;
 
 impl Client {
     /// For gateways: takes part in converting the cluster's chunks to its code, until it is dropped. Dropping it is always safe.
-    pub async fn convert_chunks(&self) -> Infallible {
+    pub async fn convert_chunks(&self) -> ! {
         let mut after_failure = PAUSE;
         loop {
             let pause = match self.convert_some().await {

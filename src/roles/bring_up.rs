@@ -15,7 +15,6 @@ use cairn_common::wire::master::{
     MastersStatus, call,
 };
 use cairn_master::MasterServer;
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -81,7 +80,7 @@ pub(super) async fn start_with_masters(
     let is_complete = tokio::select! {
         biased;
         is_complete = wait_for_group(shared, own, identity.node, master.as_ref()) => is_complete,
-        never = send_heartbeats(shared, identity.node, started.boot, master.as_ref()) => match never {},
+        never = send_heartbeats(shared, identity.node, started.boot, master.as_ref()) => never,
     };
     if !is_complete {
         tracing::warn!("the Raft group is not complete yet; see `cairn admin master ls`");
@@ -90,8 +89,8 @@ pub(super) async fn start_with_masters(
 }
 
 /// Keeps a node without disks from counting as silent before its readiness check begins. A chunkserver, which has no `boot` here, sends its own.
-async fn send_heartbeats(shared: &Shared, node: NodeId, boot: Option<BootCount>, master: &dyn Master) -> Infallible {
-    let Some(boot) = boot else { return std::future::pending().await };
+async fn send_heartbeats(shared: &Shared, node: NodeId, boot: Option<BootCount>, master: &dyn Master) -> ! {
+    let Some(boot) = boot else { std::future::pending().await };
     loop {
         shared.clock.sleep(readiness::PAUSE).await;
         let request = MasterRequest::Heartbeat(Heartbeat::diskless(boot));

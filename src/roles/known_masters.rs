@@ -9,7 +9,6 @@ use cairn_common::net::RemoteMaster;
 use cairn_common::seam::{Clock, Disk as _, Pool, RealDisk};
 use cairn_common::text::read_text;
 use cairn_common::wire::master::{Caller, Master, newer_membership};
-use std::convert::Infallible;
 use std::io;
 use std::time::Duration;
 
@@ -46,7 +45,7 @@ pub(super) struct MastersFollower<'a> {
 
 impl MastersFollower<'_> {
     /// Runs until it is dropped, which is always safe.
-    pub(super) async fn run(self) -> Infallible {
+    pub(super) async fn run(self) -> ! {
         let (mut fetched, mut told, mut stored) = (None, None, remembered(self.data));
         let (writing, mut is_failing) = (Pool::new(1), false);
         loop {

@@ -31,7 +31,7 @@ pub(super) struct NodeKeysFollower<'a> {
 
 impl NodeKeysFollower<'_> {
     /// Runs until it is dropped.
-    pub(super) async fn run(mut self) -> std::convert::Infallible {
+    pub(super) async fn run(mut self) -> ! {
         let mut left_since = None;
         loop {
             match self.look(&mut left_since).await {

@@ -11,7 +11,6 @@ use cairn_common::seam::Clock;
 use cairn_common::wire::command::Refusal;
 use cairn_common::wire::master::{Caller, Heartbeat, Master, MasterCall, MasterError, MasterReply, MasterRequest};
 use cairn_master::MasterServer;
-use std::convert::Infallible;
 use std::time::Duration;
 
 /// Pause between two questions.
@@ -48,7 +47,7 @@ impl ReadinessCheck<'_> {
     }
 
     /// Runs until it is dropped.
-    pub(super) async fn run(self) -> Infallible {
+    pub(super) async fn run(self) -> ! {
         let (caller, mut answered) = (Caller::Node(self.node), self.clock.monotonic());
         loop {
             let call = MasterCall { actor: None, request: self.question() };

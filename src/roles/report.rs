@@ -9,7 +9,6 @@ use cairn_common::wire::{Extensible, feature_level};
 use cairn_gateway::Gateway;
 use cairn_master::MasterServer;
 use std::collections::BTreeSet;
-use std::convert::Infallible;
 use std::time::Duration;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -23,7 +22,7 @@ pub(super) async fn run(
     chunkserver: Option<&Chunkserver>,
     gateway: Option<&Gateway>,
     faults: impl Fn() -> Vec<FailedDisk>,
-) -> Infallible {
+) -> ! {
     let unidentified =
         |fault: FailedDisk| UnidentifiedDisk { path: fault.path.display().to_string(), reason: fault.reason };
     let (caller, started) = (Caller::Node(node), clock.monotonic());

@@ -247,7 +247,7 @@ async fn run(
         biased;
         started = started => started?,
         () = shared.shutdown.begun() => Started::default(),
-        never = late_reports => match never {},
+        never = late_reports => never,
     };
     if let Some(chunkserver) = &chunkserver {
         if data.identity(&RealDisk)?.is_none() {
@@ -307,8 +307,8 @@ async fn run(
             tokio::select! {
                 biased;
                 () = shutdown.begun() => {}
-                never = imports => match never {},
-                never = providers => match never {},
+                never = imports => never,
+                never = providers => never,
             }
         });
         let setting = client.view().coding().map(|it| it.setting).unwrap_or_default();
@@ -322,7 +322,7 @@ async fn run(
             tokio::select! {
                 biased;
                 () = shutdown.begun() => {}
-                never = recoder.convert_chunks() => match never {},
+                never = recoder.convert_chunks() => never,
             }
         });
         gateway = Some((made, client));
@@ -351,10 +351,10 @@ async fn run(
     let is_replaced = tokio::select! {
         biased;
         is_replaced = until_the_end(shared, chunkserver.as_ref()) => is_replaced,
-        never = keys.run() => match never {},
-        never = masters.run() => match never {},
-        never = readiness.run() => match never {},
-        never = report::run(shared, &*master, node, own_master, chunks, gateway.as_ref().map(|(gateway, _)| gateway), unreported) => match never {},
+        never = keys.run() => never,
+        never = masters.run() => never,
+        never = readiness.run() => never,
+        never = report::run(shared, &*master, node, own_master, chunks, gateway.as_ref().map(|(gateway, _)| gateway), unreported) => never,
     };
 
     while serving.join_next().await.is_some() {}

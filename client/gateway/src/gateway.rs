@@ -82,7 +82,7 @@ impl Gateway {
     }
 
     /// Takes part in the cluster's imports, and fetches what changes of switched buckets wait for, until it is dropped. Dropping it is always safe: another gateway continues.
-    pub async fn run_imports(self) -> std::convert::Infallible {
+    pub async fn run_imports(self) -> ! {
         let context = &self.features.context;
         tokio::select! {
             biased;
@@ -92,7 +92,7 @@ impl Gateway {
     }
 
     /// Tries the identity providers, and keeps the users of LDAP directories up to date, until it is dropped. Dropping it is always safe.
-    pub async fn watch_providers(self) -> std::convert::Infallible {
+    pub async fn watch_providers(self) -> ! {
         let federation = &self.features.federation;
         tokio::select! {
             biased;

@@ -16,7 +16,6 @@ use cairn_common::listen::Shutdown;
 use cairn_common::seam::{Clock, HttpTransport};
 use cairn_gateway::{NamedKeys, UnwrapError, WrappedKey};
 use futures::future::join_all;
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
@@ -46,7 +45,7 @@ pub(super) async fn start(shared: &Shared, shutdown: Shutdown, tasks: &mut JoinS
         tokio::select! {
             biased;
             () = shutdown.begun() => {}
-            never = task.run() => match never {},
+            never = task.run() => never,
         }
     });
     tokio::select! {
@@ -68,7 +67,7 @@ struct VaultTask {
 }
 
 impl VaultTask {
-    async fn run(&self) -> Infallible {
+    async fn run(&self) -> ! {
         let (mut retry, mut logged) = (RETRY, None);
         loop {
             let failures = self.unwrap_all().await;

@@ -6,7 +6,6 @@ use crate::limits::{PROBE_PAUSE_MS, PROBE_POLL_MS, PROBES_AT_ONCE};
 use cairn_common::iam::{Entity, IamId, Provider};
 use futures::future::join_all;
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -40,7 +39,7 @@ impl Probes {
 
 impl Federation {
     /// Runs until it is dropped, which is always safe.
-    pub(crate) async fn probe_providers(&self) -> Infallible {
+    pub(crate) async fn probe_providers(&self) -> ! {
         let clock = &self.context.clock;
         loop {
             clock.sleep(Duration::from_millis(PROBE_POLL_MS)).await;

@@ -11,7 +11,6 @@ use cairn_common::wire::master::Subject;
 use cairn_import::s3_client::S3Failure;
 use cairn_import::{Applied, Difference, Flow, Importer, Setting};
 use futures::{FutureExt as _, Stream, StreamExt as _, TryStreamExt as _};
-use std::convert::Infallible;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -33,7 +32,7 @@ enum TaskEnd {
 }
 
 /// Works until it is dropped, which is safe at any time.
-pub(crate) async fn run(context: &GatewayContext, own_s3: &OwnS3) -> Infallible {
+pub(crate) async fn run(context: &GatewayContext, own_s3: &OwnS3) -> ! {
     let holder = context.random.number();
     loop {
         let mut is_idle = true;

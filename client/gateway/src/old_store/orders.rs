@@ -5,7 +5,6 @@ use crate::limits::OLD_STORE_ORDERS_MAX;
 use cairn_common::name::FilePath;
 use cairn_common::wire::switch::{Fetch, FetchProgress};
 use std::collections::BTreeSet;
-use std::convert::Infallible;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::task::JoinSet;
@@ -17,7 +16,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 
 impl OldStores {
     /// Takes orders from the leader until it is dropped, which is safe at any time: another gateway gets them.
-    pub(crate) async fn serve_masters(self: &Arc<Self>) -> Infallible {
+    pub(crate) async fn serve_masters(self: &Arc<Self>) -> ! {
         let (running, mut tasks) = (Arc::new(Mutex::new(BTreeSet::<Fetch>::new())), JoinSet::new());
         loop {
             while tasks.try_join_next().is_some() {}

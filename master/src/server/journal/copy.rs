@@ -7,7 +7,6 @@ use bytes::Bytes;
 use cairn_common::backup::segments::{Segment, Span};
 use cairn_common::seam::{Clock, Disk, DiskFile, OpenMode, Pool, seeded_bug};
 use std::collections::VecDeque;
-use std::convert::Infallible;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
@@ -106,7 +105,7 @@ pub(super) async fn run(
     journal: Arc<Journal>,
     disk: JournalDisk,
     access: DiskAccess,
-) -> Result<Infallible, String> {
+) -> Result<!, String> {
     let (mut wanted, mut from, mut is_first) = (journal.wanted.subscribe(), None::<LogPosition>, true);
     let mut copy = CopyFiles { joined: journal.joined, written: VecDeque::new(), open: None };
     let master = || server.upgrade().ok_or("the master has stopped");

@@ -164,7 +164,7 @@ async fn copy(session: &CommandContext, args: ImportArgs) -> Result<Tally, Failu
     tokio::select! {
         biased;
         tally = all => tally,
-        never = store.renew_key(session) => match never {},
+        never = store.renew_key(session) => never,
     }
 }
 

@@ -15,7 +15,6 @@ use cairn_common::seam::{Clock as _, SystemClock, TlsTrust};
 use cairn_common::text::read_text;
 use cairn_import::S3Bucket;
 use clap::Args;
-use std::convert::Infallible;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -109,7 +108,7 @@ impl SourceStore {
     }
 
     /// Obtains the key anew whenever half of its time has passed.
-    pub(super) async fn renew_key(&self, session: &CommandContext) -> Infallible {
+    pub(super) async fn renew_key(&self, session: &CommandContext) -> ! {
         let (clock, mut expires_ms) = (SystemClock::new(), self.expires_ms);
         let service = TokenService { trust: &self.trust, store: self.client.endpoint(), region: &self.region };
         let mut pause_min = RENEWAL_PAUSE_MIN;

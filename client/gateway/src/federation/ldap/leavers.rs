@@ -9,12 +9,11 @@ use crate::limits::{DIRECTORY_CHECK_MS, DIRECTORY_FIRST_CHECK_MS, SUBJECTS_PER_P
 use cairn_common::iam::{Claims, Entity, Page};
 use cairn_common::wire::master::MasterError;
 use futures::future::join_all;
-use std::convert::Infallible;
 use std::time::Duration;
 
 impl Federation {
     /// Checks all directories until it is dropped, which is always safe.
-    pub(crate) async fn watch_directories(&self) -> Infallible {
+    pub(crate) async fn watch_directories(&self) -> ! {
         let clock = &self.context.clock;
         clock.sleep(Duration::from_millis(DIRECTORY_FIRST_CHECK_MS)).await;
         loop {
