@@ -48,7 +48,7 @@ fn what_cannot_reach_the_chunkservers_goes_through_the_http_api() {
     };
     let files = format!("{}/", text(&folder.join("in")));
     let put = |way: &str, bucket: &str| {
-        run(&["put", "-r", "--direct", way, "--meta", "colour=blue", &files, &format!("cairn://{bucket}")])
+        run(&["put", "-r", "--direct", way, "--meta", "colour=grün", &files, &format!("cairn://{bucket}")])
     };
     for (way, bucket) in [("always", "before"), ("never", "never")] {
         let output = put(way, bucket);
@@ -74,7 +74,7 @@ fn what_cannot_reach_the_chunkservers_goes_through_the_http_api() {
     }
     // What is kept with a file and conditions go the same way.
     let stat = String::from_utf8(run(&["--json", "stat", "auto/large", "auto/middle"]).stdout).unwrap();
-    assert_eq!(stat.matches("\"colour\":\"blue\"").count(), 2, "{stat}");
+    assert_eq!(stat.matches("\"colour\":\"grün\"").count(), 2, "{stat}");
     assert_eq!(stat.matches("\"mtime\":").count(), 2, "{stat}");
     let again = format!("{files}large");
     assert_eq!(code(&["put", "--direct", "never", "--no-clobber", &again, "cairn://auto/"]), Some(6));

@@ -21,7 +21,7 @@ pub(crate) fn client(gateway: GatewayClient, signer: Signer) -> S3Client {
 
 async fn send(gateway: Arc<GatewayClient>, request: Request<S3Body>) -> Result<Response<BodyStream>, CallError> {
     let (mut head, body) = request.into_parts();
-    let target = HeaderValue::from_str(&head.uri.to_string()).expect("a URI is printable");
+    let target = HeaderValue::from_bytes(head.uri.to_string().as_bytes()).expect("a URI is printable");
     head.uri = http::Uri::from_static(relay::S3);
     head.headers.remove(header::HOST);
     head.headers.insert(relay::S3_TARGET, target);

@@ -181,7 +181,7 @@ pub(crate) fn if_range_holds(headers: &HeaderMap, info: &FileInfo) -> bool {
 
 /// A header's value in double quotes.
 pub(crate) fn quoted(tag: &str) -> Option<HeaderValue> {
-    HeaderValue::try_from(["\"", tag, "\""].concat()).ok()
+    HeaderValue::try_from(["\"", tag, "\""].concat().into_bytes()).ok()
 }
 
 #[cfg(test)]
@@ -197,7 +197,7 @@ mod tests {
     }
 
     fn headers(name: HeaderName, values: &[&str]) -> HeaderMap {
-        values.iter().map(|value| (name.clone(), HeaderValue::from_str(value).unwrap())).fold(
+        values.iter().map(|value| (name.clone(), HeaderValue::from_bytes(value.as_bytes()).unwrap())).fold(
             HeaderMap::new(),
             |mut map, (name, value)| {
                 map.append(name, value);

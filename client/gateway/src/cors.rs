@@ -73,7 +73,7 @@ impl CrossOrigin {
         let any = pattern == "*";
         let mut headers = HeaderMap::new();
         let mut put = |name: HeaderName, value: &str| {
-            headers.extend(HeaderValue::from_str(value).map(|value| (name, value)));
+            headers.extend(HeaderValue::from_bytes(value.as_bytes()).map(|value| (name, value)));
         };
         put(header::ACCESS_CONTROL_ALLOW_ORIGIN, if any { "*" } else { &self.origin });
         put(header::ACCESS_CONTROL_ALLOW_METHODS, &rule.methods.join(", "));

@@ -70,7 +70,7 @@ mod tests {
         let proxies = ["10.0.0.0/24", "::1"].map(|proxy| proxy.parse().unwrap());
         let mut headers = HeaderMap::new();
         for list in lists {
-            headers.append(FORWARDED_FOR, list.parse().unwrap());
+            headers.append(FORWARDED_FOR, list.as_bytes().try_into().unwrap());
         }
         client_of(&proxies, peer.parse().unwrap(), &headers).to_string()
     }

@@ -39,7 +39,8 @@ impl VaultSettings {
         let key = args.vault_key.as_deref().unwrap_or("cairn");
         ensure!(mount.split('/').all(is_name), "--vault-mount {mount}: write a path such as transit or teams/transit");
         ensure!(is_name(key), "--vault-key {key}: a name has letters, digits, and - _ . between them");
-        let namespace = args.vault_namespace.as_deref().map(HeaderValue::from_str).transpose();
+        let namespace =
+            args.vault_namespace.as_deref().map(|name| HeaderValue::from_bytes(name.as_bytes())).transpose();
         let token_file = args.vault_token_file.clone().context("--vault-address needs --vault-token-file")?;
         Ok(Some(VaultSettings {
             address: address.trim_end_matches('/').to_owned(),

@@ -218,7 +218,8 @@ impl GatewayClient {
     ) -> Result<http::Request<B>, Failure> {
         let mut request = http::Request::builder().method(method).uri(target);
         for (name, value) in headers {
-            request = request.header(name, value);
+            // As bytes: metadata may be anything in UTF-8.
+            request = request.header(name, value.as_bytes());
         }
         if let Some(authorization) = &self.authorization {
             request = request.header(http::header::AUTHORIZATION, authorization);

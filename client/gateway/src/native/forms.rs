@@ -44,7 +44,8 @@ pub(super) async fn post(mut call: Call, body: IncomingBody, bucket: BucketName,
     // Senders say this of whatever they do not know.
     let file_type = file_type.filter(|stated| stated != "application/octet-stream");
     call.headers.remove(header::CONTENT_TYPE);
-    call.headers.extend(file_type.and_then(|stated| stated.parse().ok()).map(|stated| (header::CONTENT_TYPE, stated)));
+    let file_type = file_type.and_then(|stated| http::HeaderValue::from_bytes(stated.as_bytes()).ok());
+    call.headers.extend(file_type.map(|stated| (header::CONTENT_TYPE, stated)));
     let file = file.of_length(0, call.max_bytes().unwrap_or(u64::MAX)).alone();
     files::store(call, NewBody { bytes: UploadBody::form(file), length: None, posted: true }, path).await
 }

@@ -98,7 +98,7 @@ pub(crate) async fn list(call: Call, bucket: BucketName) -> Outcome<Response> {
         cursor,
     };
     let mut response = json::answer(StatusCode::OK, &page);
-    let next = next.and_then(|next| HeaderValue::from_str(&next).ok());
+    let next = next.and_then(|next| HeaderValue::from_bytes(next.as_bytes()).ok());
     response.headers_mut().extend(next.map(|next| (header::LINK, next)));
     Ok(response)
 }

@@ -86,7 +86,7 @@ impl Problem {
 
     /// The same with a header on its answer.
     pub(crate) fn with(mut self, name: header::HeaderName, value: impl AsRef<str>) -> Problem {
-        self.0.headers.extend(HeaderValue::from_str(value.as_ref()).map(|value| (name, value)));
+        self.0.headers.extend(HeaderValue::from_bytes(value.as_ref().as_bytes()).map(|value| (name, value)));
         self
     }
 

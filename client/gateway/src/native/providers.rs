@@ -156,7 +156,7 @@ fn show_in_console(problem: Problem) -> Response {
 }
 
 fn redirect(location: &str) -> Response {
-    (StatusCode::SEE_OTHER, [(header::LOCATION, location)]).into_response()
+    (StatusCode::SEE_OTHER, [(header::LOCATION, location.as_bytes())]).into_response()
 }
 
 fn keep_private(mut response: Response) -> Response {

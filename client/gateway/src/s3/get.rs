@@ -192,7 +192,7 @@ impl<'a> ReadRequest<'a> {
         headers.insert(header::CONTENT_LENGTH, HeaderValue::from(end - start));
         metadata_headers::add(&mut headers, &info.attributes);
         let mut show = |name: &'static str, value: Option<String>| {
-            if let Some(Ok(value)) = value.map(HeaderValue::try_from) {
+            if let Some(Ok(value)) = value.map(|text| HeaderValue::try_from(text.into_bytes())) {
                 headers.insert(name, value);
             }
         };
@@ -460,7 +460,7 @@ fn overrides(request: &ObjectRequest<'_>) -> S3Result<HeaderMap> {
 
 fn overriding(name: &HeaderName, value: &str) -> S3Result<HeaderValue> {
     let invalid = |_| error(S3ErrorCode::InvalidArgument, format!("The overriding value of {name} is not valid"));
-    HeaderValue::from_str(value).map_err(invalid)
+    HeaderValue::from_bytes(value.as_bytes()).map_err(invalid)
 }
 
 /// A length as `s3s` has it.

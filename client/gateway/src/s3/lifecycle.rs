@@ -18,13 +18,15 @@ use cairn_common::limits::LIFECYCLE_RULES_MAX;
 use cairn_common::name::FilePath;
 use cairn_common::transition::{TieredRule, check_tiered_rules, plain_rules};
 use cairn_common::wire::command::{Committed, MultipartRef};
+use http::{HeaderMap, HeaderValue};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use s3s::dto::{
     AbortIncompleteMultipartUpload, ExpirationStatus, GetBucketLifecycleConfigurationInput,
     GetBucketLifecycleConfigurationOutput, LifecycleExpiration, LifecycleRule as Rule, LifecycleRuleAndOperator,
     LifecycleRuleFilter, NoncurrentVersionExpiration, PutBucketLifecycleConfigurationInput,
-    PutBucketLifecycleConfigurationOutput, Timestamp, TransitionDefaultMinimumObjectSize as MinimumSize,
+    PutBucketLifecycleConfigurationOutput, TransitionDefaultMinimumObjectSize as MinimumSize,
 };
+use s3s::header::{X_AMZ_ABORT_DATE, X_AMZ_ABORT_RULE_ID};
 use s3s::{S3Error, S3ErrorCode, S3Response, S3Result};
 
 /// What need not be encoded in the name of a rule.
@@ -121,11 +123,17 @@ pub(crate) async fn expiration(
 }
 
 /// `x-amz-abort-date` and `x-amz-abort-rule-id`: when an open upload is aborted, and by which rule.
-pub(crate) async fn abortion(context: &GatewayContext, upload: &MultipartRef) -> (Option<Timestamp>, Option<String>) {
-    let Ok(rules) = context.setting::<Vec<LifecycleRule>>(&upload.path.bucket).await else { return (None, None) };
+pub(crate) async fn abortion(context: &GatewayContext, upload: &MultipartRef) -> HeaderMap {
+    let mut headers = HeaderMap::new();
+    let Ok(rules) = context.setting::<Vec<LifecycleRule>>(&upload.path.bucket).await else { return headers };
     // The id of an upload is when it began.
-    let end = upload_ends_at(&rules, upload.path.key.as_str(), Stamp(upload.upload.0));
-    end.map(|(end_ms, rule)| (dto::time_ms(end_ms), rule.to_owned())).unzip()
+    if let Some((end_ms, rule)) = upload_ends_at(&rules, upload.path.key.as_str(), Stamp(upload.upload.0)) {
+        for (name, text) in [(X_AMZ_ABORT_DATE, http_date(end_ms).as_str()), (X_AMZ_ABORT_RULE_ID, rule)] {
+            // An id may be any text. One that no header can have is left out.
+            headers.extend(HeaderValue::from_bytes(text.as_bytes()).map(|value| (name, value)));
+        }
+    }
+    headers
 }
 
 /// The same for a new object whose tags only the masters know.

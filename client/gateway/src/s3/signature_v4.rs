@@ -271,7 +271,8 @@ mod tests {
     #[test]
     fn what_signers_write_in_their_own_way_is_understood() {
         let key = AccessKey::none();
-        let request = http::Request::builder().uri("/a+b?p=2&p=1").header("host", "h").header("a", "x \u{3000} y");
+        let request =
+            http::Request::builder().uri("/a+b?p=2&p=1").header("host", "h").header("a", "x \u{3000} y".as_bytes());
         let (parts, ()) = request.body(()).unwrap().into_parts();
         let made = |names: &str, path: &str, middle: &str| {
             let canonical = format!("GET\n{path}\n{middle}\n\n{names}\nUNSIGNED-PAYLOAD");

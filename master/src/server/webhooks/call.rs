@@ -48,7 +48,7 @@ impl WebhookClient {
         let authorization = match token {
             None => None,
             Some(token) => {
-                let mut value = HeaderValue::from_str(&format!("Bearer {token}")).ok()?;
+                let mut value = HeaderValue::from_bytes(format!("Bearer {token}").as_bytes()).ok()?;
                 value.set_sensitive(true);
                 Some(value)
             }

@@ -155,7 +155,7 @@ pub(crate) fn carried(headers: &HeaderMap) -> Option<&str> {
 
 /// Shows metadata as it was sent, if that is known.
 pub(crate) fn show_metadata(headers: &mut HeaderMap, sent: Option<&str>) {
-    if let Some(sent) = sent.and_then(|sent| HeaderValue::from_str(sent).ok()) {
+    if let Some(sent) = sent.and_then(|sent| HeaderValue::from_bytes(sent.as_bytes()).ok()) {
         headers.insert(METADATA, sent);
     }
 }
@@ -208,7 +208,7 @@ pub(crate) fn of_progress(progress: &UploadProgress<'_>) -> HeaderMap {
         let pairs = kind.chain(attributes.user.iter().map(|(name, value)| (name.as_str(), value)));
         let text: Vec<String> = pairs.map(|(name, value)| format!("{name} {}", STANDARD.encode(value))).collect();
         if !text.is_empty() {
-            headers.extend(HeaderValue::from_str(&text.join(",")).map(|value| (METADATA, value)));
+            headers.extend(HeaderValue::from_bytes(text.join(",").as_bytes()).map(|value| (METADATA, value)));
         }
         headers.extend(expires(progress.upload).map(|value| (EXPIRES, value)));
     }

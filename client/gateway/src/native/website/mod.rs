@@ -185,7 +185,7 @@ fn redirected(response: &Response) -> Option<Response> {
 
 fn redirect(status: StatusCode, address: &str) -> Result<Response, ErrorPage> {
     // Addresses are made of what headers can have.
-    let address = HeaderValue::from_str(address).map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)?;
+    let address = HeaderValue::from_bytes(address.as_bytes()).map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)?;
     Ok((status, [(header::LOCATION, address), (header::CONTENT_LENGTH, HeaderValue::from(0))]).into_response())
 }
 

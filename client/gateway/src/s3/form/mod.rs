@@ -325,7 +325,7 @@ fn answer(parts: &Parts, fields: &Fields, path: &FilePath, committed: &Committed
     let mut response = Response::new(Body::empty());
     let mut put = |name: HeaderName, value: &str| {
         // All of ours can be; what a client sent is left out where it cannot.
-        response.headers_mut().extend(HeaderValue::from_str(value).map(|value| (name, value)));
+        response.headers_mut().extend(HeaderValue::from_bytes(value.as_bytes()).map(|value| (name, value)));
     };
     put(header::ETAG, &tag);
     put(header::LOCATION, &location);
@@ -357,7 +357,7 @@ fn redirected(target: &str, bucket: &str, key: &str, tag: &str) -> Option<Header
     let joint = if uri.query().is_some() { '&' } else { '?' };
     let encoded = |text| utf8_percent_encode(text, QUERY);
     let target = format!("{target}{joint}bucket={}&key={}&etag={}", encoded(bucket), encoded(key), encoded(tag));
-    HeaderValue::from_str(&target).ok().filter(|_| absolute)
+    HeaderValue::from_bytes(target.as_bytes()).ok().filter(|_| absolute)
 }
 
 fn document(location: &str, bucket: &str, key: &str, tag: &str) -> String {

@@ -59,7 +59,7 @@ pub(crate) async fn create(caller: &Caller, input: CreateMultipartUploadInput) -
     let checksum = wanted.map(|wanted| (wanted.algorithm.name().to_owned(), wanted.full));
     let sealing = NewObjectKey::of(&caller.features.keyring, &path.bucket, &wish).await.map_err(error::key)?;
     attributes.encryption = sealing.map(|sealing| sealing.encryption);
-    let headers = encryption::shown_of(attributes.encryption.as_ref(), &wish);
+    let mut headers = encryption::shown_of(attributes.encryption.as_ref(), &wish);
     let begun = caller.client.with_system_attributes(system).begin_multipart(&path, attributes, checksum).await;
     let upload = begun.map_err(|cairn_client::Error::Master(problem)| {
         let problem = PutError::Master(problem);
@@ -67,10 +67,8 @@ pub(crate) async fn create(caller: &Caller, input: CreateMultipartUploadInput) -
         error::put(problem)
     })?;
     let named = MultipartRef { path, upload };
-    let (abort_date, abort_rule_id) = lifecycle::abortion(&caller.features.context, &named).await;
+    headers.extend(lifecycle::abortion(&caller.features.context, &named).await);
     let output = CreateMultipartUploadOutput {
-        abort_date,
-        abort_rule_id,
         bucket: Some(input.bucket),
         checksum_algorithm: wanted.map(|wanted| ChecksumAlgorithm::from_static(wanted.algorithm.name())),
         checksum_type: wanted.map(RequestedChecksum::kind),

@@ -170,11 +170,9 @@ pub(crate) async fn list_parts(caller: &Caller, input: ListPartsInput) -> Answer
     let details = caller.details(noted.take());
     let (owner, class) = details.of(&upload.path.key, upload.upload.0);
     let wanted = RequestedChecksum::stored(page.checksum.as_ref());
-    let (abort_date, abort_rule_id) = lifecycle::abortion(&caller.features.context, &upload).await;
+    let headers = lifecycle::abortion(&caller.features.context, &upload).await;
     let last = page.parts.last().and_then(|part| i32::try_from(part.number).ok());
-    Ok(S3Response::new(ListPartsOutput {
-        abort_date,
-        abort_rule_id,
+    let output = ListPartsOutput {
         bucket: Some(input.bucket),
         checksum_algorithm: wanted.map(|wanted| ChecksumAlgorithm::from_static(wanted.algorithm.name())),
         checksum_type: wanted.map(RequestedChecksum::kind),
@@ -189,7 +187,8 @@ pub(crate) async fn list_parts(caller: &Caller, input: ListPartsInput) -> Answer
         storage_class: Some(StorageClass::from_static(dto::class(class))),
         upload_id: Some(input.upload_id),
         ..ListPartsOutput::default()
-    }))
+    };
+    Ok(S3Response::with_headers(output, headers))
 }
 
 fn part(info: PartInfo) -> S3Result<Part> {
