@@ -37,7 +37,7 @@ impl Counted {
     /// Starts one, with an empty bucket.
     fn start() -> Counted {
         // `object_store` leaves it to programs which cryptography they bring.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        let _ = cairn_common::seam::crypto_provider().install_default();
         let mut cluster = Cluster::start(Plan { replicas: Some(1), ..Plan::new(Shape::Nodes(1)) }).unwrap();
         cluster.cli_json(&["mb", "costs"]).unwrap();
         cluster.down().unwrap();

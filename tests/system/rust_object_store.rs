@@ -28,7 +28,7 @@ fn start(tls: bool) -> Cluster {
 
 fn store(cluster: &Cluster, bucket: &str, set: impl Fn(AmazonS3Builder) -> AmazonS3Builder) -> AmazonS3 {
     // The crate leaves it to programs which cryptography they bring; only the first to say so is heard.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = cairn_common::seam::crypto_provider().install_default();
     let mut client = ClientOptions::new().with_allow_http(true);
     if cluster.plan().tls {
         let authority = std::fs::read(cluster.authority("node-1")).unwrap();

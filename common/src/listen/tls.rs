@@ -1,7 +1,7 @@
 //! Certificates of a listener, which can be replaced while it serves.
 
 use super::server::ConnectionPlace;
-use crate::seam::is_authority;
+use crate::seam::{crypto_provider, is_authority};
 use crate::text::read_text;
 use arc_swap::ArcSwapOption;
 use rustls::client::WebPkiServerVerifier;
@@ -84,8 +84,7 @@ impl Certificate {
         if chain.is_empty() {
             return Err("there is no certificate in it".to_owned());
         }
-        let provider = rustls::crypto::ring::default_provider();
-        let certified = CertifiedKey::from_der(chain, key, &provider).map_err(|error| error.to_string())?;
+        let certified = CertifiedKey::from_der(chain, key, &crypto_provider()).map_err(|error| error.to_string())?;
         Ok(Certificate(Arc::new(certified)))
     }
 
@@ -132,7 +131,7 @@ impl Certificate {
         let (leaf, between) = self.0.cert.split_first()?;
         let mut roots = rustls::RootCertStore::empty();
         trusted.iter().try_for_each(|certificate| roots.add(certificate.clone())).ok()?;
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(crypto_provider());
         let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider).build().ok()?;
         let now = UnixTime::since_unix_epoch(Duration::from_millis(now_ms));
         Some(verifier.verify_server_cert(leaf, between, &name, &[], now).map(drop))

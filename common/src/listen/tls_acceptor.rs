@@ -1,6 +1,7 @@
 //! The server's side of a TLS handshake, and its choice of cipher (docs/decisions/0009-tls.md).
 
 use super::tls::{CertificateSlot, TlsError};
+use crate::seam::crypto_provider;
 use rustls::server::Acceptor;
 use rustls::{CipherSuite, ServerConfig};
 use std::io;
@@ -31,7 +32,7 @@ pub(super) struct TlsAcceptor {
 
 impl TlsAcceptor {
     pub(super) fn new(certificate: &CertificateSlot) -> Result<TlsAcceptor, TlsError> {
-        let mut provider = rustls::crypto::ring::default_provider();
+        let mut provider = crypto_provider();
         provider.cipher_suites.sort_by_key(|suite| !AES_128.contains(&suite.suite()));
         let client_order = certificate.server_config(provider)?;
         let mut own_order = client_order.clone();
@@ -60,7 +61,7 @@ mod tests {
     use crate::auth::{ClusterKey, Secret};
     use crate::listen::{Certificate, CertificateAuthority, LeafKey};
     use crate::seam::{Clock as _, OsRandom, SystemClock};
-    use rustls::crypto::ring::{cipher_suite as suites, default_provider};
+    use rustls::crypto::ring::cipher_suite as suites;
     use rustls::pki_types::CertificateDer;
     use rustls::pki_types::pem::PemObject as _;
     use rustls::{ClientConfig, RootCertStore, SupportedCipherSuite};
@@ -72,7 +73,7 @@ mod tests {
         slot.set(&Certificate::from_pkcs8(pem.as_bytes(), key.pkcs8()).unwrap());
         let mut roots = RootCertStore::empty();
         roots.add(CertificateDer::from_pem_slice(authority.certificate_pem().unwrap().as_bytes()).unwrap()).unwrap();
-        let provider = rustls::crypto::CryptoProvider { cipher_suites: offered.to_vec(), ..default_provider() };
+        let provider = rustls::crypto::CryptoProvider { cipher_suites: offered.to_vec(), ..crypto_provider() };
         let config =
             ClientConfig::builder_with_provider(provider.into()).with_protocol_versions(&[offered[0].version()]);
         let config = Arc::new(config.unwrap().with_root_certificates(roots).with_no_client_auth());

@@ -33,7 +33,7 @@ pub use stdin::was_started_without_stdin;
 pub use transport::{BodyStream, BoxedIo, CallError, HTTP_LOG, HttpTransport, Io, Transport};
 #[cfg(feature = "server")]
 pub(crate) use trust::is_authority;
-pub use trust::{TlsTrust, check_system_certificates, tls_config};
+pub use trust::{TlsTrust, check_system_certificates, crypto_provider, tls_config};
 
 /// A map for look-ups only, never iterated where order could decide anything.
 pub type FastMap<K, V> = std::collections::HashMap<K, V>;

@@ -26,11 +26,13 @@ pub enum TlsTrust {
 
 /// Whether the system has certificates to trust; else why not.
 pub fn check_system_certificates() -> Result<(), String> {
-    system_verifier(&provider()).map(drop)
+    system_verifier(&Arc::new(crypto_provider())).map(drop)
 }
 
-fn provider() -> Arc<CryptoProvider> {
-    Arc::new(rustls::crypto::ring::default_provider())
+/// The cryptography of all TLS, of clients and of listeners.
+#[expect(deprecated, reason = "ring has no post-quantum key exchange: docs/decisions/0009-tls.md")]
+pub fn crypto_provider() -> CryptoProvider {
+    rustls::crypto::ring::default_provider()
 }
 
 fn system_verifier(provider: &Arc<CryptoProvider>) -> Result<Verifier, String> {
@@ -40,7 +42,7 @@ fn system_verifier(provider: &Arc<CryptoProvider>) -> Result<Verifier, String> {
 /// The settings of a TLS client that trusts these certificates. Fails if named ones cannot be read. Without those of the system,
 /// handshakes fail.
 pub fn tls_config(trust: &TlsTrust) -> Result<ClientConfig, String> {
-    let provider = provider();
+    let provider = Arc::new(crypto_provider());
     let verifier: Arc<dyn ServerCertVerifier> = match trust {
         TlsTrust::File(path) => {
             let file = |error: String| format!("{}: {error}", path.display());
@@ -196,7 +198,7 @@ mod tests {
     #[test]
     fn certificates_of_the_system_are_read_when_they_are_needed_and_until_that_works() {
         static READS: AtomicUsize = AtomicUsize::new(0);
-        let system = System::new(provider(), |provider| match READS.fetch_add(1, Ordering::Relaxed) {
+        let system = System::new(Arc::new(crypto_provider()), |provider| match READS.fetch_add(1, Ordering::Relaxed) {
             0 => Err("too many open files".to_owned()),
             _ => system_verifier(provider),
         });
