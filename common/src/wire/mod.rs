@@ -57,7 +57,8 @@ pub fn encode_into<T: Serialize>(value: &T, bytes: Vec<u8>) -> Vec<u8> {
 /// Encodes a record whose form has changed: another format byte, then postcard, appended to what `bytes` holds already.
 pub fn encode_format<T: Serialize>(format: u8, value: &T, mut bytes: Vec<u8>) -> Vec<u8> {
     bytes.push(format);
-    postcard::to_io(value, bytes).expect("messages have no unsized or failing parts")
+    postcard::to_extend(value, &mut bytes).expect("messages have no unsized or failing parts");
+    bytes
 }
 
 /// Decodes what [`encode`] made. The whole input must be used up.
@@ -69,10 +70,9 @@ pub fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, DecodeError>
 pub fn decode_format<'a, T: Deserialize<'a>>(wanted: u8, bytes: &'a [u8]) -> Result<T, DecodeError> {
     match bytes.split_first() {
         None => Err(DecodeError::Malformed),
-        Some((format, body)) if *format == wanted => match postcard::take_from_bytes(body) {
-            Ok((value, [])) => Ok(value),
-            _ => Err(DecodeError::Malformed),
-        },
+        Some((format, body)) if *format == wanted => {
+            postcard::from_bytes_exact(body).map_err(|_| DecodeError::Malformed)
+        }
         Some((format, _)) => Err(DecodeError::Format(*format)),
     }
 }

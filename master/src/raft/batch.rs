@@ -4,7 +4,6 @@ use bytes::Bytes;
 use cairn_common::ids::Stamp;
 use cairn_common::wire::command::Envelope;
 use cairn_common::wire::{self, DecodeError, feature_level};
-use postcard::ser_flavors::Size;
 use serde::{Deserialize, Serialize};
 
 /// Commands that are applied together. Command `i` has stamp `base + i`.
@@ -61,7 +60,7 @@ impl Batch {
         entry.push(wire::FORMAT);
         // The fields of the struct in order, as postcard writes them; a list is its length and its elements.
         let head = (level, base, commands.len() as u64);
-        let mut entry = postcard::to_extend(&head, entry).expect("numbers can be encoded");
+        postcard::to_extend(&head, &mut entry).expect("numbers can be encoded");
         commands.iter().for_each(|command| entry.extend_from_slice(command));
         entry.into()
     }
@@ -82,9 +81,9 @@ impl Batch {
 /// A command as encoded in a log entry.
 pub fn encode_command(command: &Envelope) -> Vec<u8> {
     // Counting costs less than growing, which copies an inline body again.
-    let size = postcard::serialize_with_flavor(command, Size::default());
-    let encoded = size.and_then(|bytes| postcard::to_io(command, Vec::with_capacity(bytes)));
-    encoded.expect("commands have no unsized or failing parts")
+    let mut encoded = Vec::with_capacity(postcard::serialized_size(command).unwrap_or_default());
+    postcard::to_extend(command, &mut encoded).expect("commands have no unsized or failing parts");
+    encoded
 }
 
 #[cfg(test)]
