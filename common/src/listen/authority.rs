@@ -65,7 +65,7 @@ impl Key {
         let mut tries = (0u8..).map(|n| secret.derive("cairn 2026 p256 key", &[n]));
         let signing = tries.find_map(|candidate| SigningKey::from_slice(candidate.expose()).ok());
         let signing = signing.expect("256 derived numbers are not all beyond the curve's order");
-        let public = signing.verifying_key().to_encoded_point(false).as_bytes().to_vec();
+        let public = signing.verifying_key().to_sec1_point(false).as_bytes().to_vec();
         assert_eq!(public.len(), PUBLIC_KEY_BYTES);
         Key { signing, public }
     }
