@@ -181,3 +181,11 @@ async fn lines_wait_for_a_bucket_that_does_not_take_them_and_requests_do_not() {
     eventually("the log", async || !gateway.texts("logs").await.is_empty()).await;
     assert_eq!(stored(&gateway, "logs").await.len(), 20);
 }
+
+#[tokio::test]
+async fn a_refusal_without_a_body_is_logged_with_its_code() {
+    let gateway = with_log("logs").await;
+    assert_eq!(Request::new("HEAD", "/bucket").send(gateway.s3).await.status, 403);
+    let lines = lines(&gateway, "logs").await;
+    assert!(matches!(&lines[..], [line] if line.contains("\" 403 AccessDenied ")), "{lines:?}");
+}

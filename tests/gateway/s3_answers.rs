@@ -210,3 +210,65 @@ async fn a_url_with_a_hash_takes_no_other_body() {
         assert_eq!(url.body(body).send(gateway.s3).await.status, status, "{body}");
     }
 }
+
+#[tokio::test]
+async fn a_control_character_fails_no_answer_that_repeats_it() {
+    let gateway = TestGateway::with_bucket().await;
+    let ask = async |method: &str, target: &str, body: &str, wanted: &str| {
+        let answer = gateway.s3(Request::new(method, target).body(body)).await;
+        assert!(answer.status < 500 && answer.text().contains(wanted), "{method} {target}: {}", answer.text());
+        answer
+    };
+    let (literal, marked) = (">a\x01/<", ">a\u{fffd}/b<");
+    let upload = element(&ask("POST", "/bucket/a%01/b?uploads=", "", marked).await, "UploadId").unwrap();
+    let part = put(&gateway, &format!("/bucket/a%01/b?partNumber=1&uploadId={upload}"), "x").await;
+    let upload = format!("/bucket/a%01/b?uploadId={upload}");
+    ask("GET", &upload, "", marked).await;
+    ask("GET", "/bucket?uploads=", "", marked).await;
+    let part = format!("<Part><PartNumber>1</PartNumber><ETag>{}</ETag></Part>", part.header("etag"));
+    ask("POST", &upload, &format!("<CompleteMultipartUpload>{part}</CompleteMultipartUpload>"), marked).await;
+    for listing in ["", "&list-type=2", "&versions="] {
+        ask("GET", &format!("/bucket?delimiter=%2F{listing}"), "", literal).await;
+    }
+    ask("GET", "/?prefix=a%01%2Fb", "", marked).await;
+    ask("GET", "/bucket?max-keys=a%01%2Fb", "", marked).await;
+    ask("POST", "/bucket?delete=", "<Delete><Object><Key>a\x01/b</Key></Object></Delete>", marked).await;
+    assert_eq!(gateway.stored("a\x01/b").await, None);
+
+    let rule = "<Rule><Filter><Prefix>a\x01/b</Prefix></Filter><Status>Enabled</Status><Expiration><Days>1</Days></Expiration></Rule>";
+    put(&gateway, "/bucket?lifecycle=", &format!("<LifecycleConfiguration>{rule}</LifecycleConfiguration>")).await;
+    ask("GET", "/bucket?lifecycle=", "", marked).await;
+    ask("PUT", "/bucket?tagging=", "<Tagging><a\x01b/></Tagging>", "a\u{fffd}b is not known").await;
+}
+
+#[tokio::test]
+async fn what_a_request_calls_itself_does_not_decide_its_operation() {
+    let gateway = TestGateway::with_bucket().await;
+    put(&gateway, "/bucket/f?x-id=Anything", "text").await;
+    let copy = Request::new("PUT", "/bucket/g?x-id=PutObject").with("x-amz-copy-source", "bucket/f");
+    assert_eq!(gateway.s3(copy).await.status, 200);
+    assert_eq!(gateway.texts("bucket").await["g"], "text");
+}
+
+#[tokio::test]
+async fn headers_of_answers_have_text_beyond_ascii() {
+    let gateway = TestGateway::with_bucket().await;
+    let stored = Request::new("PUT", "/bucket/f").with("x-amz-website-redirect-location", "/Köln");
+    assert_eq!(gateway.s3(stored).await.status, 200);
+    let read = gateway.s3(Request::new("GET", "/bucket/f?response-content-disposition=K%C3%B6ln")).await;
+    assert_eq!(read.header("content-disposition"), "Köln");
+    assert_eq!(read.header("x-amz-website-redirect-location"), "/Köln");
+
+    let abort =
+        "<AbortIncompleteMultipartUpload><DaysAfterInitiation>1</DaysAfterInitiation></AbortIncompleteMultipartUpload>";
+    for (id, shown) in [("Köln", Some("Köln")), ("two\nlines", None)] {
+        let rule = format!("<Rule><ID>{id}</ID><Filter/><Status>Enabled</Status>{abort}</Rule>");
+        put(&gateway, "/bucket?lifecycle=", &format!("<LifecycleConfiguration>{rule}</LifecycleConfiguration>")).await;
+        let begun = gateway.s3(Request::new("POST", "/bucket/m?uploads=")).await;
+        let upload = element(&begun, "UploadId").unwrap();
+        let parts = gateway.s3(Request::new("GET", &format!("/bucket/m?uploadId={upload}"))).await;
+        for answer in [begun, parts] {
+            assert_eq!((answer.status, answer.find("x-amz-abort-rule-id")), (200, shown));
+        }
+    }
+}

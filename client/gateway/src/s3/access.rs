@@ -48,7 +48,7 @@ impl S3Access for Access {
     async fn check(&self, context: &mut S3AccessContext<'_>) -> S3Result<()> {
         let mut extensions = std::mem::take(context.extensions_mut());
         let operation = *extensions.get::<&'static Operation>().ok_or_else(denied)?;
-        if operation.name_in_s3s() != context.s3_op().name() {
+        if operation.name != context.s3_op().name() {
             return Err(unsupported("A request that could be for two operations"));
         }
         let query = super::head::pairs(context.uri().query().unwrap_or_default());

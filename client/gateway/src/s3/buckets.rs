@@ -4,6 +4,7 @@ use super::acl;
 use super::dto;
 use super::error::{self, error, unsupported};
 use super::public_access;
+use super::request_context::EXPECTED_OWNER;
 use super::service::{Answer, Caller};
 use super::tagging;
 use cairn_common::bucket::{BucketChange, Tags};
@@ -16,10 +17,9 @@ use cairn_common::wire::master::{BucketInfo, MasterError};
 use http::HeaderValue;
 use s3s::dto::{
     Bucket, BucketLocationConstraint, CreateBucketInput, CreateBucketOutput, DeleteBucketInput, DeleteBucketOutput,
-    GetBucketLocationInput, GetBucketLocationOutput, HeadBucketInput, HeadBucketOutput, ListBucketsInput,
-    ListBucketsOutput,
+    GetBucketLocationInput, GetBucketLocationOutput, ListBucketsInput, ListBucketsOutput,
 };
-use s3s::{S3ErrorCode, S3Response, S3Result};
+use s3s::{HttpResponse, S3ErrorCode, S3Response, S3Result};
 
 /// The region in which a bucket has no location constraint.
 const CLASSIC: &str = "us-east-1";
@@ -28,7 +28,9 @@ const CLASSIC: &str = "us-east-1";
 pub(crate) async fn create_bucket(caller: &Caller, input: CreateBucketInput) -> Answer<CreateBucketOutput> {
     let name = dto::bucket(&input.bucket)?;
     let (ownership, acl) = acl::of_new_bucket(caller, input.object_ownership.as_ref().map(|it| it.as_str()))?;
+    let mut tags = None;
     if let Some(configuration) = input.create_bucket_configuration {
+        tags = configuration.tags;
         if configuration.bucket.is_some() || configuration.location.is_some() {
             return Err(unsupported("A directory bucket"));
         }
@@ -42,7 +44,7 @@ pub(crate) async fn create_bucket(caller: &Caller, input: CreateBucketInput) -> 
             return Err(error(S3ErrorCode::InvalidLocationConstraint, message));
         }
     }
-    let tags = BucketChange { tags: Some(tagging::read(caller.new_tags())?), ..BucketChange::default() };
+    let tags = BucketChange { tags: Some(tagging::read(tags.unwrap_or_default())?), ..BucketChange::default() };
     tags.check().map_err(|problem| error(S3ErrorCode::InvalidTag, problem.to_string()))?;
     let lockable = input.object_lock_enabled_for_bucket.unwrap_or(false);
     let made = match lockable {
@@ -54,7 +56,7 @@ pub(crate) async fn create_bucket(caller: &Caller, input: CreateBucketInput) -> 
         Err(problem) if is_there_already(caller, &name, lockable, tags.tags.as_ref(), &problem).await => {}
         Err(problem) => return Err(error::operation(problem)),
     }
-    Ok(S3Response::new(CreateBucketOutput { location: Some(format!("/{name}")) }))
+    Ok(S3Response::new(CreateBucketOutput { location: Some(format!("/{name}")), bucket_arn: None }))
 }
 
 /// Gives a bucket that was made for this request its tags and its access control list. Without them it is not what was asked for, so it goes
@@ -136,13 +138,14 @@ async fn give_uploads_up(caller: &Caller, bucket: &BucketName) -> S3Result<()> {
 }
 
 /// Whether a bucket exists.
-pub(crate) async fn head_bucket(caller: &Caller, input: HeadBucketInput) -> Answer<HeadBucketOutput> {
-    look(caller, &input.bucket, input.expected_bucket_owner.as_deref()).await?;
-    let mut response = S3Response::new(HeadBucketOutput::default());
+pub(crate) async fn head_bucket(caller: &Caller, name: &BucketName) -> S3Result<HttpResponse> {
+    let info = caller.client.bucket(name).await.map_err(error::operation)?;
+    dto::must_own(dto::stated_owner(&caller.headers, EXPECTED_OWNER), Some(info.tenant))?;
+    let mut response = HttpResponse::default();
     let value = HeaderValue::from_str(caller.features.context.options.region());
-    response.headers.extend(value.map(|value| (http::HeaderName::from_static("x-amz-bucket-region"), value)));
-    if caller.features.old_stores.of(&dto::bucket(&input.bucket)?).await.map_err(error::old_store)?.is_some() {
-        response.headers.insert("x-cairn-switched", HeaderValue::from_static("true"));
+    response.headers_mut().extend(value.map(|value| (http::HeaderName::from_static("x-amz-bucket-region"), value)));
+    if caller.features.old_stores.of(name).await.map_err(error::old_store)?.is_some() {
+        response.headers_mut().insert("x-cairn-switched", HeaderValue::from_static("true"));
     }
     Ok(response)
 }
@@ -187,6 +190,7 @@ pub(crate) async fn list_buckets(caller: &Caller, input: ListBucketsInput) -> An
         && let Some((name, created)) = found.next()
     {
         buckets.push(Bucket {
+            bucket_arn: None,
             bucket_region: Some(caller.features.context.options.region().to_owned()),
             creation_date: Some(dto::time(created)),
             name: Some(name.into()),

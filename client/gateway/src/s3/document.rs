@@ -6,8 +6,6 @@ use super::error::{error, unsupported};
 use quick_xml::Reader;
 use quick_xml::events::attributes::Attribute;
 use quick_xml::events::{BytesStart, Event};
-use s3s::dto::TagSet;
-use s3s::xml::{DeResult, Deserializer};
 use s3s::{S3Error, S3ErrorCode, S3Result};
 
 /// Characters of an unknown name that the answer repeats.
@@ -123,7 +121,7 @@ const DOCUMENTS: &[Elements] = &[
 ];
 
 /// The element that blocks ways of encrypting, and the only text that it may have in it: that none is blocked, which is the case.
-const BLOCKED: (&str, &[u8]) = ("EncryptionType", b"NONE");
+const BLOCKED: (&str, &str) = ("EncryptionType", "NONE");
 
 /// Elements with a whole number in them.
 const NUMBERS: &[&str] = &[
@@ -143,19 +141,19 @@ const NUMBERS: &[&str] = &[
 type AllowedChildren = Option<&'static [&'static str]>;
 
 /// Refuses a document with anything in it that is not known. Whether anything is missing is not asked here; and what is none of these documents
-/// is checked elsewhere. Returns the tags of a bucket that is to be created, which `s3s` ignores.
-pub(super) fn check(document: &[u8]) -> S3Result<TagSet> {
+/// is checked elsewhere.
+pub(super) fn check(document: &[u8]) -> S3Result<()> {
     let mut reader = Reader::from_reader(document);
     reader.config_mut().expand_empty_elements = true;
-    let Some(elements) = which(&mut reader) else { return Ok(TagSet::new()) };
+    let Some(elements) = which(&mut reader) else { return Ok(()) };
     let mut open = vec![inner_of(elements, elements[0].0)];
     let (mut blocks, mut counts) = (false, false);
     while let Some(inner) = open.last().copied() {
         match reader.read_event().map_err(|_| malformed("it ends too early or is no XML"))? {
             Event::Start(start) => {
                 open.push(enter(elements, inner, &start)?);
-                blocks = start.name().as_ref() == BLOCKED.0.as_bytes();
-                counts = NUMBERS.iter().any(|name| name.as_bytes() == start.name().as_ref());
+                blocks = start.name().as_ref() == BLOCKED.0;
+                counts = NUMBERS.contains(&start.name().as_ref());
             }
             Event::End(_) => {
                 open.pop();
@@ -176,23 +174,7 @@ pub(super) fn check(document: &[u8]) -> S3Result<TagSet> {
             _ => {}
         }
     }
-    let is_bucket = elements[0].0 == "CreateBucketConfiguration";
-    if is_bucket { tags(document).map_err(|_| malformed("a tag has a Key and a Value")) } else { Ok(TagSet::new()) }
-}
-
-/// The tags in a `CreateBucketConfiguration`.
-fn tags(document: &[u8]) -> DeResult<TagSet> {
-    fn skip(deserializer: &mut Deserializer<'_>) -> DeResult {
-        deserializer.for_each_element(|inner, _| skip(inner))
-    }
-    let mut tags = TagSet::new();
-    Deserializer::new(document).named_element("CreateBucketConfiguration", |inner| {
-        inner.for_each_element(|inner, name| match name {
-            b"Tags" => inner.for_each_element(|tag, _| tag.content().map(|tag| tags.push(tag))),
-            _ => skip(inner),
-        })
-    })?;
-    Ok(tags)
+    Ok(())
 }
 
 /// Which document it is, by its outermost element.
@@ -200,7 +182,7 @@ fn which(reader: &mut Reader<&[u8]>) -> Option<Elements> {
     loop {
         match reader.read_event().ok()? {
             Event::Start(start) => {
-                let is_it = |elements: &&Elements| elements[0].0.as_bytes() == start.name().as_ref();
+                let is_it = |elements: &&Elements| elements[0].0 == start.name().as_ref();
                 return DOCUMENTS.iter().find(is_it).copied();
             }
             // A policy is JSON.
@@ -212,13 +194,13 @@ fn which(reader: &mut Reader<&[u8]>) -> Option<Elements> {
 }
 
 /// Blanks around it, and numbers that are too small, are left to its reader.
-fn is_number(text: &[u8]) -> bool {
+fn is_number(text: &str) -> bool {
     let text = text.trim_ascii();
-    text.strip_prefix(b"-").unwrap_or(text).iter().all(u8::is_ascii_digit)
+    text.strip_prefix('-').unwrap_or(text).bytes().all(|byte| byte.is_ascii_digit())
 }
 
-fn is_blank(text: &[u8]) -> bool {
-    text.iter().all(u8::is_ascii_whitespace)
+fn is_blank(text: &str) -> bool {
+    text.trim_ascii().is_empty()
 }
 
 fn inner_of(elements: Elements, name: &str) -> AllowedChildren {
@@ -227,19 +209,18 @@ fn inner_of(elements: Elements, name: &str) -> AllowedChildren {
 
 /// What an element may have in it that stands where `place` may.
 fn enter(elements: Elements, place: AllowedChildren, start: &BytesStart<'_>) -> S3Result<AllowedChildren> {
-    let name = start.name();
-    let name = String::from_utf8_lossy(name.as_ref());
-    if !place.unwrap_or_default().contains(&name.as_ref()) {
+    let name = start.name().into_inner();
+    if !place.unwrap_or_default().contains(&name) {
         let start: String = name.chars().take(SHOWN_MAX).collect();
         return Err(malformed(&format!("{start} is not known in that place")));
     }
     only_names_of_types(start)?;
-    Ok(inner_of(elements, &name))
+    Ok(inner_of(elements, name))
 }
 
 /// Attributes name spaces and types, and nothing of what is asked for: that is in elements.
 fn only_names_of_types(start: &BytesStart<'_>) -> S3Result<()> {
-    let is_name = |name: &[u8]| name == b"xmlns" || name.starts_with(b"xmlns:") || name.ends_with(b":type");
+    let is_name = |name: &str| name == "xmlns" || name.starts_with("xmlns:") || name.ends_with(":type");
     let foreign = |attribute: Result<Attribute<'_>, _>| !attribute.is_ok_and(|known| is_name(known.key.as_ref()));
     if start.attributes().any(foreign) { Err(malformed("an attribute is not known")) } else { Ok(()) }
 }
@@ -350,20 +331,6 @@ mod tests {
         assert_eq!(rule("<Filter Prefix=\"a\"/>").as_deref(), Some("MalformedXML"));
         let version = "<Delete><Object VersionId=\"1\"><Key>a</Key></Object></Delete>";
         assert_eq!(code(version).as_deref(), Some("MalformedXML"));
-    }
-
-    #[test]
-    fn labels_of_a_new_bucket_are_read_here() {
-        let tags = |inner: &str| {
-            check(format!("<CreateBucketConfiguration>{inner}</CreateBucketConfiguration>").as_bytes()).unwrap()
-        };
-        let found = tags(
-            "<Bucket><Type>x</Type></Bucket><Tags><Tag><Key>a</Key><Value>b &amp; c</Value></Tag> <Tag><Key>d</Key><Value/></Tag>\
-             </Tags><LocationConstraint>eu</LocationConstraint>",
-        );
-        let pairs: Vec<_> = found.iter().map(|tag| (tag.key.as_deref(), tag.value.as_deref())).collect();
-        assert_eq!(pairs, [(Some("a"), Some("b & c")), (Some("d"), Some(""))]);
-        assert!(tags("<LocationConstraint>eu</LocationConstraint>").is_empty());
     }
 
     #[test]

@@ -196,7 +196,7 @@ impl Sums {
     }
 }
 
-/// An answer with the [`Sums`] that stand first in it in the five fields that many have for them.
+/// An answer with the [`Sums`] that stand first in it in the fields that many have for them.
 macro_rules! with_sums {
     ($answer:ident { $sums:ident, $($fields:tt)* }) => {
         $answer {
@@ -205,6 +205,11 @@ macro_rules! with_sums {
             checksum_crc64nvme: $sums.crc64nvme,
             checksum_sha1: $sums.sha1,
             checksum_sha256: $sums.sha256,
+            checksum_md5: None,
+            checksum_sha512: None,
+            checksum_xxhash128: None,
+            checksum_xxhash3: None,
+            checksum_xxhash64: None,
             $($fields)*
         }
     };

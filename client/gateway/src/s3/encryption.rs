@@ -204,6 +204,7 @@ pub(crate) async fn get_bucket(caller: &Caller, input: GetBucketEncryptionInput)
     let by_default = ServerSideEncryptionByDefault { kms_master_key_id, sse_algorithm };
     let rule = ServerSideEncryptionRule {
         apply_server_side_encryption_by_default: Some(by_default),
+        blocked_encryption_types: None,
         bucket_key_enabled: Some(false),
     };
     let configuration = ServerSideEncryptionConfiguration { rules: vec![rule] };

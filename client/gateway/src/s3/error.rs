@@ -2,6 +2,7 @@
 //!
 //! Messages say what happened and what to do, in our words; what went wrong inside is logged here and never sent.
 
+use super::xml_text::writable;
 use crate::conditions::MalformedTags;
 use crate::credentials::CredentialError;
 use crate::old_store::OldStoreError;
@@ -26,12 +27,12 @@ use std::borrow::Cow;
 
 /// An error with a code of `s3s` and a message.
 pub(crate) fn error(code: S3ErrorCode, message: impl Into<Cow<'static, str>>) -> S3Error {
-    S3Error::with_message(code, message)
+    S3Error::with_message(code, writable(message.into()))
 }
 
 /// An error whose code `s3s` does not know.
 pub(crate) fn custom(code: &'static str, status: StatusCode, message: impl Into<Cow<'static, str>>) -> S3Error {
-    let mut error = S3Error::with_message(S3ErrorCode::Custom(code.into()), message);
+    let mut error = error(S3ErrorCode::Custom(code.into()), message);
     error.set_status_code(status);
     error
 }

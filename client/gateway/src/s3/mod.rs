@@ -2,11 +2,12 @@
 //!
 //! A request goes through [`head`] (who signed what) and [`route`] (which [`operation`] it asks for), then its signature is verified ([`signed`]). `s3s`
 //! asks [`access`] whether the key may do this, and calls an operation of
-//! [`service`]; GetObject, HeadObject and DeleteObject do without it ([`direct`]). Bodies of uploads go around `s3s` ([`upload_body`]); all others are bounded and checked on their way in
+//! [`service`]; a few operations do without it ([`direct`]). Bodies of uploads go around `s3s` ([`upload_body`]); all others are bounded and checked on their way in
 //! ([`xml_body`]). Errors get their request id, and their code from [`error`]. Requests for IAM and STS leave this way at its start ([`iam`]).
 
 mod access;
 mod acl;
+mod answer_document;
 mod buckets;
 mod copy;
 mod cors;
@@ -98,6 +99,10 @@ use std::sync::Arc;
 /// Headers of which `s3s` reads the first digits, whatever follows them.
 const NUMBER_HEADERS: [&str; 3] = ["x-amz-max-parts", "x-amz-mp-object-size", "x-amz-part-number-marker"];
 
+/// Parameters that `s3s` reads as a number or a flag. Its refusal of one with a control character would be an internal error.
+const TYPED_PARAMETERS: [&str; 7] =
+    ["fetch-owner", "max-buckets", "max-keys", "max-parts", "max-uploads", "part-number-marker", "partNumber"];
+
 /// What every S3 request needs.
 struct S3State {
     features: Arc<Features>,
@@ -128,6 +133,10 @@ fn config() -> S3Config {
     // Forms go another way; should one come here, nothing of it is kept.
     config.post_object_max_file_size = 0;
     config.form_max_fields_size = 0;
+    // So do the bodies of uploads, whose stated length includes their framing.
+    config.put_object_max_size = None;
+    // What a request asks for decides its operation, not what it calls itself in `x-id`.
+    config.operation_id_routing = false;
     config
 }
 
@@ -206,6 +215,11 @@ async fn admit(door: &S3State, mut parts: Parts, body: axum::body::Body, log: &A
     for name in NUMBER_HEADERS {
         parsed_header(&signed.headers, name, |text| text.parse::<i64>().ok())?;
     }
+    for (name, value) in &query {
+        if TYPED_PARAMETERS.contains(&name.as_str()) && value.contains(char::is_control) {
+            return Err(error::argument(name, value, format!("invalid query: {name}: {value}")));
+        }
+    }
     parts.extensions.insert(operation);
     parts.extensions.insert(Arc::clone(log));
     let mut failure = None;
@@ -219,7 +233,7 @@ async fn admit(door: &S3State, mut parts: Parts, body: axum::body::Body, log: &A
             let kind = document_kind(&parts, &query);
             let (body, failed) = XmlBody::new(body, kind, length, expected, (&door.large, sharer));
             parts.extensions.insert(body);
-            parts.extensions.insert(failure.insert(failed).clone());
+            failure = Some(failed);
         }
     }
     let answer = Box::pin(signed.answer(parts, |signed, parts| door.service.call(signed.for_s3s(parts)))).await;

@@ -230,16 +230,6 @@ impl Operation {
         self.asks.split_ascii_whitespace().filter(|word| !word.ends_with('?'))
     }
 
-    /// What `s3s` takes it for.
-    pub(crate) fn name_in_s3s(&self) -> &'static str {
-        if self.renames() { "PutObject" } else { self.name }
-    }
-
-    /// Whether it gives an object another key, which `s3s` does not know.
-    pub(crate) fn renames(&self) -> bool {
-        self.name == "RenameObject"
-    }
-
     /// Whether it changes something.
     pub(crate) fn changes(&self) -> bool {
         !matches!(self.method, "GET" | "HEAD")

@@ -5,7 +5,6 @@ use super::dto::{self, Sums, with_sums};
 use super::encryption;
 use super::error::{self, error};
 use super::lifecycle;
-use super::rename;
 use super::service::{Answer, Caller};
 use super::unsupported;
 use super::upload_body::PendingBody;
@@ -26,9 +25,6 @@ use s3s::{S3Error, S3ErrorCode, S3Response, S3Result};
 
 /// Stores an object. Nothing is visible before the whole body, every signature and every checksum was found right.
 pub(crate) async fn put_object(caller: &Caller, input: PutObjectInput) -> Answer<PutObjectOutput> {
-    if caller.renames() {
-        return rename::rename_object(caller, input).await;
-    }
     let path = dto::path(&input.bucket, &input.key)?;
     let (wish, system) = unsupported::wishes(caller, &path).await?;
     let attributes = dto::attributes(&caller.headers, input.metadata)?;

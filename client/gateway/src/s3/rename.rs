@@ -1,30 +1,25 @@
 //! RenameObject: an object gets another key in its bucket, in one step, whatever its size.
-//!
-//! `s3s` does not know the operation and takes the request for PutObject, which it is but for its query. So its signature and the right to
-//! write are checked as there, and the operation in its extensions says what is meant.
 
 use super::dto;
 use super::error::{self, error};
-use super::service::{Answer, Caller};
+use super::service::Caller;
 use crate::bucket_log::OtherObject;
 use crate::conditions::ConditionHeaders;
 use crate::made_private::MadePrivate;
 use cairn_common::name::FilePath;
 use cairn_common::policy::Action;
 use percent_encoding::percent_decode;
-use s3s::dto::{PutObjectInput, PutObjectOutput};
-use s3s::{S3ErrorCode, S3Response};
+use s3s::{HttpResponse, S3ErrorCode, S3Result};
 
 /// Where the old key stands, percent-encoded.
 const SOURCE: &str = "x-amz-rename-source";
 
 /// Gives an object another key. The masters ask for the rights to read and to remove what had it.
-pub(crate) async fn rename_object(caller: &Caller, input: PutObjectInput) -> Answer<PutObjectOutput> {
-    let to = dto::path(&input.bucket, &input.key)?;
+pub(crate) async fn rename_object(caller: &Caller, to: FilePath) -> S3Result<HttpResponse> {
     let headers = &caller.headers;
     let key = headers.get(SOURCE).and_then(|value| percent_decode(value.as_bytes()).decode_utf8().ok());
     let key = key.ok_or_else(|| error(S3ErrorCode::InvalidArgument, "x-amz-rename-source is not a key in UTF-8"))?;
-    let from: FilePath = dto::path(&input.bucket, &key)?;
+    let from = dto::path(to.bucket.as_str(), &key)?;
     if let Some(notes) = caller.notes() {
         notes.add([OtherObject::source(&from, None)]);
     }
@@ -34,5 +29,7 @@ pub(crate) async fn rename_object(caller: &Caller, input: PutObjectInput) -> Ans
     let made_private = MadePrivate::default();
     let client = made_private.noting(&caller.client);
     client.rename(&from, from_condition, &to.key, condition).await.map_err(error::operation)?;
-    Ok(S3Response::with_headers(PutObjectOutput::default(), made_private.headers()))
+    let mut response = HttpResponse::default();
+    *response.headers_mut() = made_private.headers();
+    Ok(response)
 }

@@ -1,6 +1,7 @@
-//! Outgoing responses: request ids in errors, messages where `s3s` gives none, no body where HTTP allows none.
+//! Outgoing responses: request ids in errors, messages where `s3s` gives a vague one, no body where HTTP allows none.
 
-use super::error::{MEMBER, MISMATCH};
+use super::answer_document::AnswerDocument;
+use super::error::MEMBER;
 use super::head;
 use super::host::BaseDomains;
 use super::list_entries::ListEntries;
@@ -13,7 +14,7 @@ use http::request::Parts;
 use http::{HeaderName, HeaderValue, Method, StatusCode, Uri, header};
 use percent_encoding::percent_decode_str;
 use quick_xml::escape::escape;
-use s3s::{HttpError, HttpResponse, S3Error};
+use s3s::{HttpError, HttpResponse, S3Error, S3ErrorCode};
 use std::borrow::Cow;
 
 const REGION: HeaderName = HeaderName::from_static("x-amz-bucket-region");
@@ -40,9 +41,12 @@ pub(crate) fn answer(answer: Result<HttpResponse, HttpError>, region: &str, log:
     if status == StatusCode::SERVICE_UNAVAILABLE {
         response.headers_mut().entry(header::RETRY_AFTER).or_insert_with(|| HeaderValue::from(RETRY_AFTER_S));
     }
-    if let Some((entries, document)) = response.extensions_mut().remove::<ListEntries>().zip(response.body().bytes()) {
-        let listing = entries.into_document(&written(&String::from_utf8_lossy(&document)));
-        return response.map(|_| Body::from(listing));
+    if let Some(AnswerDocument(document)) = response.extensions_mut().remove() {
+        let document = match response.extensions_mut().remove::<ListEntries>() {
+            Some(entries) => entries.into_document(&written(&document)),
+            None => written(&document).into_owned(),
+        };
+        return response.map(|_| Body::from(document));
     }
     let is_xml = response.headers().get(header::CONTENT_TYPE).is_some_and(|kind| kind == "application/xml");
     // Objects are streams, whatever their type.
@@ -194,18 +198,21 @@ fn bare_tag(document: &str) -> Option<String> {
     Some([&document[..before], &document[before + 1..after], &document[after + 1..]].concat())
 }
 
-/// The document of an error with the request's id in it, and a message if it has none. Where the region was wrong, the right one
+/// The document of an error with the request's id in it, and our message in place of a stock one. Where the region was wrong, the right one
 /// is named: some clients begin with any region and learn it from there.
 fn explain(document: &str, region: &str, id: &str) -> Option<String> {
     let inner = document.strip_suffix("</Error>")?;
     let code = code_of(inner)?;
-    let message =
-        if inner.contains("<Message>") { String::new() } else { format!("<Message>{}</Message>", message(code)) };
+    let stock = S3ErrorCode::from_bytes(code.as_bytes()).and_then(|code| code.default_message());
+    let inner = match stock.zip(message(code)) {
+        Some((stock, ours)) => inner.replace(&format!(">{}<", escape(stock)), &format!(">{ours}<")),
+        None => inner.to_owned(),
+    };
     let region = match code {
         "AuthorizationHeaderMalformed" | "AuthorizationQueryParametersError" => format!("<Region>{region}</Region>"),
         _ => String::new(),
     };
-    Some(format!("{inner}{message}{region}<RequestId>{id}</RequestId></Error>"))
+    Some(format!("{inner}{region}<RequestId>{id}</RequestId></Error>"))
 }
 
 /// The code in the document of an error.
@@ -214,10 +221,8 @@ fn code_of(document: &str) -> Option<&str> {
 }
 
 /// Messages for the errors that `s3s` finds. No character of these needs escaping in XML.
-fn message(code: &str) -> &'static str {
-    match code {
-        "AccessDenied" => "Access Denied",
-        "SignatureDoesNotMatch" => MISMATCH,
+fn message(code: &str) -> Option<&'static str> {
+    Some(match code {
         "InvalidURI" => "The path is not valid: it must be percent-encoded UTF-8",
         "InvalidBucketName" => "The name of the bucket is not valid",
         "KeyTooLongError" => "The key is too long: a key has at most 1,024 bytes",
@@ -228,8 +233,8 @@ fn message(code: &str) -> &'static str {
         "IncompleteBody" => "The body does not have the length that was stated",
         "MaxMessageLengthExceeded" => "The body is larger than such a request may have",
         "InternalError" => "We met an internal error; it was logged under the id of this request",
-        _ => "The request was refused",
-    }
+        _ => return None,
+    })
 }
 
 fn broken(what: &str) -> Response {
@@ -254,10 +259,12 @@ mod tests {
 
     #[test]
     fn errors_get_the_id_of_their_request_and_a_message() {
-        let bare = "<?xml version=\"1.0\"?><Error><Code>AccessDenied</Code></Error>";
-        let whole = "<?xml version=\"1.0\"?><Error><Code>AccessDenied</Code><Message>Access Denied</Message>\
-                     <RequestId>00AB</RequestId></Error>";
-        assert_eq!(explain(bare, "r", "00AB").unwrap(), whole);
+        for code in ["InvalidURI", "KeyTooLongError", "MalformedXML", "MissingContentLength", "InternalError"] {
+            let stock = S3Error::new(code.parse().unwrap()).to_http_response().unwrap().body().bytes().unwrap();
+            let whole = explain(str::from_utf8(&stock).unwrap(), "r", "00AB").unwrap();
+            let end = format!("<Message>{}</Message><RequestId>00AB</RequestId></Error>", message(code).unwrap());
+            assert!(whole.ends_with(&end), "{whole}");
+        }
         let with = "<Error><Code>NoSuchKey</Code><Message>gone</Message></Error>";
         let whole = "<Error><Code>NoSuchKey</Code><Message>gone</Message><RequestId>1</RequestId></Error>";
         assert_eq!(explain(with, "r", "1").unwrap(), whole);

@@ -8,7 +8,7 @@ use super::dto;
 use super::error::unsupported;
 use super::host::BaseDomains;
 use super::operation::{Level, Operation, Query};
-use cairn_common::name::FilePath;
+use cairn_common::name::{BucketName, Key};
 use http::request::Parts;
 use http::{HeaderMap, Uri, header};
 use percent_encoding::percent_decode_str;
@@ -38,11 +38,14 @@ fn level(parts: &Parts, domains: &BaseDomains) -> Level {
     }
 }
 
-/// The object that a request of [`Level::Object`] names.
-pub(super) fn object(uri: &Uri, headers: &HeaderMap, domains: &BaseDomains) -> S3Result<FilePath> {
+/// The bucket that a request names, and the key, unless it is of [`Level::Bucket`].
+pub(super) fn subject(uri: &Uri, headers: &HeaderMap, domains: &BaseDomains) -> S3Result<(BucketName, Option<Key>)> {
     let path = percent_decode_str(uri.path()).decode_utf8().map_err(|_| S3Error::new(S3ErrorCode::InvalidURI))?;
     let (bucket, key) = domains.split(headers.get(header::HOST), &path);
-    dto::path(&bucket, key)
+    match key {
+        "" => Ok((dto::bucket(&bucket)?, None)),
+        key => dto::path(&bucket, key).map(|path| (path.bucket, Some(path.key))),
+    }
 }
 
 #[cfg(test)]
@@ -88,8 +91,8 @@ mod tests {
     fn the_path_of_an_object_is_decoded_once_and_never_tidied() {
         let named = |host: &str, uri: &str| {
             let headers = HeaderMap::from_iter([(header::HOST, host.parse().unwrap())]);
-            match object(&uri.parse().unwrap(), &headers, &BaseDomains::new(&["s3.test".to_owned()])) {
-                Ok(path) => format!("{} {}", path.bucket, path.key.as_str()),
+            match subject(&uri.parse().unwrap(), &headers, &BaseDomains::new(&["s3.test".to_owned()])) {
+                Ok((bucket, key)) => format!("{bucket} {}", key.unwrap().as_str()),
                 Err(refusal) => refusal.code().as_str().to_owned(),
             }
         };

@@ -1,11 +1,10 @@
 //! The operations, as `s3s` calls them: each hands on to a function of its own module.
 
 use super::access::must;
+use super::answer_document;
 use super::error::{self, denied, error};
-use super::operation::Operation;
 use super::signed::SignedRequest;
 use super::upload_body::PendingBody;
-use super::xml_body::BodyFailure;
 use super::{
     acl, buckets, copy, cors, delete, encryption, get, lifecycle, list, lock, logging, multipart, notify, policy,
     public_access, put, settings, tagging, unconfigured, versioning, website,
@@ -31,9 +30,9 @@ use cairn_common::website::Website;
 use cairn_common::wire::master::{FilesPage, ListRequest, ListingDetails, MasterError};
 use cairn_import::{DRY_RUN_HEADER, origin};
 use http::{Extensions, HeaderMap};
-use s3s::dto::{self, TagSet};
+use s3s::dto;
 use s3s::{S3, S3ErrorCode, S3Request, S3Response, S3Result};
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 /// Header of a listing that is to name only what has to be taken over from the old store of a bucket: current objects, or what its value
 /// [names](Remaining::named). A request about an object that has it takes over all versions of that.
@@ -58,8 +57,6 @@ pub(crate) struct Caller {
     pub(crate) is_secure: bool,
     identity: RequestIdentity,
     arrival: Option<PendingBody>,
-    document: Option<BodyFailure>,
-    renames: bool,
     log: Option<Arc<RequestLog>>,
 }
 
@@ -90,9 +87,7 @@ impl Caller {
             features: Arc::clone(features),
             identity,
             arrival: extensions.remove(),
-            document: extensions.remove(),
             log,
-            renames: extensions.get::<&'static Operation>().is_some_and(|operation| operation.renames()),
         })
     }
 
@@ -119,17 +114,6 @@ impl Caller {
     /// The secret that the request was signed with.
     pub(crate) fn secret(&self) -> &str {
         &self.identity.key.secret
-    }
-
-    /// Whether what `s3s` takes for PutObject is to rename.
-    pub(crate) fn renames(&self) -> bool {
-        self.renames
-    }
-
-    /// The tags in the document of a bucket that is to be made.
-    pub(crate) fn new_tags(&self) -> TagSet {
-        let tags = self.document.as_ref().map(|document| document.1.lock().unwrap_or_else(PoisonError::into_inner));
-        tags.map(|mut tags| std::mem::take(&mut *tags)).unwrap_or_default()
     }
 
     /// Whether the caller's grants allow it to remove a file. If not, the bucket's policy may.
@@ -219,8 +203,10 @@ impl Service {
 }
 
 /// Hands operations on to functions of the same parameters; those that put a setting of a bucket back, with what it becomes.
+///
+/// Braces follow an output that can repeat text of users, whose document is written by [`answer_document`]. They name its fields that are headers.
 macro_rules! operations {
-    ($($operation:ident($input:ident) -> $output:ident = $function:path $(, $value:expr)?;)*) => {
+    ($($operation:ident($input:ident) -> $output:ident $({ $($header:ident),* })? = $function:path $(, $value:expr)?;)*) => {
         #[async_trait]
         impl S3 for Service {
             $(async fn $operation(
@@ -228,7 +214,11 @@ macro_rules! operations {
                 request: S3Request<dto::$input>,
             ) -> S3Result<S3Response<dto::$output>> {
                 let (caller, input) = self.caller(request)?;
-                operations!(@call $function, caller, input $(, $value)?)
+                let answer = operations!(@call $function, caller, input $(, $value)?)?;
+                $(let answer = answer_document::write(answer, |_whole, _headers| {
+                    $(_headers.$header = _whole.$header;)*
+                })?;)?
+                Ok(answer)
             })*
         }
     };
@@ -242,29 +232,28 @@ operations! {
     get_object_attributes(GetObjectAttributesInput) -> GetObjectAttributesOutput = get::get_object_attributes;
     put_object(PutObjectInput) -> PutObjectOutput = put::put_object;
     copy_object(CopyObjectInput) -> CopyObjectOutput = copy::copy_object;
-    delete_objects(DeleteObjectsInput) -> DeleteObjectsOutput = delete::delete_objects;
-    list_objects(ListObjectsInput) -> ListObjectsOutput = list::list_objects;
-    list_objects_v2(ListObjectsV2Input) -> ListObjectsV2Output = list::list_objects_v2;
-    list_object_versions(ListObjectVersionsInput) -> ListObjectVersionsOutput = versioning::list;
-    create_multipart_upload(CreateMultipartUploadInput) -> CreateMultipartUploadOutput = multipart::create;
+    delete_objects(DeleteObjectsInput) -> DeleteObjectsOutput {} = delete::delete_objects;
+    list_objects(ListObjectsInput) -> ListObjectsOutput {} = list::list_objects;
+    list_objects_v2(ListObjectsV2Input) -> ListObjectsV2Output {} = list::list_objects_v2;
+    list_object_versions(ListObjectVersionsInput) -> ListObjectVersionsOutput {} = versioning::list;
+    create_multipart_upload(CreateMultipartUploadInput) -> CreateMultipartUploadOutput { checksum_algorithm, checksum_type } = multipart::create;
     upload_part(UploadPartInput) -> UploadPartOutput = multipart::upload_part;
     upload_part_copy(UploadPartCopyInput) -> UploadPartCopyOutput = multipart::upload_part_copy;
-    complete_multipart_upload(CompleteMultipartUploadInput) -> CompleteMultipartUploadOutput = multipart::complete;
+    complete_multipart_upload(CompleteMultipartUploadInput) -> CompleteMultipartUploadOutput { expiration, version_id } = multipart::complete;
     abort_multipart_upload(AbortMultipartUploadInput) -> AbortMultipartUploadOutput = multipart::abort;
-    list_parts(ListPartsInput) -> ListPartsOutput = multipart::list_parts;
-    list_multipart_uploads(ListMultipartUploadsInput) -> ListMultipartUploadsOutput = multipart::list_uploads;
+    list_parts(ListPartsInput) -> ListPartsOutput {} = multipart::list_parts;
+    list_multipart_uploads(ListMultipartUploadsInput) -> ListMultipartUploadsOutput {} = multipart::list_uploads;
     create_bucket(CreateBucketInput) -> CreateBucketOutput = buckets::create_bucket;
     delete_bucket(DeleteBucketInput) -> DeleteBucketOutput = buckets::delete_bucket;
-    head_bucket(HeadBucketInput) -> HeadBucketOutput = buckets::head_bucket;
-    list_buckets(ListBucketsInput) -> ListBucketsOutput = buckets::list_buckets;
+    list_buckets(ListBucketsInput) -> ListBucketsOutput {} = buckets::list_buckets;
     get_bucket_location(GetBucketLocationInput) -> GetBucketLocationOutput = buckets::get_bucket_location;
     get_bucket_versioning(GetBucketVersioningInput) -> GetBucketVersioningOutput = versioning::get;
     put_bucket_versioning(PutBucketVersioningInput) -> PutBucketVersioningOutput = versioning::put;
-    get_bucket_acl(GetBucketAclInput) -> GetBucketAclOutput = acl::get_bucket;
+    get_bucket_acl(GetBucketAclInput) -> GetBucketAclOutput {} = acl::get_bucket;
     put_bucket_acl(PutBucketAclInput) -> PutBucketAclOutput = acl::put_bucket;
-    get_object_acl(GetObjectAclInput) -> GetObjectAclOutput = acl::get_object;
+    get_object_acl(GetObjectAclInput) -> GetObjectAclOutput {} = acl::get_object;
     put_object_acl(PutObjectAclInput) -> PutObjectAclOutput = acl::put_object;
-    get_object_tagging(GetObjectTaggingInput) -> GetObjectTaggingOutput = tagging::object;
+    get_object_tagging(GetObjectTaggingInput) -> GetObjectTaggingOutput { version_id } = tagging::object;
     put_object_tagging(PutObjectTaggingInput) -> PutObjectTaggingOutput = tagging::put_object;
     delete_object_tagging(DeleteObjectTaggingInput) -> DeleteObjectTaggingOutput = tagging::delete_object;
     put_bucket_tagging(PutBucketTaggingInput) -> PutBucketTaggingOutput = tagging::put_bucket;
@@ -273,18 +262,18 @@ operations! {
     put_object_legal_hold(PutObjectLegalHoldInput) -> PutObjectLegalHoldOutput = lock::put_legal_hold;
     get_object_retention(GetObjectRetentionInput) -> GetObjectRetentionOutput = lock::retention;
     put_object_retention(PutObjectRetentionInput) -> PutObjectRetentionOutput = lock::put_retention;
-    get_bucket_lifecycle_configuration(GetBucketLifecycleConfigurationInput) -> GetBucketLifecycleConfigurationOutput = lifecycle::get;
+    get_bucket_lifecycle_configuration(GetBucketLifecycleConfigurationInput) -> GetBucketLifecycleConfigurationOutput { transition_default_minimum_object_size } = lifecycle::get;
     put_bucket_lifecycle_configuration(PutBucketLifecycleConfigurationInput) -> PutBucketLifecycleConfigurationOutput = lifecycle::put;
     delete_bucket_lifecycle(DeleteBucketLifecycleInput) -> DeleteBucketLifecycleOutput = settings::put, Vec::<LifecycleRule>::new();
     get_bucket_policy(GetBucketPolicyInput) -> GetBucketPolicyOutput = policy::get;
     get_bucket_policy_status(GetBucketPolicyStatusInput) -> GetBucketPolicyStatusOutput = policy::status;
     put_bucket_policy(PutBucketPolicyInput) -> PutBucketPolicyOutput = policy::put;
     delete_bucket_policy(DeleteBucketPolicyInput) -> DeleteBucketPolicyOutput = policy::delete;
-    get_bucket_tagging(GetBucketTaggingInput) -> GetBucketTaggingOutput = tagging::bucket;
-    get_bucket_cors(GetBucketCorsInput) -> GetBucketCorsOutput = cors::get;
+    get_bucket_tagging(GetBucketTaggingInput) -> GetBucketTaggingOutput {} = tagging::bucket;
+    get_bucket_cors(GetBucketCorsInput) -> GetBucketCorsOutput {} = cors::get;
     put_bucket_cors(PutBucketCorsInput) -> PutBucketCorsOutput = cors::put;
     delete_bucket_cors(DeleteBucketCorsInput) -> DeleteBucketCorsOutput = settings::put, Vec::<CorsRule>::new();
-    get_bucket_website(GetBucketWebsiteInput) -> GetBucketWebsiteOutput = website::get;
+    get_bucket_website(GetBucketWebsiteInput) -> GetBucketWebsiteOutput {} = website::get;
     put_bucket_website(PutBucketWebsiteInput) -> PutBucketWebsiteOutput = website::put;
     delete_bucket_website(DeleteBucketWebsiteInput) -> DeleteBucketWebsiteOutput = settings::put, None::<Website>;
     get_bucket_encryption(GetBucketEncryptionInput) -> GetBucketEncryptionOutput = encryption::get_bucket;
@@ -299,9 +288,9 @@ operations! {
     put_bucket_ownership_controls(PutBucketOwnershipControlsInput) -> PutBucketOwnershipControlsOutput = public_access::put_ownership;
     delete_bucket_ownership_controls(DeleteBucketOwnershipControlsInput) -> DeleteBucketOwnershipControlsOutput = public_access::delete_ownership;
     get_object_torrent(GetObjectTorrentInput) -> GetObjectTorrentOutput = unconfigured::torrent;
-    get_bucket_logging(GetBucketLoggingInput) -> GetBucketLoggingOutput = logging::get;
+    get_bucket_logging(GetBucketLoggingInput) -> GetBucketLoggingOutput {} = logging::get;
     put_bucket_logging(PutBucketLoggingInput) -> PutBucketLoggingOutput = logging::put;
-    get_bucket_notification_configuration(GetBucketNotificationConfigurationInput) -> GetBucketNotificationConfigurationOutput = notify::get;
+    get_bucket_notification_configuration(GetBucketNotificationConfigurationInput) -> GetBucketNotificationConfigurationOutput {} = notify::get;
     put_bucket_notification_configuration(PutBucketNotificationConfigurationInput) -> PutBucketNotificationConfigurationOutput = notify::put;
     get_bucket_request_payment(GetBucketRequestPaymentInput) -> GetBucketRequestPaymentOutput = settings::request_payment;
     get_bucket_accelerate_configuration(GetBucketAccelerateConfigurationInput) -> GetBucketAccelerateConfigurationOutput = settings::accelerate;

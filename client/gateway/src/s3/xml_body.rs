@@ -6,7 +6,7 @@
 
 use super::document;
 use super::error::{self, error as answer};
-use super::xml_text::{without_cdata, without_elements};
+use super::xml_text::without_cdata;
 use crate::limits::{CDATA_GROWTH_MAX_BYTES, LARGE_XML_BYTES, XML_LIST_MAX_BYTES, XML_LIST_TAGS_MAX, XML_MAX_BYTES};
 use crate::shares::{Sharer, Shares};
 use crate::upload::{BodyError, BodyInspector, ExpectedDigests, IncomingBody};
@@ -16,13 +16,12 @@ use futures::stream;
 use http_body::Frame;
 use http_body_util::StreamBody;
 use s3s::crypto::{Checksum as _, Md5};
-use s3s::dto::TagSet;
 use s3s::{Body, S3Error, S3ErrorCode, S3Result};
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// Why a body failed, for the answer; and the tags in one that did not, which `s3s` ignores.
+/// Why a body failed, for the answer.
 #[derive(Clone, Default)]
-pub(crate) struct BodyFailure(Arc<Mutex<Option<S3Error>>>, pub(crate) Arc<Mutex<TagSet>>);
+pub(crate) struct BodyFailure(Arc<Mutex<Option<S3Error>>>);
 
 impl BodyFailure {
     /// The answer, if the body failed.
@@ -71,8 +70,7 @@ impl XmlBody {
         let read = async move {
             let _place = if is_large { Some(large.acquire(sharer).await) } else { None };
             let read = read(body, kind, length, expected).await.map_err(|refusal| told.set(refusal))?;
-            *told.1.lock().unwrap_or_else(PoisonError::into_inner) = read.1;
-            Ok::<_, BodyError>(Frame::data(read.0))
+            Ok::<_, BodyError>(Frame::data(read))
         };
         let body = Body::http_body_unsync(StreamBody::new(Box::pin(stream::once(read))));
         (XmlBody { body: Arc::new(Mutex::new(Some(body))), length }, failure)
@@ -89,13 +87,13 @@ fn with_room(length: u64) -> u64 {
     length.saturating_add(length.saturating_mul(4).min(CDATA_GROWTH_MAX_BYTES))
 }
 
-/// The whole document, as `s3s` understands it, and of the length that it expects; and the tags in it that `s3s` ignores.
+/// The whole document, as `s3s` understands it, and of the length that it expects.
 async fn read(
     mut body: IncomingBody,
     kind: DocumentKind,
     length: Option<u64>,
     expected: ExpectedDigests,
-) -> S3Result<(Bytes, TagSet)> {
+) -> S3Result<Bytes> {
     let most = if kind == DocumentKind::List { XML_LIST_MAX_BYTES } else { XML_MAX_BYTES };
     let (mut md5, mut inspector) = (Md5::new(), Box::new(BodyInspector::new(expected, Arc::default())));
     let mut document = Vec::new();
@@ -111,7 +109,7 @@ async fn read(
     let refused = |refused| error::put(cairn_client::PutError::Refused(refused));
     inspector.finish(Some(md5.finalize())).map_err(refused)?;
     if kind == DocumentKind::Policy || document.is_empty() {
-        return Ok((document.into(), TagSet::new()));
+        return Ok(document.into());
     }
     let mut document = without_cdata(document)?;
     // `s3s` builds every entry of a list before anything counts them.
@@ -119,11 +117,7 @@ async fn read(
         let message = "A request names at most 1,000 objects, or 10,000 parts";
         return Err(answer(S3ErrorCode::MalformedXML, message));
     }
-    let tags = document::check(&document)?;
-    if kind == DocumentKind::Configuration {
-        // It says that nothing is blocked, or was refused a line ago.
-        document = without_elements(document, "BlockedEncryptionTypes");
-    }
+    document::check(&document)?;
     if let Some(length) = length.and_then(|length| usize::try_from(length).ok()) {
         if document.len() > length {
             return Err(answer(S3ErrorCode::MalformedXML, "The document has too much in CDATA"));
@@ -131,5 +125,5 @@ async fn read(
         // Blanks after a document mean nothing.
         document.resize(length, b' ');
     }
-    Ok((document.into(), tags))
+    Ok(document.into())
 }

@@ -23,40 +23,12 @@ pub(super) fn without_cdata(document: Vec<u8>) -> S3Result<Vec<u8>> {
         let end = usize::try_from(reader.buffer_position()).ok().filter(|end| *end <= document.len());
         let end = end.ok_or_else(malformed)?;
         match event {
-            Event::CData(text) => written.extend(text.iter().flat_map(|byte| escaped(*byte))),
+            Event::CData(text) => written.extend(text.bytes().flat_map(escaped)),
             Event::Eof => return Ok(written),
             _ => written.extend_from_slice(&document[start..end]),
         }
         start = end;
     }
-}
-
-/// The well-formed document without the elements of a name.
-pub(super) fn without_elements(document: Vec<u8>, name: &str) -> Vec<u8> {
-    if memchr::memmem::find(&document, name.as_bytes()).is_none() {
-        return document;
-    }
-    let mut reader = Reader::from_reader(document.as_slice());
-    let mut written = Vec::with_capacity(document.len());
-    let (mut start, mut is_in) = (0, false);
-    while let Ok(event) = reader.read_event() {
-        let end = usize::try_from(reader.buffer_position()).unwrap_or(usize::MAX).min(document.len());
-        let is_dropped = match &event {
-            Event::Start(tag) if tag.name().as_ref() == name.as_bytes() => {
-                is_in = true;
-                true
-            }
-            Event::End(tag) if tag.name().as_ref() == name.as_bytes() => std::mem::take(&mut is_in),
-            Event::Empty(tag) => is_in || tag.name().as_ref() == name.as_bytes(),
-            Event::Eof => break,
-            _ => is_in,
-        };
-        if !is_dropped {
-            written.extend_from_slice(&document[start..end]);
-        }
-        start = end;
-    }
-    written
 }
 
 fn escaped(byte: u8) -> impl Iterator<Item = u8> {
@@ -78,20 +50,28 @@ pub(super) fn written(document: &str) -> Cow<'_, str> {
     if !may_have_wrong(document.as_bytes()) {
         return Cow::Borrowed(document);
     }
-    let is_wrong = |letter: char| matches!(letter, '\0'..='\x08' | '\x0b'..='\x1f' | '\u{fffe}' | '\u{ffff}');
     let is_listing = LISTINGS.iter().any(|name| document.contains(name));
     let mut written = String::with_capacity(document.len() + 64);
     for letter in document.chars() {
         match letter {
             '\r' => written.push_str("&#13;"),
-            letter if is_wrong(letter) && !is_listing => written.push(char::REPLACEMENT_CHARACTER),
+            letter if is_unwritable(letter) && !is_listing => written.push(char::REPLACEMENT_CHARACTER),
             letter => written.push(letter),
         }
     }
     Cow::Owned(written)
 }
 
-/// Whether there may be such a character. Checks many bytes at a time: listings are long, and almost none has one.
+/// The message of an error with a mark in place of each character that XML has no way to write. `s3s` would answer with an internal error instead.
+pub(super) fn writable(message: Cow<'static, str>) -> Cow<'static, str> {
+    if message.contains(is_unwritable) { message.replace(is_unwritable, "\u{fffd}").into() } else { message }
+}
+
+fn is_unwritable(letter: char) -> bool {
+    matches!(letter, '\0'..='\x08' | '\x0b' | '\x0c' | '\x0e'..='\x1f' | '\u{fffe}' | '\u{ffff}')
+}
+
+/// Whether there may be such a character, or a carriage return. Checks many bytes at a time: listings are long, and almost none has one.
 fn may_have_wrong(document: &[u8]) -> bool {
     let is_control = |byte: &u8| *byte < b' ' && *byte != b'\t' && *byte != b'\n';
     let has_control = |bytes: &[u8]| bytes.iter().fold(false, |found, byte| found | is_control(byte));
@@ -129,17 +109,6 @@ mod tests {
             assert!(without_cdata(bad.as_bytes().to_vec()).is_err(), "{bad}");
         }
         assert_eq!(without_cdata(b"<a> b</a>".to_vec()).unwrap(), b"<a> b</a>");
-    }
-
-    #[test]
-    fn an_element_is_taken_out_with_all_that_is_in_it() {
-        for (text, left) in [
-            ("<a><b>x<c/></b ><c>y</c><b/></a>", "<a><c>y</c></a>"),
-            ("<a><bb>b</bb></a>", "<a><bb>b</bb></a>"),
-            ("<a>x</a>", "<a>x</a>"),
-        ] {
-            assert_eq!(without_elements(text.as_bytes().to_vec(), "b"), left.as_bytes(), "{text}");
-        }
     }
 
     #[test]

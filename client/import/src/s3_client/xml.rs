@@ -41,10 +41,10 @@ impl Element {
                     let ended = open.pop().expect("the reader checks that it was begun");
                     open.last_mut().ok_or("an element ends that was not begun")?.elements.push(ended);
                 }
-                Event::Text(text) => innermost.text.push_str(&text.decode().map_err(|error| error.to_string())?),
-                Event::CData(text) => innermost.text.push_str(&text.decode().map_err(|error| error.to_string())?),
+                Event::Text(text) => innermost.text.push_str(&text),
+                Event::CData(text) => innermost.text.push_str(&text),
                 Event::GeneralRef(reference) => {
-                    let named = || quick_xml::escape::resolve_predefined_entity(&reference.decode().ok()?);
+                    let named = || quick_xml::escape::resolve_predefined_entity(&reference);
                     match reference.resolve_char_ref().map_err(|error| error.to_string())? {
                         Some(character) => innermost.text.push(character),
                         None => innermost.text.push_str(named().ok_or("an entity in it is not known")?),
@@ -98,8 +98,8 @@ impl Element {
         removed
     }
 
-    fn named(name: &[u8]) -> Element {
-        Element { name: String::from_utf8_lossy(name).into_owned(), ..Element::default() }
+    fn named(name: &str) -> Element {
+        Element { name: name.to_owned(), ..Element::default() }
     }
 
     /// The first element of that name in it.
