@@ -52,6 +52,16 @@ need_rust() {
   command -v cargo > /dev/null || fail "there is no Rust toolchain; install rustup's stable one first"
 }
 
+# For the console's sources and for clients in JavaScript. Debian's own Node.js is too old.
+need_node() {
+  local wanted found
+  wanted=$(sed -n 's/^ *"node": ">=\([0-9]*\)"$/\1/p' "$top/client/console/package.json")
+  found=$(node --version 2> /dev/null) || found=none
+  if ! [[ $found =~ ^v([0-9]+) ]] || (( BASH_REMATCH[1] < wanted )); then
+    fail "this needs Node.js $wanted or newer, and PATH has $found: install it from https://nodejs.org"
+  fi
+}
+
 # Makes sure that rustfmt or clippy is there: rustup's minimal profile has neither.
 need_component() { # NAME
   cargo "${1#rust}" --version > /dev/null 2>&1 || rustup component add "$1"
