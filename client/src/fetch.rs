@@ -19,7 +19,7 @@ use cairn_common::wire::coding::PlacedStripe;
 use cairn_common::wire::master::{MasterError, call};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,7 +28,7 @@ use std::time::Duration;
 const READ_PATIENCE: Duration = Duration::from_secs(10);
 
 /// Verified bytes, in order. Replicas give one piece.
-pub(crate) type Pieces = SmallVec<[Bytes; 1]>;
+pub(crate) type Pieces = SmallVec<Bytes, 1>;
 
 /// Bytes of a chunk, not empty.
 #[derive(Clone, Copy, Debug)]
@@ -83,7 +83,7 @@ pub(crate) async fn fetch(inner: &Arc<ClientInner>, wanted: &ChunkRead) -> Resul
     loop {
         let was_direct = inner.directory.relay().is_none();
         if let Some(bytes) = ask_all(inner, wanted.range, replicas, &mut failures).await {
-            return Ok(smallvec![bytes]);
+            return Ok(Pieces::from([bytes]));
         }
         if was_direct && inner.directory.fall_back() {
             failures.retain(|_, error| is_final(error));
@@ -145,7 +145,7 @@ pub(crate) async fn read_any_form(
 ) -> Result<Pieces, BTreeMap<NodeId, ChunkError>> {
     let mut failures = BTreeMap::new();
     if let Some(bytes) = ask_all(inner, wanted, sources.replicas.clone(), &mut failures).await {
-        return Ok(smallvec![bytes]);
+        return Ok(Pieces::from([bytes]));
     }
     for stripe in &sources.stripes {
         match stripes::read(inner, wanted, stripe).await {

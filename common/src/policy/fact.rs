@@ -10,7 +10,7 @@ use smallvec::SmallVec;
 use std::borrow::Cow;
 
 /// The values of a fact; none: it is not known.
-pub(super) type Values<'a> = SmallVec<[Cow<'a, str>; 1]>;
+pub(super) type Values<'a> = SmallVec<Cow<'a, str>, 1>;
 
 /// Everything that a policy can test of a request.
 #[derive(Clone, Copy)]

@@ -75,7 +75,7 @@ impl Overlay<'_> {
             return Ok(value.clone());
         }
         let value = self.base.get(table, key)?;
-        known.borrow_mut().insert(KeyBytes::from_slice(key), value.clone());
+        known.borrow_mut().insert(KeyBytes::from(key), value.clone());
         Ok(value)
     }
 }

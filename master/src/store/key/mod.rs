@@ -86,7 +86,7 @@ pub trait RowKey: Sized {
 }
 
 /// The bytes of a key. Nearly all fit without an allocation.
-pub type KeyBytes = SmallVec<[u8; 96]>;
+pub type KeyBytes = SmallVec<u8, 96>;
 
 /// A key that can be decoded from its bytes, for scans.
 pub trait ScannedKey: RowKey {
@@ -272,7 +272,7 @@ impl KeyWriter {
 
     /// Bytes at the end of a key, or of a length that is always the same.
     pub(crate) fn last(mut self, bytes: &[u8]) -> KeyWriter {
-        self.0.extend_from_slice(bytes);
+        self.0.extend_from_slice_copy(bytes);
         self
     }
 
