@@ -62,7 +62,7 @@ pub(crate) async fn run(server: Weak<MasterServer>, first: u64) {
     let mut started = None;
     while let Some(server) = periodic::next_tick(&server, PAUSE).await {
         let now = server.clock.monotonic();
-        // Until the Raft thread has published the members, nobody would seem to need anything.
+        // A master without a state knows no members, and nobody would seem to need anything.
         if !server.group_members().conf.voters.is_empty() {
             let up = now.saturating_sub(*started.get_or_insert(now));
             server.group.retain_log(server.log_retention(first, up));

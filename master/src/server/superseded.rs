@@ -63,7 +63,8 @@ impl MasterServer {
 }
 
 async fn run(server: Weak<MasterServer>, given: Vec<String>) {
-    let (mut pause, mut turn) = (Duration::from_millis(50), 0_usize);
+    // The first round must come before an election among old masters.
+    let (mut pause, mut turn) = (Duration::ZERO, 0_usize);
     while let Some(server) = periodic::next_tick(&server, pause).await {
         pause = PAUSE;
         // Before the others are asked: a node that joins meanwhile must not look like one that they lack.

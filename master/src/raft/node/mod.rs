@@ -159,7 +159,6 @@ enum CoreInput {
 }
 
 /// What other threads see of the core.
-#[derive(Default)]
 struct CoreStatus {
     status: Mutex<GroupStatus>,
     members: Mutex<GroupMembers>,
@@ -168,6 +167,15 @@ struct CoreStatus {
 }
 
 impl CoreStatus {
+    fn of<L: LogStore>(core: &Core<L>) -> CoreStatus {
+        CoreStatus {
+            status: Mutex::new(core.status()),
+            members: Mutex::new(core.members()),
+            progress: Mutex::default(),
+            commands: AtomicU64::default(),
+        }
+    }
+
     fn status(&self) -> GroupStatus {
         *self.status.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -200,8 +208,7 @@ impl RaftMember {
         let (conf, applied) = (machine.conf(), machine.applied());
         let mut core = Core::open(CoreConfig { node, conf, applied, run, snapshots }, log)?;
         core.retain(retention).map_err(LogError)?;
-        let shared = Arc::new(CoreStatus::default());
-        shared.publish(core.status());
+        let shared = Arc::new(CoreStatus::of(&core));
         let inputs = Arc::new(Inbox::default());
         let rounds = ReadRounds::new(node, run, core.view(), clock.monotonic());
         let reads = Arc::new(SharedReads::new(rounds, Arc::clone(&outbox), Arc::clone(&clock)));
@@ -286,7 +293,7 @@ impl RaftMember {
         let _ = self.inputs.offer(CoreInput::Unreachable(node));
     }
 
-    /// Members of the group as applied here, and their progress, if this member leads. Slightly stale.
+    /// Members of the group as applied here, and their progress, if this member leads: as of the start, or of the last tick.
     pub fn members(&self) -> GroupMembers {
         self.shared.members.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }

@@ -139,6 +139,15 @@ impl Clock for Gated {
 }
 
 #[tokio::test]
+async fn a_member_knows_its_group_before_its_first_tick() {
+    let group = alone(&Recorder::new(&[1, 2, 3]), &MemoryLog::default(), 1);
+    let mut voters = group.members().conf.voters;
+    voters.sort_unstable();
+    assert_eq!(voters, [1, 2, 3]);
+    group.stop();
+}
+
+#[tokio::test]
 async fn commands_that_wait_together_share_an_entry_and_keep_their_order() {
     let (recorder, log) = (Recorder::new(&[1]), MemoryLog::default());
     let clock = Arc::new(Gated(Mutex::new(SystemClock::new())));
