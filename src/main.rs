@@ -2,6 +2,8 @@
 //!
 //! Roles have a parser of their own, so that `cairn server --help` shows nothing that only a client knows.
 
+#[cfg(any(feature = "jemalloc", test))]
+mod huge_pages;
 mod man_pages;
 #[cfg(feature = "jemalloc")]
 mod memory;

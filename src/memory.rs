@@ -3,14 +3,30 @@
 //! The C library's own keeps up to eight arenas a core, and a thread frees into the arena that a buffer came from. Chunk buffers
 //! pass from thread to thread, so every arena grows to the peak of all. jemalloc finds freed buffers again, gives pages back
 //! while nothing happens, and costs less for small calls: docs/decisions/0016-allocator.md has the numbers. It takes the place
-//! of `malloc` itself, so RocksDB's blocks come from it too.
+//! of `malloc` itself, so RocksDB's blocks come from it too. Chunk buffers are on [huge pages](crate::huge_pages) while those have room.
 
 #![allow(unsafe_code)]
 
+use crate::huge_pages::HugePageAllocator;
+use cairn_common::seam::{Clock as _, SystemClock};
 use std::ffi::c_char;
+use std::time::Duration;
+use tikv_jemallocator::Jemalloc;
 
 #[global_allocator]
-static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
+static ALLOCATOR: HugePageAllocator<Jemalloc> = HugePageAllocator::new(Jemalloc);
+
+/// A huge page goes back to the kernel when it has been empty for between one and two of these.
+const PURGE_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Gives unused huge pages back to the kernel, for as long as it is polled. Without it a process keeps its peak of them.
+pub(crate) async fn purge_periodically() -> ! {
+    let clock = SystemClock::new();
+    loop {
+        clock.sleep(PURGE_INTERVAL).await;
+        ALLOCATOR.purge();
+    }
+}
 
 /// A pointer to a constant, which any thread may read.
 #[repr(transparent)]

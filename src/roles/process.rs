@@ -27,6 +27,8 @@ pub(super) fn run(settings: RoleSettings) -> anyhow::Result<()> {
         .enable_all()
         .build()
         .context("cannot start the runtime")?;
+    #[cfg(feature = "jemalloc")]
+    runtime.spawn(crate::memory::purge_periodically());
     let folders = [&[settings.data.clone()][..], &settings.disks].concat();
     let ended = runtime.block_on(async {
         let (shutdown, health) = (Shutdown::new(), Health::new());

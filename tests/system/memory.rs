@@ -21,3 +21,8 @@ fn two_hundred_slow_uploads_of_stripes_stay_within_the_budget_and_let_a_fast_one
     // Together they have a GiB; docs/sizing.md gives a node with all roles 590 MiB.
     assert!(peak <= 590 << 20, "{} MiB", peak >> 20);
 }
+
+#[tokio::test]
+async fn an_idle_node_gives_back_the_huge_pages_of_its_chunk_buffers() {
+    memory::huge_pages_return().await.unwrap();
+}

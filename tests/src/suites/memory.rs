@@ -105,6 +105,33 @@ pub fn slow_uploads(count: usize) -> Result<u64> {
     Ok(peak)
 }
 
+/// A node keeps the chunks of an upload in memory for which it has asked for huge pages, and gives that back when it has nothing to do.
+pub async fn huge_pages_return() -> Result<()> {
+    let cluster = Cluster::start(Plan::new(Shape::Nodes(1)))?;
+    cluster.cli_json(&["mb", BUCKET])?;
+    let file = cluster.folder().join("file");
+    write(&file, &TestBody { seed: 1, length: 64 << 20 })?;
+    Curl::new(&cluster)?.put(GatewayApi::S3, "file", &file)?;
+    let pid = cluster.processes()?[0].pid.context("the node has ended")?;
+    let has_returned =
+        super::eventually(Duration::from_secs(30), async || Ok(resident_in_huge_pages(pid)? == 0)).await?;
+    ensure!(has_returned, "the node keeps {} bytes", resident_in_huge_pages(pid)?);
+    cluster.wipe()
+}
+
+/// Resident bytes of the mappings for which a process has asked for huge pages. An error if it has none.
+fn resident_in_huge_pages(pid: u32) -> Result<u64> {
+    let (mut kib, mut sum) = (0, None);
+    for line in std::fs::read_to_string(format!("/proc/{pid}/smaps"))?.lines() {
+        match Vec::from_iter(line.split_whitespace()).as_slice() {
+            ["Rss:", resident, "kB"] => kib = resident.parse::<u64>()?,
+            ["VmFlags:", flags @ ..] if flags.contains(&"hg") => *sum.get_or_insert(0) += kib << 10,
+            _ => {}
+        }
+    }
+    sum.context("the process has not asked for huge pages, or the kernel has none")
+}
+
 fn write(path: &Path, body: &TestBody) -> Result<()> {
     let mut file = std::fs::File::create(path)?;
     let mut source = body.source();
