@@ -41,7 +41,12 @@ impl Slots {
 impl Unused {
     fn first_use(&mut self) -> Option<BytesMut> {
         if self.region.capacity() < SLOT_BYTES {
-            let count = Some(self.unallocated.min(REGION_SLOTS)).filter(|count| *count > 0)?;
+            // The last region takes the remainder. A small one would be taken for a chunk's buffer, and occupy the huge pages of those for good.
+            let count = match self.unallocated {
+                0 => return None,
+                left if left < 2 * REGION_SLOTS => left,
+                _ => REGION_SLOTS,
+            };
             self.unallocated -= count;
             self.region = BytesMut::with_capacity(count * SLOT_BYTES);
             #[cfg(target_os = "linux")]
@@ -94,8 +99,16 @@ mod tests {
     use super::*;
 
     #[test]
+    fn no_region_of_a_large_cache_is_small() {
+        let slots = Slots::new(2 * REGION_SLOTS + 3);
+        let _first_region = Vec::from_iter((0..REGION_SLOTS).map(|_| slots.take()));
+        let _first_of_the_next = slots.take();
+        assert_eq!(lock(&slots.0).region.capacity(), (REGION_SLOTS + 2) * SLOT_BYTES);
+    }
+
+    #[test]
     fn there_are_as_many_slots_as_were_asked_for_and_they_come_back_empty() {
-        for count in [0, 1, REGION_SLOTS, REGION_SLOTS + 3] {
+        for count in [0, 1, REGION_SLOTS, REGION_SLOTS + 3, 2 * REGION_SLOTS + 3] {
             let slots = Slots::new(count);
             for _ in 0..2 {
                 let mut all: Vec<Slot> = std::iter::from_fn(|| slots.take()).collect();
