@@ -7,7 +7,7 @@
 
 #![allow(unsafe_code)]
 
-use crate::huge_pages::HugePageAllocator;
+use crate::huge_pages::{BufferKind, HugePageAllocator};
 use cairn_common::seam::{Clock as _, SystemClock};
 use std::ffi::c_char;
 use std::time::Duration;
@@ -20,11 +20,15 @@ static ALLOCATOR: HugePageAllocator<Jemalloc> = HugePageAllocator::new(Jemalloc)
 const PURGE_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Gives unused huge pages back to the kernel, for as long as it is polled. Without it a process keeps its peak of them.
+/// It also publishes what the allocator has counted, which cannot do that itself: a metric may allocate.
 pub(crate) async fn purge_periodically() -> ! {
     let clock = SystemClock::new();
     loop {
         clock.sleep(PURGE_INTERVAL).await;
         ALLOCATOR.purge();
+        for (kind, label) in [(BufferKind::Disk, "disk"), (BufferKind::Other, "other")] {
+            metrics::counter!("cairn_huge_page_fallbacks_total", "buffer" => label).absolute(ALLOCATOR.fallbacks(kind));
+        }
     }
 }
 

@@ -6,9 +6,9 @@ use std::ops::Range;
 /// Size of a huge page on x86-64, and on ARM64 with pages of 4 KiB.
 pub(super) const HUGE_PAGE_BYTES: usize = 2 << 20;
 /// Size of the region.
-pub(super) const REGION_BYTES: usize = 64 << 20;
+pub(super) const REGION_BYTES: usize = 128 << 20;
 /// Buffers begin at multiples of this, and take multiples of it.
-const BLOCK_BYTES: usize = 64 << 10;
+pub(super) const BLOCK_BYTES: usize = 64 << 10;
 
 const BLOCKS_PER_PAGE: usize = HUGE_PAGE_BYTES / BLOCK_BYTES;
 
@@ -38,10 +38,11 @@ impl FreeList {
         FreeList { is_free: [true; _], pages: [PageState::Absent; _] }
     }
 
-    /// The offset of a new buffer; `None`: no gap is that long. It is the lowest that fits, so the pages above the load's peak stay absent.
-    pub(super) fn allocate(&mut self, length: usize) -> Option<usize> {
+    /// The offset of a new buffer that ends at `end` or before; `None`: no gap there is that long. It is the lowest that fits, so the pages
+    /// above the load's peak stay absent.
+    pub(super) fn allocate(&mut self, length: usize, end: usize) -> Option<usize> {
         let (wanted, mut gap) = (length.div_ceil(BLOCK_BYTES), 0);
-        let last = self.is_free.iter().position(|is_free| {
+        let last = self.is_free.iter().take(end / BLOCK_BYTES).position(|is_free| {
             gap = if *is_free { gap + 1 } else { 0 };
             gap == wanted
         })?;
@@ -87,31 +88,47 @@ mod tests {
     #[test]
     fn a_buffer_takes_the_lowest_gap_that_is_long_enough() {
         let mut list = FreeList::new();
-        assert_eq!([MIB, MIB + 1, MIB].map(|length| list.allocate(length).unwrap()), [0, MIB, 2 * MIB + BLOCK_BYTES]);
+        assert_eq!(
+            [MIB, MIB + 1, MIB].map(|length| list.allocate(length, REGION_BYTES).unwrap()),
+            [0, MIB, 2 * MIB + BLOCK_BYTES]
+        );
         list.free(0, MIB);
-        assert_eq!(list.allocate(MIB + 1), Some(3 * MIB + BLOCK_BYTES));
+        assert_eq!(list.allocate(MIB + 1, REGION_BYTES), Some(3 * MIB + BLOCK_BYTES));
         list.free(MIB, MIB + 1);
-        assert_eq!(list.allocate(2 * MIB + 1), Some(0));
+        assert_eq!(list.allocate(2 * MIB + 1, REGION_BYTES), Some(0));
     }
 
     #[test]
     fn a_full_region_refuses_until_a_buffer_is_freed() {
         let mut list = FreeList::new();
-        assert_eq!(std::iter::from_fn(|| list.allocate(MIB)).count(), REGION_BYTES / MIB);
+        assert_eq!(std::iter::from_fn(|| list.allocate(MIB, REGION_BYTES)).count(), REGION_BYTES / MIB);
         list.free(REGION_BYTES - MIB, MIB);
-        assert_eq!((list.allocate(MIB + 1), list.allocate(MIB)), (None, Some(REGION_BYTES - MIB)));
+        assert_eq!(
+            (list.allocate(MIB + 1, REGION_BYTES), list.allocate(MIB, REGION_BYTES)),
+            (None, Some(REGION_BYTES - MIB))
+        );
+    }
+
+    #[test]
+    fn a_buffer_does_not_pass_its_end() {
+        let mut list = FreeList::new();
+        assert_eq!(
+            [2 * MIB, MIB + 1, MIB].map(|length| list.allocate(length, 3 * MIB)),
+            [Some(0), None, Some(2 * MIB)]
+        );
     }
 
     #[test]
     fn a_page_is_released_once_when_it_was_empty_between_two_purges() {
         let mut list = FreeList::new();
-        let (first, second) = (list.allocate(3 * MIB).unwrap(), list.allocate(MIB).unwrap());
+        let (first, second) =
+            (list.allocate(3 * MIB, REGION_BYTES).unwrap(), list.allocate(MIB, REGION_BYTES).unwrap());
         list.free(first, 3 * MIB);
         assert_eq!([(); 3].map(|()| purged(&mut list)), [vec![], vec![0], vec![]]);
         list.free(second, MIB);
         for _ in 0..3 {
             assert!(purged(&mut list).is_empty(), "both pages are used between the purges");
-            let offset = list.allocate(3 * MIB).unwrap();
+            let offset = list.allocate(3 * MIB, REGION_BYTES).unwrap();
             list.free(offset, 3 * MIB);
         }
         assert_eq!([(); 2].map(|()| purged(&mut list)), [vec![], vec![0, HUGE_PAGE_BYTES]]);
@@ -131,14 +148,14 @@ mod tests {
                         let freed = live.swap_remove(which.index(live.len()));
                         list.free(freed.start, freed.len());
                     }
-                    _ => if let Some(offset) = list.allocate(length) {
+                    _ => if let Some(offset) = list.allocate(length, REGION_BYTES) {
                         prop_assert!(meets_none(offset, length) && offset + length <= REGION_BYTES);
                         live.push(offset..offset + length);
                     }
                 }
             }
             live.into_iter().for_each(|it| list.free(it.start, it.len()));
-            prop_assert_eq!(list.allocate(REGION_BYTES), Some(0));
+            prop_assert_eq!(list.allocate(REGION_BYTES, REGION_BYTES), Some(0));
         }
     }
 }

@@ -7,16 +7,50 @@
 
 mod free_list;
 
-use free_list::{FreeList, HUGE_PAGE_BYTES, REGION_BYTES};
+use cairn_common::limits::INCOMING_BYTES_MAX;
+use cairn_common::seam::AlignedBuffer;
+use free_list::{BLOCK_BYTES, FreeList, HUGE_PAGE_BYTES, REGION_BYTES};
 use rustix::mm::{Advice, madvise};
 use std::alloc::{GlobalAlloc, Layout};
-use std::ops::RangeInclusive;
 use std::ptr;
-use std::sync::atomic::{AtomicPtr, Ordering};
+use std::sync::atomic::{AtomicPtr, AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// Sizes that the region takes, in bytes. hyper's buffers are smaller: those live as long as their connections, and would fill it.
-const BUFFER_BYTES: RangeInclusive<usize> = 512 << 10..=REGION_BYTES / 4;
+/// Longest buffer that the region takes.
+const BUFFER_MAX_BYTES: usize = 16 << 20;
+/// Shortest [`BufferKind::Other`]. hyper's buffers are smaller: those live as long as their connections, and would fill the region.
+const OTHER_MIN_BYTES: usize = 512 << 10;
+
+const _: () = assert!(BLOCK_BYTES.is_multiple_of(AlignedBuffer::ALIGNMENT));
+
+/// What the region takes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum BufferKind {
+    /// Memory that is aligned for a direct write. It gains most, and may be anywhere in the region.
+    Disk,
+    /// Other bytes of the size of a chunk. Slow clients keep many of them for long, so they leave the end of the region free.
+    Other,
+}
+
+impl BufferKind {
+    /// `None` for what is small or large, and for tables: those need some other alignment, and live long.
+    #[inline]
+    fn of(layout: Layout) -> Option<BufferKind> {
+        match (layout.align(), layout.size()) {
+            (AlignedBuffer::ALIGNMENT, BLOCK_BYTES..=BUFFER_MAX_BYTES) => Some(BufferKind::Disk),
+            (1, OTHER_MIN_BYTES..=BUFFER_MAX_BYTES) => Some(BufferKind::Other),
+            _ => None,
+        }
+    }
+
+    /// Where its part of the region ends, in bytes.
+    fn end(self) -> usize {
+        match self {
+            BufferKind::Disk => REGION_BYTES,
+            BufferKind::Other => REGION_BYTES - INCOMING_BYTES_MAX,
+        }
+    }
+}
 
 const REGION: Layout = match Layout::from_size_align(REGION_BYTES, HUGE_PAGE_BYTES) {
     Ok(layout) => layout,
@@ -29,11 +63,23 @@ pub(crate) struct HugePageAllocator<A> {
     /// Null until the first buffer. It is set under the lock of `free_list`.
     start: AtomicPtr<u8>,
     free_list: Mutex<FreeList>,
+    /// By [`BufferKind`].
+    fallbacks: [AtomicU64; 2],
 }
 
 impl<A: GlobalAlloc> HugePageAllocator<A> {
     pub(crate) const fn new(heap: A) -> HugePageAllocator<A> {
-        HugePageAllocator { heap, start: AtomicPtr::new(ptr::null_mut()), free_list: Mutex::new(FreeList::new()) }
+        HugePageAllocator {
+            heap,
+            start: AtomicPtr::new(ptr::null_mut()),
+            free_list: Mutex::new(FreeList::new()),
+            fallbacks: [const { AtomicU64::new(0) }; _],
+        }
+    }
+
+    /// How many buffers of a kind have found no room in the region.
+    pub(crate) fn fallbacks(&self, kind: BufferKind) -> u64 {
+        self.fallbacks[kind as usize].load(Ordering::Relaxed)
     }
 
     /// Gives the kernel the huge pages that no buffer has been in since the call before.
@@ -52,13 +98,16 @@ impl<A: GlobalAlloc> HugePageAllocator<A> {
 
     #[inline]
     fn allocate_in_region(&self, layout: Layout) -> Option<*mut u8> {
-        // Only bytes. What needs an alignment is a table of some kind, and lives long.
-        let is_taken = BUFFER_BYTES.contains(&layout.size()) && layout.align() == 1;
-        if is_taken { self.allocate_buffer(layout.size()) } else { None }
+        let kind = BufferKind::of(layout)?;
+        let buffer = self.allocate_buffer(layout.size(), kind);
+        if buffer.is_none() {
+            self.fallbacks[kind as usize].fetch_add(1, Ordering::Relaxed);
+        }
+        buffer
     }
 
     #[cold]
-    fn allocate_buffer(&self, length: usize) -> Option<*mut u8> {
+    fn allocate_buffer(&self, length: usize, kind: BufferKind) -> Option<*mut u8> {
         let mut free_list = self.lock();
         let mut start = self.start.load(Ordering::Relaxed);
         if start.is_null() {
@@ -69,7 +118,7 @@ impl<A: GlobalAlloc> HugePageAllocator<A> {
             self.start.store(start, Ordering::Relaxed);
         }
         // SAFETY: the list gives offsets within the region.
-        free_list.allocate(length).map(|offset| unsafe { start.add(offset) })
+        free_list.allocate(length, kind.end()).map(|offset| unsafe { start.add(offset) })
     }
 
     /// Where in the region an allocation is, if it is there. Whoever has one from there also sees `start`, which was set before it.
@@ -85,8 +134,8 @@ impl<A: GlobalAlloc> HugePageAllocator<A> {
     }
 }
 
-// SAFETY: the free list gives each block to one allocation at a time, and none of those needs an alignment. `heap` gives no address within the
-// region, so the address says who made an allocation. Nothing here panics, or comes back into this allocator while it holds the lock.
+// SAFETY: the free list gives each block to one allocation at a time, and blocks are aligned enough for each kind. `heap` gives no address within
+// the region, so the address says who made an allocation. Nothing here panics, or comes back into this allocator while it holds the lock.
 unsafe impl<A: GlobalAlloc> GlobalAlloc for HugePageAllocator<A> {
     #[inline]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {

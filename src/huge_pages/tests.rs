@@ -17,6 +17,10 @@ impl Buffer<'_> {
         Buffer::aligned(allocator, Layout::from_size_align(length, 1).unwrap(), byte)
     }
 
+    fn for_disk(allocator: &Allocator, length: usize, byte: u8) -> Buffer<'_> {
+        Buffer::aligned(allocator, Layout::from_size_align(length, AlignedBuffer::ALIGNMENT).unwrap(), byte)
+    }
+
     fn aligned(allocator: &Allocator, layout: Layout, byte: u8) -> Buffer<'_> {
         // SAFETY: no test asks for nothing.
         let start = unsafe { if byte == 0 { allocator.alloc_zeroed(layout) } else { allocator.alloc(layout) } };
@@ -55,7 +59,7 @@ impl Drop for Buffer<'_> {
 #[test]
 fn the_region_takes_buffers_of_the_size_of_chunks_and_the_heap_all_others() {
     let allocator = Allocator::new(System);
-    let (least, most) = BUFFER_BYTES.into_inner();
+    let (least, most) = (OTHER_MIN_BYTES, BUFFER_MAX_BYTES);
     let offsets = [1, least - 1, least, most, most + 1].map(|length| Buffer::new(&allocator, length, 1).offset());
     assert_eq!(offsets, [None, None, Some(0), Some(0), None]);
     assert_eq!(Buffer::aligned(&allocator, Layout::from_size_align(MIB, 8).unwrap(), 1).offset(), None);
@@ -67,6 +71,25 @@ fn the_heap_takes_what_a_full_region_cannot() {
     let buffers = Vec::from_iter((1..=18).map(|byte| Buffer::new(&allocator, 4 * MIB, byte)));
     assert_eq!(buffers.iter().filter(|buffer| buffer.offset().is_none()).count(), 2);
     assert!(buffers.iter().zip(1..).all(|(buffer, byte)| buffer.begins_with(4 * MIB, byte)));
+}
+
+#[test]
+fn the_region_takes_shorter_buffers_if_they_are_for_a_disk() {
+    let allocator = Allocator::new(System);
+    let lengths = [BLOCK_BYTES - 1, BLOCK_BYTES, BUFFER_MAX_BYTES, BUFFER_MAX_BYTES + 1];
+    assert_eq!(lengths.map(|length| Buffer::for_disk(&allocator, length, 1).offset()), [None, Some(0), Some(0), None]);
+    assert_eq!(allocator.fallbacks(BufferKind::Disk), 0);
+}
+
+#[test]
+fn other_buffers_leave_room_for_all_that_a_chunkserver_takes_in_at_once() {
+    let allocator = Allocator::new(System);
+    let fallbacks = || [BufferKind::Disk, BufferKind::Other].map(|kind| allocator.fallbacks(kind));
+    let _slow_uploads = Vec::from_iter((0..40).map(|_| Buffer::new(&allocator, 4 * MIB, 1)));
+    let incoming = Vec::from_iter((0..INCOMING_BYTES_MAX / MIB).map(|_| Buffer::for_disk(&allocator, MIB, 2)));
+    assert!(incoming.iter().all(|buffer| buffer.offset().is_some()));
+    assert_eq!(fallbacks(), [0, 24]);
+    assert_eq!((Buffer::for_disk(&allocator, MIB, 3).offset(), fallbacks()), (None, [1, 24]));
 }
 
 #[test]

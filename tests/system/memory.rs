@@ -17,9 +17,11 @@ fn every_server_process_stays_small_while_gigabytes_go_in_and_out() {
 
 #[test]
 fn two_hundred_slow_uploads_of_stripes_stay_within_the_budget_and_let_a_fast_one_pass() {
-    let peak = memory::slow_uploads(200).unwrap();
+    let cost = memory::slow_uploads(200).unwrap();
     // Together they have a GiB; docs/sizing.md gives a node with all roles 590 MiB.
-    assert!(peak <= 590 << 20, "{} MiB", peak >> 20);
+    assert!(cost.peak_bytes <= 590 << 20, "{} MiB", cost.peak_bytes >> 20);
+    assert!(cost.other_fallbacks > 0, "they have not filled their part of the huge pages: {cost:?}");
+    assert_eq!(cost.disk_fallbacks, 0, "they have taken those of the chunkserver");
 }
 
 #[tokio::test]

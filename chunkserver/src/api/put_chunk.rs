@@ -10,12 +10,11 @@ use axum::body::{Body, Bytes, HttpBody as _};
 use axum::extract::{Path, State};
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
-use bytes::BytesMut;
 use cairn_common::chunk::{ChunkAddress, Outboard, VerifiedChunk};
 use cairn_common::ids::Epoch;
 use cairn_common::limits::{CHUNK_MAX_BYTES, CHUNK_STALL_MS, INCOMING_BODY_MS, INCOMING_WAIT_MS};
 use cairn_common::net::token_from_header;
-use cairn_common::seam::aligned_buffer;
+use cairn_common::seam::AlignedBuffer;
 use cairn_common::wire::chunk::{ChunkError, ChunkService as _, PutChunk, header};
 use cairn_common::wire::encode;
 use http::HeaderMap;
@@ -85,7 +84,8 @@ async fn store(
     let (head, is_cold) = (Bytes::from(head.unwrap_or_default()), headers.contains_key(header::COLD));
     let stated = body.size_hint().lower().min(BODY_MAX) as u32;
     let proof_bytes = if address.is_fragment() { head.len() } else { Outboard::encoded_len(stated) };
-    let data = collect(api, body, aligned_buffer(stated as usize, HEADER_BYTES + proof_bytes)).await?;
+    let capacity = body.size_hint().upper().unwrap_or(BODY_MAX).min(BODY_MAX);
+    let data = collect(api, body, AlignedBuffer::new(capacity as usize, HEADER_BYTES + proof_bytes)).await?;
     let chunk = api.computing.compute(data.len(), move || VerifiedChunk::check_with(address, head, data)).await;
     let chunk = chunk.map_err(|_| ChunkError::HashMismatch)?;
     let receipt = api.service.put(request, if is_cold { chunk.cold() } else { chunk }).await?;
@@ -93,14 +93,11 @@ async fn store(
     Ok(encode(&receipt))
 }
 
-async fn collect(api: &Api, body: &mut Body, mut collected: BytesMut) -> Result<Bytes, ChunkError> {
+async fn collect(api: &Api, body: &mut Body, mut collected: AlignedBuffer) -> Result<Bytes, ChunkError> {
     let deadline = api.clock.monotonic() + Duration::from_millis(INCOMING_BODY_MS);
     while let Some(piece) = next(api, body, deadline).await? {
-        if collected.len() as u64 + piece.len() as u64 > BODY_MAX {
+        if collected.as_ref().len() as u64 + piece.len() as u64 > BODY_MAX {
             return Err(bad_request(&"the body is longer than a chunk may be"));
-        }
-        if collected.is_empty() && collected.capacity() < piece.len() {
-            collected.reserve(CHUNK_MAX_BYTES as usize);
         }
         collected.extend_from_slice(&piece);
     }

@@ -23,9 +23,9 @@ pub use clock::{Clock, SystemClock};
 #[cfg(feature = "server")]
 pub(crate) use disk::begin_counting;
 #[cfg(target_os = "linux")]
-pub use disk::{Disk, DiskErrorKind, DiskFile, DiskSpace, DurabilityWarning, OpenMode, RealDisk, Shortage};
+pub use disk::{AlignedBuffer, patiently, raise_open_files, share_of_open_files};
 #[cfg(target_os = "linux")]
-pub use disk::{aligned_buffer, patiently, raise_open_files, share_of_open_files};
+pub use disk::{Disk, DiskErrorKind, DiskFile, DiskSpace, DurabilityWarning, OpenMode, RealDisk, Shortage};
 pub use pool::{Pool, PoolMode, spawn_thread};
 pub use process::{ProcessUsage, process_usage};
 pub use random::{OsRandom, Random};

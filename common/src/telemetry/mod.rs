@@ -130,6 +130,7 @@ pub const METRICS: &[Metric] = {
         row("cairn_cluster_reachable", GAUGE, &[], "1 if the process reaches a leading master with a quorum. Metrics of the cluster are absent if not"),
         row("cairn_certificate_expiry_timestamp_seconds", GAUGE, &["port"], "When the TLS certificate of the port expires"),
         row("cairn_resource_shortages_total", COUNTER, &["of"], "How often the process ran out of open files or memory"),
+        row("cairn_huge_page_fallbacks_total", COUNTER, &["buffer"], "Buffers that found no room among the huge pages: `disk` for those that chunkservers write, which slows their disks, or `other`"),
         row("process_start_time_seconds", GAUGE, &[], "When the process started"),
         row("process_cpu_seconds_total", COUNTER, &[], "Processor time that the process has used"),
         row("process_resident_memory_bytes", GAUGE, &[], "Memory of the process"),

@@ -53,9 +53,20 @@ pub fn in_and_out(bytes: u64) -> Result<Vec<(String, u64)>> {
     Ok(peaks)
 }
 
+/// What [`slow_uploads`] have cost the process of their gateway.
+#[derive(Debug)]
+pub struct SlowUploadsCost {
+    /// Its largest resident set.
+    pub peak_bytes: u64,
+    /// Buffers of its chunkserver that got no huge pages.
+    pub disk_fallbacks: u64,
+    /// Other buffers that got none.
+    pub other_fallbacks: u64,
+}
+
 /// So many uploads of compressible bytes trickle into a cluster with 4+2, over S3. A fast one gets through meanwhile, and all end
-/// well. The peak of the gateway's process in bytes.
-pub fn slow_uploads(count: usize) -> Result<u64> {
+/// well.
+pub fn slow_uploads(count: usize) -> Result<SlowUploadsCost> {
     const HEAD_BYTES: usize = 256 << 10;
     const PIECE_BYTES: usize = 4096;
     const PIECES: usize = 40;
@@ -100,9 +111,16 @@ pub fn slow_uploads(count: usize) -> Result<u64> {
         ensure!(upload.wait()?.success(), "a slow upload has failed");
         Ok(())
     })?;
-    let peak = peak(cluster.processes()?[0].pid.context("the gateway has ended")?)?;
+    let gateway = &cluster.processes()?[0];
+    let fallbacks =
+        |kind: &str| cluster.counted_by(gateway, &format!("cairn_huge_page_fallbacks_total{{buffer=\"{kind}\"}}"));
+    let cost = SlowUploadsCost {
+        peak_bytes: peak(gateway.pid.context("the gateway has ended")?)?,
+        disk_fallbacks: fallbacks("disk")?,
+        other_fallbacks: fallbacks("other")?,
+    };
     cluster.wipe()?;
-    Ok(peak)
+    Ok(cost)
 }
 
 /// A node keeps the chunks of an upload in memory for which it has asked for huge pages, and gives that back when it has nothing to do.

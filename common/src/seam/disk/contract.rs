@@ -225,8 +225,8 @@ fn pages_replace_what_was_read_before(disk: &dyn Disk, root: &Path) {
         file.sync_data().unwrap();
         // So the first case is written from where it is, and the second is copied.
         let piece = |length: &usize| {
-            let mut bytes = super::aligned_buffer(*length, 144);
-            bytes.extend((0..*length).map(|at| (at % 251 + case) as u8));
+            let mut bytes = super::AlignedBuffer::new(*length, 144);
+            bytes.extend_from_slice(&Vec::from_iter((0..*length).map(|at| (at % 251 + case) as u8)));
             bytes.freeze()
         };
         let pieces: Vec<bytes::Bytes> = lengths.iter().map(piece).collect();

@@ -3,8 +3,10 @@
 //! A direct read cannot be answered by a page that stayed in the cache. A direct write needs no new pages. Both need offsets, lengths and memory
 //! that are aligned to the device's blocks.
 
-use bytes::{Buf as _, Bytes, BytesMut};
+use aligned_vec::{AVec, ConstAlign};
+use bytes::Bytes;
 use rustix::fs::{AtFlags, OFlags, StatxFlags};
+use std::fmt;
 use std::fs::{File, OpenOptions};
 use std::io::{self, IoSlice};
 use std::ops::Range;
@@ -22,6 +24,8 @@ const IN_PLACE_MIN_BYTES: usize = 64 << 10;
 
 /// Longest direct write: a read waits behind one. A chunk of 1 MiB with its head takes one.
 const WRITE_BYTES: usize = (1 << 20) + (16 << 10);
+
+type AlignedMemory = AVec<u8, ConstAlign<BLOCK_BYTES>>;
 
 /// The same file once more with the same rights, for direct access; an error where the file system has none.
 pub(super) fn open_again(file: &File) -> io::Result<File> {
@@ -66,17 +70,46 @@ fn read_more(file: &File, memory: &mut Vec<u8>, length: usize, offset: u64) -> i
     Ok(read)
 }
 
-/// An empty buffer for `capacity` bytes that will be written `position` bytes after the start of a sector. On most disks
-/// [`DiskFile::write_pages`](super::DiskFile::write_pages) then needs no copy of them.
-pub fn aligned_buffer(capacity: usize, position: usize) -> BytesMut {
-    if capacity < IN_PLACE_MIN_BYTES {
-        return BytesMut::with_capacity(capacity);
+/// Bytes on their way to a disk. On most disks [`DiskFile::write_pages`](super::DiskFile::write_pages) needs no copy of them.
+pub struct AlignedBuffer {
+    memory: AlignedMemory,
+    /// Bytes of `memory` before the first one.
+    skipped: usize,
+}
+
+impl AlignedBuffer {
+    /// The alignment that it asks of the allocator, in bytes. The program's allocator keeps huge pages for such memory.
+    pub const ALIGNMENT: usize = BLOCK_BYTES;
+
+    /// An empty one for `capacity` bytes that will be written `position` bytes after the start of a sector. It grows if it gets more.
+    pub fn new(capacity: usize, position: usize) -> AlignedBuffer {
+        let skipped = position % SECTOR_BYTES;
+        let mut memory = AlignedMemory::with_capacity(BLOCK_BYTES, skipped + capacity);
+        memory.resize(skipped, 0);
+        AlignedBuffer { memory, skipped }
     }
-    let mut buffer = BytesMut::with_capacity(capacity + SECTOR_BYTES);
-    let skipped = position.wrapping_sub(buffer.as_ptr().addr()) % SECTOR_BYTES;
-    buffer.resize(skipped, 0);
-    buffer.advance(skipped);
-    buffer
+
+    /// Appends `bytes`.
+    pub fn extend_from_slice(&mut self, bytes: &[u8]) {
+        self.memory.extend_from_slice(bytes);
+    }
+
+    /// Its bytes, where they are.
+    pub fn freeze(self) -> Bytes {
+        Bytes::from_owner(self)
+    }
+}
+
+impl AsRef<[u8]> for AlignedBuffer {
+    fn as_ref(&self) -> &[u8] {
+        &self.memory[self.skipped..]
+    }
+}
+
+impl fmt::Debug for AlignedBuffer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("AlignedBuffer").field("length", &self.as_ref().len()).finish_non_exhaustive()
+    }
 }
 
 /// To what the memory of a write is aligned.
@@ -148,9 +181,7 @@ pub(super) fn write_all_at(file: &File, mut slices: &mut [IoSlice<'_>], mut offs
 /// The bytes of one write, while they are put together.
 struct AlignedWrite<'a> {
     alignment: Alignment,
-    /// Copied bytes, from `start` on. It never grows, so it stays aligned.
-    copies: Vec<u8>,
-    start: usize,
+    copies: AlignedMemory,
     /// Copied bytes, and the bytes in place that follow them. All but the last copies are whole sectors.
     runs: Vec<(Range<usize>, &'a [u8])>,
     length: usize,
@@ -158,10 +189,8 @@ struct AlignedWrite<'a> {
 
 impl<'a> AlignedWrite<'a> {
     fn new(capacity: usize, alignment: Alignment) -> AlignedWrite<'a> {
-        let mut copies = Vec::<u8>::with_capacity(BLOCK_BYTES + capacity);
-        let start = copies.as_ptr().align_offset(BLOCK_BYTES);
-        copies.resize(start, 0);
-        AlignedWrite { alignment, copies, start, runs: Vec::new(), length: 0 }
+        let copies = AlignedMemory::with_capacity(BLOCK_BYTES, capacity);
+        AlignedWrite { alignment, copies, runs: Vec::new(), length: 0 }
     }
 
     fn push(&mut self, bytes: &'a [u8]) {
@@ -179,7 +208,7 @@ impl<'a> AlignedWrite<'a> {
     }
 
     fn last_copies(&self) -> Range<usize> {
-        self.runs.last().map_or(self.start, |(copied, _)| copied.end)..self.copies.len()
+        self.runs.last().map_or(0, |(copied, _)| copied.end)..self.copies.len()
     }
 
     fn slices(&self) -> Vec<IoSlice<'_>> {
@@ -189,7 +218,7 @@ impl<'a> AlignedWrite<'a> {
     }
 
     fn clear(&mut self) {
-        self.copies.truncate(self.start);
+        self.copies.clear();
         self.runs.clear();
         self.length = 0;
     }
@@ -202,8 +231,8 @@ mod tests {
     use std::cell::RefCell;
 
     fn piece(length: usize, position: usize) -> Bytes {
-        let mut buffer = aligned_buffer(length, position);
-        buffer.extend((1..=251).cycle().skip(position % 251).take(length));
+        let mut buffer = AlignedBuffer::new(length, position);
+        buffer.extend_from_slice(&Vec::from_iter((1..=251).cycle().skip(position % 251).take(length)));
         buffer.freeze()
     }
 
@@ -235,6 +264,15 @@ mod tests {
         assert_eq!(written(&record, Alignment::Sector).1, (1 << 20) - SECTOR_BYTES);
         assert_eq!(written(&record, Alignment::Block).1, 0);
         assert_eq!(written(&[piece(656, 0), piece(1 << 20, 657)], Alignment::Sector).1, 0);
+    }
+
+    #[test]
+    fn a_buffer_that_grows_keeps_its_bytes_and_their_place_in_a_sector() {
+        let mut buffer = AlignedBuffer::new(0, 656);
+        (1..=100).for_each(|byte| buffer.extend_from_slice(&[byte; 3000]));
+        let bytes = buffer.freeze();
+        assert!(bytes == Vec::from_iter((1..=100).flat_map(|byte| [byte; 3000])));
+        assert_eq!(bytes.as_ptr().addr() % SECTOR_BYTES, 656 % SECTOR_BYTES);
     }
 
     #[test]

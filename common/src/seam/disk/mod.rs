@@ -8,7 +8,7 @@ mod direct;
 mod durability;
 mod shortage;
 
-pub use direct::aligned_buffer;
+pub use direct::AlignedBuffer;
 pub use durability::DurabilityWarning;
 #[cfg(feature = "server")]
 pub(crate) use shortage::begin_counting;
