@@ -98,7 +98,8 @@ impl ReadPermit {
 /// Memory for sources that are slow, so that they keep no fast one waiting for the minutes that a chunk of theirs takes.
 ///
 /// They hold only what they have brought. When that budget is used up, each waits for a whole chunk of a second one, with which it can finish:
-/// so they wait for each other, and never deadlock.
+/// so they wait for each other, and never deadlock. One that finds both used up waits with its bytes in the client's budget, and enough of those
+/// do stop the fast ones.
 #[derive(Debug)]
 pub(crate) struct SlowBudget {
     growing: MemoryBudget,
