@@ -213,8 +213,22 @@ impl Client {
         transport: Arc<dyn Transport>,
         config: &ClientConfig,
     ) -> Result<Client, ConnectError> {
-        let (clock, random): (Arc<dyn Clock>, Arc<dyn Random>) = (Arc::new(SystemClock::new()), Arc::new(OsRandom));
-        let directory = ChunkserverConnections::new(transport, Arc::clone(&clock), random, local);
+        Client::embedded_with_clock(master, remote, caller, local, transport, config, Arc::new(SystemClock::new()))
+            .await
+    }
+
+    /// The same with another clock than the machine's, for tests.
+    #[doc(hidden)]
+    pub async fn embedded_with_clock(
+        master: Arc<dyn Master>,
+        remote: Option<Arc<RemoteMaster>>,
+        caller: Caller,
+        local: Option<LocalNode>,
+        transport: Arc<dyn Transport>,
+        config: &ClientConfig,
+        clock: Arc<dyn Clock>,
+    ) -> Result<Client, ConnectError> {
+        let directory = ChunkserverConnections::new(transport, Arc::clone(&clock), Arc::new(OsRandom), local);
         Client::start(master, remote, caller, clock, directory, config).await
     }
 

@@ -2,7 +2,7 @@
 //! the newest view of the cluster, and through the relay if there is one.
 
 use crate::budget::MemoryPermit;
-use crate::client::{Asker, Backoff, ClientInner};
+use crate::client::{Asker, ClientInner};
 use crate::cluster::ClusterView;
 use crate::error::PutError;
 use crate::relay::Relay;
@@ -24,7 +24,6 @@ use cairn_common::wire::relay::{self, QuorumReceipts, WrittenForm};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
 
 /// Nodes beyond the owners for which a relay gets tokens, to hand a chunk off to. All tokens are in one header, of which proxies take 8 KiB.
 const RELAYED_STAND_INS: usize = 8;
@@ -32,8 +31,6 @@ const RELAYED_STAND_INS: usize = 8;
 const _: () = assert!(3 + RELAYED_STAND_INS <= KEPT_PLACES);
 /// If so many nodes take a token for expired, it is hardly their clocks.
 const EXPIRY_WITNESSES: usize = 8;
-/// How long a holder is waited for that is to renew its receipt.
-const RENEWAL_PATIENCE: Duration = Duration::from_secs(30);
 
 /// What the chunks of one upload have in common.
 #[derive(Clone)]
@@ -90,6 +87,7 @@ impl From<QuorumReceipts> for Receipts {
 }
 
 /// A chunk that a write quorum holds.
+#[derive(Clone)]
 pub(crate) struct DurableChunk {
     pub(crate) address: ChunkAddress,
     pub(crate) length: u32,
@@ -99,7 +97,28 @@ pub(crate) struct DurableChunk {
     form: ChunkAddress,
     receipts: Receipts,
     /// Keeps the window open until the receipts were used. `None`: there are none.
-    window: Option<Arc<Window>>,
+    pub(crate) window: Option<Arc<Window>>,
+}
+
+impl DurableChunk {
+    /// Takes the receipts of `renewed`. If the upload fails, it is then for their window to report the chunk as abandoned.
+    pub(crate) fn replace_with(&mut self, renewed: &DurableChunk) {
+        if let (Some(earlier), Some(later)) = (&self.window, &renewed.window)
+            && earlier.id != later.id
+            && self.form == renewed.form
+        {
+            earlier.forget_chunk(&self.form);
+        }
+        self.clone_from(renewed);
+    }
+
+    /// The nodes whose receipts are there by now.
+    pub(crate) fn holders(&self) -> Vec<NodeId> {
+        match self.receipts.now() {
+            QuorumReceipts::Replicas(all) => all.iter().map(|receipt| receipt.node).collect(),
+            QuorumReceipts::Stripe(all) => all.receipts.values().map(|receipt| receipt.node).collect(),
+        }
+    }
 }
 
 /// All receipts that are there by now, for the first form of each different chunk; none where the references that a chunk has are enough.
@@ -118,7 +137,7 @@ pub(crate) fn receipts_of(written: &[DurableChunk]) -> (Vec<ChunkReceipts>, Vec<
 pub(crate) fn note_committed(written: &[DurableChunk]) {
     let mut first = BTreeMap::new();
     for chunk in written.iter().filter(|chunk| *first.entry(chunk.address).or_insert(chunk.form) == chunk.form) {
-        chunk.window.iter().for_each(|window| window.note_committed(&chunk.form));
+        chunk.window.iter().for_each(|window| window.forget_chunk(&chunk.form));
     }
 }
 
@@ -139,61 +158,43 @@ pub(crate) async fn write(
         return Ok(DurableChunk { address, length, found: true, form: address, receipts, window: None });
     }
     let Some(scout) = inner.scout.as_ref().filter(|scout| scout.asks() || is_reused) else {
-        return reach_quorum(inner, target, (address, length), &ReplicaOp::Put(chunk, held), None).await;
+        return reach_quorum(inner, target, (address, length), &ReplicaOp::Put(chunk, held), None, None).await;
     };
     let sent = Arc::new(AtomicBool::new(false));
     let job = ReplicaOp::PutIfMissing(chunk, held, Arc::clone(&sent));
-    let written = reach_quorum(inner, target, (address, length), &job, None).await?;
+    let written = reach_quorum(inner, target, (address, length), &job, None, None).await?;
     let found = !sent.load(Ordering::Relaxed);
     scout.learn(found);
     Ok(DurableChunk { found, ..written })
 }
 
 /// Gets new receipts for a chunk that was written before, without its bytes. Each disk reads and verifies what it has for that.
+/// They are of the standing window, unless an `earlier` one is given.
 pub(crate) async fn touch(
     inner: &Arc<ClientInner>,
     target: &WriteTarget,
     chunk: &DurableChunk,
+    earlier: Option<&Arc<Window>>,
 ) -> Result<DurableChunk, PutError> {
     let stripe = if let QuorumReceipts::Stripe(stripe) = chunk.receipts.now() { Some(stripe) } else { None };
-    reach_quorum(inner, target, (chunk.address, chunk.length), &ReplicaOp::Touch, stripe.as_deref()).await
+    reach_quorum(inner, target, (chunk.address, chunk.length), &ReplicaOp::Touch, stripe.as_deref(), earlier).await
 }
 
-/// The same for an upload whose receipts were refused, mostly because a holder has restarted. That may not serve yet, and without the bytes no
-/// other node can stand in for it.
-pub(crate) async fn renew(
-    inner: &Arc<ClientInner>,
-    target: &WriteTarget,
-    chunk: &DurableChunk,
-) -> Result<DurableChunk, PutError> {
-    let mut patience = Backoff::new(inner.clock.as_ref(), RENEWAL_PATIENCE);
-    let holders: Vec<NodeId> = match chunk.receipts.now() {
-        QuorumReceipts::Replicas(all) => all.iter().map(|receipt| receipt.node).collect(),
-        QuorumReceipts::Stripe(all) => all.receipts.values().map(|receipt| receipt.node).collect(),
-    };
-    let is_away = |(node, error): &(NodeId, ChunkError)| {
-        (holders.is_empty() || holders.contains(node))
-            && matches!(error, ChunkError::Unavailable(_) | ChunkError::Unknown(_))
-    };
-    loop {
-        match touch(inner, target, chunk).await {
-            Err(PutError::ShortOfQuorum { failures, .. }) if failures.iter().any(is_away) && patience.wait().await => {}
-            outcome => return outcome,
-        }
-    }
-}
-
-/// `stripe`: the one that is to be touched.
+/// `stripe`: the one that is to be touched. `earlier`: the window to use, in place of the standing one.
 async fn reach_quorum(
     inner: &Arc<ClientInner>,
     target: &WriteTarget,
     (address, length): (ChunkAddress, u32),
     job: &ReplicaOp,
     stripe: Option<&StripeReceipts>,
+    earlier: Option<&Arc<Window>>,
 ) -> Result<DurableChunk, PutError> {
-    let (mut fresh_window, mut fresh_view) = (false, false);
+    let (mut may_renew, mut fresh_view) = (earlier.is_none(), false);
     loop {
-        let window = inner.sessions.window(inner).await?;
+        let window = match earlier {
+            Some(window) => Arc::clone(window),
+            None => inner.sessions.window(inner).await?,
+        };
         let view = inner.view();
         let Some(ring) = view.ring() else {
             // The first one may have come since the view was taken.
@@ -222,7 +223,7 @@ async fn reach_quorum(
             tokens,
             window: Some(&window),
             needs_all,
-            may_renew: !fresh_window,
+            may_renew,
         };
         let outcome = match relay {
             Some(relay) => attempt.through(relay, job).await,
@@ -238,8 +239,8 @@ async fn reach_quorum(
                 return Ok(DurableChunk { address, length, found: false, form, receipts, window: Some(window) });
             }
             // The window's time or its byte limit is over: once more under a new one.
-            Err(failures) if !fresh_window && failures.iter().any(|(_, error)| is_over(error)) => {
-                fresh_window = true;
+            Err(failures) if may_renew && failures.iter().any(|(_, error)| is_over(error)) => {
+                may_renew = false;
                 inner.sessions.give_up_window(&window).await;
             }
             Err(_) if relay.is_none() && inner.directory.fall_back() => {}

@@ -64,6 +64,7 @@ mod reachability;
 mod read_cache;
 mod recode;
 mod relay;
+mod renewal;
 mod replicas;
 mod session;
 pub mod settings;

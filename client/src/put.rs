@@ -10,6 +10,7 @@ use crate::durable::{self, DurableChunk, WriteTarget, receipts_of};
 use crate::error::PutError;
 use crate::options::{Encryptor, Inspector, Progress, PutOptions};
 use crate::relay::Relay;
+use crate::renewal::{self, AgingRenewal};
 use crate::session::TokenScope;
 use crate::source::ByteSource;
 use ::md5::{Digest as _, Md5};
@@ -25,10 +26,10 @@ use cairn_common::wire::coding::StripedSegment;
 use cairn_common::wire::command::{Command, CommandOutput, CommitFile, Committed, NewChunks, NewContent, Refusal};
 use cairn_common::wire::master::{BucketInfo, MasterError};
 use cairn_common::wire::relay::KeyCall;
-use futures::StreamExt as _;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, maybe_done};
 use futures::stream::FuturesOrdered;
-use std::collections::{BTreeMap, BTreeSet};
+use futures::{FutureExt as _, StreamExt as _};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -188,24 +189,30 @@ impl Client {
         };
         let digest = BodyDigest { md5: md5.then(|| self.inner.md5.begin()), inspector, sealer };
         let mut cutter = BodyChunker::new(self, info.tenant.domain(), chunking, intake, digest, earlier, head);
-        let mut writing = FuturesOrdered::new();
+        let (mut writing, mut aging) = (FuturesOrdered::new(), AgingRenewal::default());
         loop {
-            let cutting = cutter.next();
-            let mut cutting = std::pin::pin!(cutting);
+            let mut cutting = std::pin::pin!(maybe_done(cutter.next()));
             let cut = loop {
-                let may_cut = writing.len() < self.inner.parallel;
+                let (may_cut, has_receipts) = (writing.len() < self.inner.parallel, !upload.segment.is_empty());
                 let written: Result<Vec<DurableChunk>, PutError> = tokio::select! {
                     biased;
                     Some(written) = writing.next() => written,
-                    cut = &mut cutting, if may_cut => break cut?,
+                    () = &mut cutting, if may_cut => break cutting.take_output().expect("it is done")?,
+                    () = aging.step(&self.inner, &upload.target, &mut upload.segment), if has_receipts => continue,
                 };
-                upload.took(written?, progress.as_deref()).await?;
+                // It may be connecting to the master to which a full segment is sent.
+                let cutting_on = (&mut cutting).then(|()| std::future::pending());
+                tokio::select! {
+                    biased;
+                    taken = upload.took(written?, &mut writing, progress.as_deref()) => taken?,
+                    () = cutting_on => {}
+                }
             };
             let Some((cut, held)) = cut else { break };
             writing.push_back(write_cut(Arc::clone(&self.inner), upload.target.clone(), cut, held));
         }
         while let Some(written) = writing.next().await {
-            upload.took(written?, progress.as_deref()).await?;
+            upload.took(written?, &mut writing, progress.as_deref()).await?;
         }
         let (md5, checksums) = cutter.digest().await?;
         Ok(StoredBody { encryption, ..upload.finish(md5, checksums) })
@@ -272,11 +279,13 @@ impl Client {
         self.inner.refresh().await?;
         // The replica count may have risen since the upload began.
         let target = self.target(&self.bucket(bucket).await?);
-        for chunk in written.iter_mut() {
-            if short.as_ref().is_none_or(|short| short.contains(&chunk.address)) {
-                *chunk = durable::renew(&self.inner, &target, chunk).await?;
-            }
+        let is_short = |chunk: &DurableChunk| short.as_ref().is_none_or(|short| short.contains(&chunk.address));
+        let mut chunks = renewal::distinct(written.iter().filter(|chunk| is_short(chunk)));
+        for chunk in chunks.values_mut() {
+            let renewed = renewal::renew_refused(&self.inner, &target, chunk, short.is_some()).await?;
+            chunk.replace_with(&renewed);
         }
+        renewal::replace(written, &chunks);
         Ok(())
     }
 }
@@ -377,10 +386,24 @@ struct Upload<'a> {
 }
 
 impl Upload<'_> {
-    async fn took(&mut self, chunks: Vec<DurableChunk>, progress: Option<&dyn Progress>) -> Result<(), PutError> {
-        for written in chunks {
+    /// Takes the next chunks, and those that `writing` ends meanwhile. Its writes must go on: they may hold locks that storing a segment needs.
+    async fn took(
+        &mut self,
+        chunks: Vec<DurableChunk>,
+        writing: &mut FuturesOrdered<impl Future<Output = Result<Vec<DurableChunk>, PutError>>>,
+        progress: Option<&dyn Progress>,
+    ) -> Result<(), PutError> {
+        let mut chunks = VecDeque::from(chunks);
+        while let Some(written) = chunks.pop_front() {
             let (length, found) = (u64::from(written.length), written.found);
-            self.push(written).await?;
+            let mut pushing = std::pin::pin!(self.push(written));
+            loop {
+                tokio::select! {
+                    biased;
+                    pushed = &mut pushing => break pushed?,
+                    Some(more) = writing.next() => chunks.extend(more?),
+                }
+            }
             if let Some(progress) = progress {
                 progress.advanced(length);
                 if found {

@@ -102,6 +102,6 @@ impl Client {
             is_encrypted: false,
         };
         let written = durable::write(inner, &target, (chunk, held), None).await?;
-        durable::touch(inner, &target, &written).await.map(Some)
+        durable::touch(inner, &target, &written, None).await.map(Some)
     }
 }

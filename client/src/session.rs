@@ -88,6 +88,8 @@ pub(crate) enum TokenScope {
     Bucket(BucketName),
     /// The conversion of chunks.
     Recoding(Domain),
+    /// New receipts for chunks that a gateway has written under an earlier window.
+    Renewal(Domain),
 }
 
 /// A number that is unanswered until this is dropped.
@@ -345,8 +347,13 @@ impl Drop for Window {
 }
 
 impl Window {
+    /// `now` is of the client's monotonic clock.
+    pub(crate) fn age(&self, now: Duration) -> Duration {
+        now.saturating_sub(self.opened)
+    }
+
     fn is_fresh(&self, now: Duration) -> bool {
-        now.saturating_sub(self.opened) < Duration::from_millis(WINDOW_REPLACE_MS)
+        self.age(now) < Duration::from_millis(WINDOW_REPLACE_MS)
             && self.chunks.load(Ordering::Relaxed) < WINDOW_CHUNKS_MAX
     }
 
@@ -356,8 +363,8 @@ impl Window {
         self.uncommitted.lock().unwrap_or_else(PoisonError::into_inner).insert(address);
     }
 
-    /// The masters have a reference to the chunk.
-    pub(crate) fn note_committed(&self, address: &ChunkAddress) {
+    /// The chunk is not abandoned with this window: the masters have a reference to it, or another window has it.
+    pub(crate) fn forget_chunk(&self, address: &ChunkAddress) {
         self.uncommitted.lock().unwrap_or_else(PoisonError::into_inner).remove(address);
     }
 
@@ -378,7 +385,7 @@ impl Window {
         let window = self.id;
         let tokens = match scope.clone() {
             TokenScope::Bucket(bucket) => inner.call(asker, call::WriteTokens { window, bucket }).await?,
-            TokenScope::Recoding(domain) => {
+            TokenScope::Recoding(domain) | TokenScope::Renewal(domain) => {
                 inner.call(asker, call::RecodeTokens(Extensible(GetRecodeTokens { window, domain }))).await?
             }
         };

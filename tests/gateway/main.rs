@@ -19,6 +19,7 @@ mod identities;
 mod inline_budget;
 mod limits;
 mod links;
+mod long_uploads;
 mod metadata;
 mod native;
 mod old_store;

@@ -30,6 +30,7 @@ mod keep_going;
 mod kills;
 mod library;
 mod local_files;
+mod long_uploads;
 mod masters;
 mod memory;
 mod mounts;

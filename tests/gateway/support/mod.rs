@@ -21,10 +21,12 @@ pub(crate) mod sign;
 mod spy;
 mod stored;
 mod time;
+mod timed_client;
 
 pub(crate) use keys::TestKey;
 pub(crate) use stored::bucket;
 pub(crate) use time::eventually;
+pub(crate) use timed_client::TimedClient;
 
 use self::http::{Answer, Request};
 use cairn_client::{Client, ClientConfig};
