@@ -31,6 +31,11 @@ impl MemoryPermit {
     pub(crate) fn shrink(&mut self, bytes: usize) {
         drop(self.permit.split(self.permit.num_permits().saturating_sub(bytes.div_ceil(UNIT))));
     }
+
+    /// Adds bytes of the same budget.
+    pub(crate) fn merge(&mut self, more: MemoryPermit) {
+        self.permit.merge(more.permit);
+    }
 }
 
 /// The same bytes, which keep `held` until the last of them is dropped.
@@ -61,6 +66,11 @@ impl MemoryBudget {
     /// Bytes that are held now.
     pub(crate) fn used(&self) -> usize {
         self.bytes - self.units.available_permits() * UNIT
+    }
+
+    /// Whether nothing is left. That is so whenever somebody waits, since what is given back is set aside for the first of those.
+    pub(crate) fn is_exhausted(&self) -> bool {
+        self.units.available_permits() == 0
     }
 
     /// Waits until `bytes` (at most a few chunks) may be held. Cancel-safe.
@@ -95,58 +105,6 @@ impl ReadPermit {
     }
 }
 
-/// Memory for sources that are slow, so that they keep no fast one waiting for the minutes that a chunk of theirs takes.
-///
-/// They hold only what they have brought. When that budget is used up, each waits for a whole chunk of a second one, with which it can finish:
-/// so they wait for each other, and never deadlock. One that finds both used up waits with its bytes in the client's budget, and enough of those
-/// do stop the fast ones.
-#[derive(Debug)]
-pub(crate) struct SlowBudget {
-    growing: MemoryBudget,
-    whole: MemoryBudget,
-}
-
-/// What is held for a chunk whose bytes are being read.
-#[derive(Debug)]
-pub(crate) enum Room {
-    /// All of it, of the client's budget.
-    Fast(MemoryPermit),
-    /// The bytes so far.
-    Growing(MemoryPermit),
-    /// All of it, of the slow sources' budget.
-    Slow(MemoryPermit),
-}
-
-impl SlowBudget {
-    /// Half as large again as the client's budget of `bytes`.
-    pub(crate) fn new(bytes: usize) -> SlowBudget {
-        SlowBudget { growing: MemoryBudget::new(bytes), whole: MemoryBudget::new(bytes / 2) }
-    }
-
-    /// Room for the `read` bytes of a slow source, in place of `room`. `whole`: what its chunk needs in the end. If the future is dropped, nothing
-    /// is held.
-    pub(crate) async fn room(&self, room: Room, read: usize, whole: usize) -> Room {
-        let _waiting = match room {
-            Room::Slow(_) => return room,
-            Room::Fast(mut held) => match self.growing.try_hold(read) {
-                Some(growing) => return Room::Growing(growing),
-                None => {
-                    held.shrink(read);
-                    held
-                }
-            },
-            Room::Growing(mut held) => match self.growing.try_hold(read.saturating_sub(held.bytes())) {
-                Some(more) => {
-                    held.permit.merge(more.permit);
-                    return Room::Growing(held);
-                }
-                None => held,
-            },
-        };
-        Room::Slow(self.whole.hold(whole).await)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -158,20 +116,6 @@ mod tests {
         assert_eq!(budget.units.available_permits(), 0);
         drop(held);
         assert_eq!(budget.units.available_permits() * UNIT, 4 * CHUNK_MAX_BYTES as usize);
-    }
-
-    #[tokio::test]
-    async fn slow_sources_hold_what_they_have_brought_and_then_take_turns() {
-        const CHUNK: usize = CHUNK_MAX_BYTES as usize;
-        let (budget, slow) = (MemoryBudget::new(0), SlowBudget::new(0));
-        let mut rooms = Vec::new();
-        for _ in 0..16 {
-            rooms.push(slow.room(Room::Fast(budget.hold(CHUNK).await), CHUNK / 4, CHUNK).await);
-        }
-        assert_eq!((budget.used(), slow.growing.used()), (0, 4 * CHUNK));
-        let first = slow.room(rooms.remove(0), CHUNK / 2, CHUNK).await;
-        let second = slow.room(rooms.remove(0), CHUNK / 2, CHUNK).await;
-        assert!(matches!((first, second), (Room::Slow(_), Room::Growing(_))));
     }
 
     #[tokio::test]

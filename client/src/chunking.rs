@@ -4,12 +4,13 @@
 //! together with that of other uploads ([`crate::md5`]). Content-defined chunking is a separate pass over the body, so its chunks are hashed afterwards, several at a time: one
 //! thread alone would be slower than a fast disk.
 
-use crate::budget::{MemoryPermit, ReadPermit, Room};
+use crate::budget::{MemoryPermit, ReadPermit};
 use crate::client::Client;
 use crate::error::PutError;
 use crate::md5::BodyMd5;
 use crate::options::{Encryptor, Inspector};
 use crate::previous_version::{ChunkHolders, PreviousVersion};
+use crate::slow_budget::Room;
 use crate::source::ByteSource;
 use bytes::{Bytes, BytesMut};
 use cairn_common::chunk::{Chunker, Chunking, VerifiedChunk};
@@ -19,11 +20,6 @@ use cairn_common::limits::FILE_MAX_BYTES;
 use cairn_common::seam::Pool;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
-use std::time::Duration;
-
-/// A source that brings fewer bytes in this time is slow: 2 MiB a second.
-const PACE: Duration = Duration::from_millis(250);
-const PACE_BYTES: usize = 512 << 10;
 
 /// Digests of the whole body, beside the hashes of its chunks.
 pub(crate) struct BodyDigest {
@@ -238,19 +234,21 @@ impl<'a, S: ByteSource> BodyChunker<'a, S> {
         let whole = ReadPermit::bytes_for(ahead, is_sealed);
         let mut room = Room::Fast(inner.budget.hold(whole).await);
         work.splitter.reserve(ahead);
-        let (mut read, mut pace) = (0, None);
+        let (slow, mut read, mut interval) = (&inner.slow_budget, 0, None);
         while read < self.lookahead {
             if self.rest.is_empty() {
                 let mut piece = std::pin::pin!(self.intake.piece());
                 let piece = loop {
-                    let is_late = async { (&mut pace.get_or_insert_with(|| (inner.clock.sleep(PACE), read)).0).await };
+                    let Some(pace) = room.pace() else { break piece.await? };
+                    let over =
+                        async { (&mut interval.get_or_insert_with(|| (inner.clock.sleep(pace.time), read)).0).await };
                     tokio::select! {
                         biased;
                         piece = &mut piece => break piece?,
-                        () = is_late, if matches!(room, Room::Fast(_)) => {}
+                        () = over => {}
                     }
-                    if pace.take().is_some_and(|(_, before)| read - before < PACE_BYTES) {
-                        room = inner.slow_budget.room(room, read, whole).await;
+                    if interval.take().is_some_and(|(_, before)| read - before < pace.bytes) {
+                        room = slow.lagged(room, read, whole, S::shed_error()).await.map_err(PutError::Source)?;
                     }
                 };
                 let Some(piece) = piece else { break };
@@ -258,9 +256,7 @@ impl<'a, S: ByteSource> BodyChunker<'a, S> {
             }
             let piece = self.rest.split_to((self.lookahead - read).min(self.rest.len()));
             read += piece.len();
-            if matches!(room, Room::Growing(_)) {
-                room = inner.slow_budget.room(room, read, whole).await;
-            }
+            room = slow.grown(room, piece.len(), read, whole).await;
             work.splitter.push(&piece);
         }
         let held = match room {

@@ -1,6 +1,6 @@
 //! The client itself: what it holds, how it is made, and how it asks the masters.
 
-use crate::budget::{MemoryBudget, SlowBudget};
+use crate::budget::MemoryBudget;
 use crate::cluster::{ChunkserverConnections, ClusterView};
 use crate::dedup_probe::DedupProbe;
 use crate::encryption::KeyGateway;
@@ -12,6 +12,7 @@ use crate::options::ClientConfig;
 use crate::read_cache::ReadCache;
 use crate::relay::{DirectMode, Relay};
 use crate::session::Sessions;
+use crate::slow_budget::SlowBudget;
 use arc_swap::ArcSwap;
 use cairn_common::error::ErrorKind;
 use cairn_common::iam::IamFault;
@@ -243,6 +244,7 @@ impl Client {
         let membership = membership::first(master.as_ref(), &caller, clock.as_ref()).await?;
         let view = ClusterView::new(membership, None).map_err(|error| ConnectError::Config(error.to_string()))?;
         let (pool, budget) = (Pool::for_computing(), MemoryBudget::new(config.buffer_bytes));
+        let slow_budget = SlowBudget::new(&budget, Arc::clone(&clock));
         let inner = Arc::new(ClientInner {
             master,
             remote,
@@ -252,7 +254,7 @@ impl Client {
             pool,
             cores: std::thread::available_parallelism().map_or(1, usize::from),
             budget,
-            slow_budget: SlowBudget::new(config.buffer_bytes),
+            slow_budget,
             stripe_budget: MemoryBudget::new(config.buffer_bytes / 3),
             read_budget: MemoryBudget::new(config.buffer_bytes),
             health: NodeHealth::default(),

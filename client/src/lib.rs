@@ -68,6 +68,7 @@ mod renewal;
 mod replicas;
 mod session;
 pub mod settings;
+mod slow_budget;
 mod snapshots;
 mod source;
 mod store;

@@ -76,6 +76,10 @@ impl<S: ByteSource> ByteSource for Paced<S> {
         }
         Ok(piece)
     }
+
+    fn shed_error() -> Option<io::Error> {
+        S::shed_error()
+    }
 }
 
 #[cfg(test)]

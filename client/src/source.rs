@@ -12,6 +12,12 @@ use tokio::io::{AsyncRead, AsyncReadExt as _};
 pub trait ByteSource: Send {
     /// The next piece, not empty; `None` at the end. Need not be cancel-safe: an upload that is dropped drops its source.
     fn next(&mut self) -> impl Future<Output = io::Result<Option<Bytes>>> + Send;
+
+    /// For servers whose clients can send a body again. If stalled sources keep other uploads from their memory, some with an error here are
+    /// given up, with that error as [`PutError::Source`](crate::PutError::Source). Those with `None`, the default, wait however long it takes.
+    fn shed_error() -> Option<io::Error> {
+        None
+    }
 }
 
 /// Bytes asked for in one read of an [`AsyncRead`].

@@ -38,6 +38,7 @@ mod settings;
 mod shares;
 mod sign_in;
 mod signature_v2;
+mod stalled_uploads;
 mod support;
 mod uploads;
 mod website;

@@ -67,10 +67,17 @@ pub(crate) struct TestGateway {
     _master_thread: MasterThread,
 }
 
+/// `None`: the default.
+#[derive(Default)]
+struct Budgets {
+    inline_bytes: Option<u64>,
+    buffer_bytes: Option<usize>,
+}
+
 impl TestGateway {
     /// With default options, and no bucket.
     pub(crate) async fn start() -> TestGateway {
-        TestGateway::without_bucket(GatewayOptions::default(), None).await
+        TestGateway::without_bucket(GatewayOptions::default(), Budgets::default()).await
     }
 
     /// With default options, and a bucket called `bucket`.
@@ -80,26 +87,36 @@ impl TestGateway {
 
     /// With these options, and a bucket called `bucket`.
     pub(crate) async fn with(options: GatewayOptions) -> TestGateway {
-        let gateway = TestGateway::without_bucket(options, None).await;
+        let gateway = TestGateway::without_bucket(options, Budgets::default()).await;
         gateway.make_bucket("bucket").await;
         gateway
     }
 
     /// With default options, a bucket called `bucket`, and a master that wants so many bytes inline at most.
     pub(crate) async fn with_inline_budget(bytes: u64) -> TestGateway {
-        let gateway = TestGateway::without_bucket(GatewayOptions::default(), Some(bytes)).await;
+        TestGateway::with_budgets(Budgets { inline_bytes: Some(bytes), ..Budgets::default() }).await
+    }
+
+    /// With default options, a bucket called `bucket`, and as little memory for chunks as a client can have.
+    pub(crate) async fn with_smallest_buffers() -> TestGateway {
+        TestGateway::with_budgets(Budgets { buffer_bytes: Some(0), ..Budgets::default() }).await
+    }
+
+    async fn with_budgets(budgets: Budgets) -> TestGateway {
+        let gateway = TestGateway::without_bucket(GatewayOptions::default(), budgets).await;
         gateway.make_bucket("bucket").await;
         gateway
     }
 
-    async fn without_bucket(options: GatewayOptions, inline_budget: Option<u64>) -> TestGateway {
+    async fn without_bucket(options: GatewayOptions, budgets: Budgets) -> TestGateway {
         let (clock, cluster_clock) = (ManualClock::new(), ManualClock::new());
         let transport: Arc<dyn Transport> = Arc::new(HttpTransport::new(&TlsTrust::System).unwrap());
         let (master_thread, master) =
-            MasterThread::start(cluster_clock.clone(), transport.clone(), inline_budget).await;
+            MasterThread::start(cluster_clock.clone(), transport.clone(), budgets.inline_bytes).await;
         let chunks = TestChunkserver::start(master.clone(), cluster_clock.clone(), transport.clone()).await;
         let connect = async |master: Arc<dyn Master>, caller| {
-            let config = ClientConfig::new(Vec::<String>::new());
+            let mut config = ClientConfig::new(Vec::<String>::new());
+            config.buffer_bytes = budgets.buffer_bytes.unwrap_or(config.buffer_bytes);
             Client::embedded(master, None, caller, Some(chunks.local_node()), transport.clone(), &config).await.unwrap()
         };
         let admin = connect(master.clone(), Caller::Key(ACCESS.to_owned())).await;

@@ -522,6 +522,11 @@ impl From<BodyError> for Problem {
                 Problem::new(StatusCode::REQUEST_TIMEOUT, "too-slow", "The body did not arrive in time", detail)
                     .with(header::CONNECTION, "close")
             }
+            BodyError::Shed => {
+                let detail =
+                    "The upload had slowed down, and the gateway has no memory for more slow ones; send it again.";
+                Problem::new(StatusCode::SERVICE_UNAVAILABLE, "busy", "The gateway is busy", detail)
+            }
             BodyError::BrokenOff => bad_request("The body was interrupted before its end. Nothing was stored."),
             BodyError::Form(FormError::TooLarge { .. }) => {
                 Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "too-large", "The file is too large", format!("{problem}."))

@@ -337,6 +337,7 @@ pub(crate) fn digest(problem: DigestError) -> S3Error {
 pub(crate) fn body(problem: &BodyError) -> S3Error {
     let code = match problem {
         BodyError::TooSlow => S3ErrorCode::RequestTimeout,
+        BodyError::Shed => S3ErrorCode::SlowDown,
         BodyError::BrokenOff => S3ErrorCode::IncompleteBody,
         BodyError::Form(problem) => match problem {
             FormError::Malformed(_) | FormError::Twice(_) => S3ErrorCode::MalformedPOSTRequest,

@@ -31,6 +31,9 @@ pub(crate) enum BodyError {
     /// The client stopped sending, or is slower than [`crate::limits`] allows.
     #[error("the body did not arrive in time")]
     TooSlow,
+    /// The body had slowed down within a chunk, and other uploads needed the memory that it held.
+    #[error("the upload had slowed down, and the gateway has no memory for more slow ones; send it again")]
+    Shed,
     /// The connection ended before the body did.
     #[error("the body was interrupted before its end")]
     BrokenOff,
@@ -151,5 +154,9 @@ impl UploadBody {
 impl ByteSource for UploadBody {
     async fn next(&mut self) -> io::Result<Option<Bytes>> {
         self.piece().await.map_err(io::Error::other)
+    }
+
+    fn shed_error() -> Option<io::Error> {
+        Some(io::Error::other(BodyError::Shed))
     }
 }

@@ -120,6 +120,10 @@ impl ByteSource for Part<'_> {
         self.of.room -= piece.len() as u64;
         Ok(Some(piece))
     }
+
+    fn shed_error() -> Option<io::Error> {
+        UploadBody::shed_error()
+    }
 }
 
 #[cfg(test)]
