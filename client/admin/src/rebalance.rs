@@ -3,7 +3,9 @@
 use crate::operation::{Changed, Needs, Route, nullable, operations};
 use crate::{AdminError, Operation};
 use cairn_client::Client;
-use cairn_common::wire::master::Status;
+use cairn_common::ids::NodeId;
+use cairn_common::limits::CHUNK_MAX_BYTES;
+use cairn_common::wire::master::{Status, VolumeReport};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -81,8 +83,8 @@ pub struct RebalanceRecord {
     pub missing_bytes: u64,
     /// Chunks that nodes hold for other nodes until those have them.
     pub foreign: u64,
-    /// Minimum time to fetch the missing chunks, at the nodes' fetch rate. `null` if nothing is missing or rebalancing
-    /// is paused.
+    /// Minimum time to fetch the missing chunks, at the nodes' fetch rate. `null` if nothing is missing, rebalancing
+    /// is paused, or a node has no space for its chunks.
     pub eta_seconds: Option<u64>,
 }
 
@@ -140,5 +142,53 @@ pub(crate) fn eta_seconds(status: &Status) -> Option<u64> {
     lacking
         .map(|upkeep| upkeep.missing.bytes.div_ceil(upkeep.fetch_bytes_per_second))
         .max()
-        .filter(|_| !status.rebalance.paused)
+        .filter(|_| !status.rebalance.paused && out_of_space(status).is_none())
+}
+
+/// A node that lacks chunks, and has no space to fetch them into.
+pub(crate) fn out_of_space(status: &Status) -> Option<NodeId> {
+    let mut heartbeats = status.heartbeats.iter();
+    heartbeats
+        .find(|(_, (_, heard))| is_too_full_for(heard.upkeep.missing.bytes, &heard.volumes))
+        .map(|(node, _)| *node)
+}
+
+/// Whether some disks work, and none of them is sure to take the next chunk of `missing_bytes`.
+fn is_too_full_for(missing_bytes: u64, volumes: &[VolumeReport]) -> bool {
+    let working = volumes.iter().filter(|volume| volume.fault.is_none() && !volume.draining);
+    let most_free = working.map(|volume| volume.free_bytes).max();
+    most_free.is_some_and(|free| free < missing_bytes.min(CHUNK_MAX_BYTES.into()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use cairn_common::ids::VolumeId;
+
+    fn disk(free_bytes: u64) -> VolumeReport {
+        VolumeReport {
+            volume: VolumeId(1),
+            label: "disk".to_owned(),
+            capacity_bytes: 1 << 40,
+            used_bytes: 0,
+            free_bytes,
+            chunks: 0,
+            damaged: 0,
+            fault: None,
+            draining: false,
+            slow: false,
+            oldest_slot_ms: 0,
+        }
+    }
+
+    #[test]
+    fn a_node_is_too_full_if_no_disk_that_works_takes_a_chunk() {
+        let failed = VolumeReport { fault: Some("gone".to_owned()), ..disk(1 << 30) };
+        let draining = VolumeReport { draining: true, ..disk(1 << 30) };
+        assert!(is_too_full_for(1 << 30, &[disk(1000), failed.clone(), draining]));
+        assert!(!is_too_full_for(1 << 30, &[disk(1000), disk(8 << 20)]));
+        assert!(!is_too_full_for(1000, &[disk(1000)]));
+        assert!(!is_too_full_for(0, &[disk(0)]));
+        assert!(!is_too_full_for(1 << 30, &[failed]), "its trouble is another");
+    }
 }

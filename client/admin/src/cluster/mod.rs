@@ -10,7 +10,7 @@ use crate::code::CodeRecord;
 use crate::disks::VolumeRecord;
 use crate::nodes::{NodeRecord, node_name, silent_nodes};
 use crate::operation::{Needs, Route, operations};
-use crate::rebalance::eta_seconds;
+use crate::rebalance::{eta_seconds, out_of_space};
 use crate::{AdminError, Operation};
 use cairn_client::Client;
 use cairn_common::ids::NodeId;
@@ -189,6 +189,9 @@ fn health(ClusterStatus { status, details }: &ClusterStatus) -> String {
     let missing: u64 = upkeep().map(|upkeep| upkeep.missing.chunks).sum();
     let name = |node: &NodeId| node_name(&status.membership, *node);
     let mut eta = eta_seconds(status).map_or_else(String::new, |seconds| format!(", at least {seconds} s to go"));
+    if let Some(node) = out_of_space(status) {
+        eta += &format!("; some wait for space on {}: add a disk there, or remove files", name(&node));
+    }
     let mut chunkservers = status.membership.nodes.values().filter(|node| node.roles.chunkserver);
     if chunkservers.any(|node| status.silent_ms(node).is_some()) {
         eta += "; if that does not fall, they may need a node that is silent";
