@@ -56,7 +56,8 @@ pub(super) fn alarms(
         if upkeep.fused > Stamp::ZERO {
             alarms.push(format!(
                 "collection on {name} stopped: it would free {} of its chunks ({} bytes) at once, and the masters do not know why nothing refers to them. \
-                 If that is right, run `cairn admin collect run`",
+                 An upload whose gateway or client was killed leaves such chunks, but so do files that the masters have lost. If no files are \
+                 missing that you still want, run `cairn admin collect run`",
                 upkeep.unreferenced.chunks, upkeep.unreferenced.bytes
             ));
         }
