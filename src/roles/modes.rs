@@ -13,6 +13,8 @@ use std::path::{Path, PathBuf};
 
 /// Mode bits for group and others.
 const OTHERS: u32 = 0o077;
+/// The mode bit of directories such as `/tmp`, and of a new tmpfs.
+const STICKY: u32 = 0o1000;
 /// Directories that servers create in a data directory and on a disk. Any others are not theirs.
 const OWN_FOLDERS: [&str; 4] = ["master", "tls", "packs", "index"];
 /// Certificates to trust, which operators copy to where clients find them.
@@ -91,7 +93,7 @@ pub(super) fn narrow(folder: &Path) {
 
 fn narrow_all(folder: &Path, open: &mut Open) -> io::Result<()> {
     let found = std::fs::metadata(folder)?;
-    let mut is_shared = found.mode() & 0o1000 != 0;
+    let mut shared = (found.mode() & STICKY != 0).then_some("its sticky bit marks it as shared");
     for entry in std::fs::read_dir(folder)? {
         let (entry, own) = (entry?, own_user());
         let Ok(inside) = entry.metadata() else { continue };
@@ -101,12 +103,14 @@ fn narrow_all(folder: &Path, open: &mut Open) -> io::Result<()> {
             // It may be a link to another disk.
             narrow_folder(&entry.path(), open)?;
         }
-        is_shared |= inside.uid() != own && entry.file_name() != LOST_AND_FOUND;
+        if inside.uid() != own && entry.file_name() != LOST_AND_FOUND {
+            shared = Some("others keep files in it as well");
+        }
     }
     // Closing a shared directory would lock others out of their files.
-    match is_shared && found.uid() == own_user() && found.mode() & OTHERS != 0 {
-        true => open.add(folder, "others keep files in it as well"),
-        false => open.narrow(folder, &found),
+    match shared.filter(|_| found.uid() == own_user() && found.mode() & OTHERS != 0) {
+        Some(reason) => open.add(folder, reason),
+        None => open.narrow(folder, &found),
     }
     Ok(())
 }
@@ -211,7 +215,9 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         std::fs::set_permissions(folder.path(), Permissions::from_mode(0o1777)).unwrap();
         make(&folder.path().join("ready"), 0o644);
-        narrow(folder.path());
+        let mut open = Open::default();
+        narrow_all(folder.path(), &mut open).unwrap();
         assert_eq!((mode(folder.path()), mode(&folder.path().join("ready"))), (0o1777, 0o600));
+        assert!(open.first.unwrap().1.contains("sticky bit"), "nobody else has files there");
     }
 }
