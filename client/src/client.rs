@@ -126,6 +126,8 @@ pub(crate) struct ClientInner {
     pub(crate) cores: usize,
     pub(crate) md5: Md5Engine,
     pub(crate) budget: MemoryBudget,
+    /// For pieces that are being fetched. In a node it is apart from `budget`, which the uploads of other people may hold for long.
+    pub(crate) fetch_budget: MemoryBudget,
     /// For parity and compressed bytes. Apart, because it is taken by those who hold some of the other, and never while a body is awaited.
     pub(crate) stripe_budget: MemoryBudget,
     /// For the stripes that a node has read whole and not sent yet. Nobody waits for it: without it, a reader takes small pieces.
@@ -245,6 +247,10 @@ impl Client {
         let view = ClusterView::new(membership, None).map_err(|error| ConnectError::Config(error.to_string()))?;
         let (pool, budget) = (Pool::for_computing(), MemoryBudget::new(config.buffer_bytes));
         let slow_budget = SlowBudget::new(&budget, Arc::clone(&clock));
+        let fetch_budget = match caller {
+            Caller::Node(_) => MemoryBudget::new(config.buffer_bytes / 3 * 2),
+            _ => budget.clone(),
+        };
         let inner = Arc::new(ClientInner {
             master,
             remote,
@@ -255,6 +261,7 @@ impl Client {
             cores: std::thread::available_parallelism().map_or(1, usize::from),
             budget,
             slow_budget,
+            fetch_budget,
             stripe_budget: MemoryBudget::new(config.buffer_bytes / 3),
             read_budget: MemoryBudget::new(config.buffer_bytes),
             health: NodeHealth::default(),

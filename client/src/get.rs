@@ -198,7 +198,7 @@ async fn fetch_apart(
 ) -> Result<Pieces, GetError> {
     let tries_here = inner.directory.has_local() && (is_short || READERS.load(Ordering::Relaxed) >= inner.cores);
     let mut fetching = Box::pin(async move {
-        let _held = inner.budget.hold((wanted.range.end - wanted.range.start) as usize).await;
+        let _held = inner.fetch_budget.hold((wanted.range.end - wanted.range.start) as usize).await;
         let Some(cache) = cache else { return fetch::fetch(&inner, &wanted).await };
         let asked = wanted.range;
         wanted.range = asked.whole_groups();

@@ -2,8 +2,15 @@
 
 use crate::support::http::{Answer, Request, read_answer};
 use crate::support::sign::Signer;
-use crate::support::{TestGateway, eventually, noise};
+use crate::support::{TestGateway, TimedClient, bucket, eventually, noise};
+use bytes::Bytes;
+use cairn_client::{GetOptions, PutOptions, StreamSource};
+use cairn_common::chunk::Chunking;
+use cairn_common::limits::{BUFFER_BUDGET_BYTES, CHUNK_MAX_BYTES};
+use cairn_common::name::{FilePath, Key};
+use futures::{StreamExt as _, stream};
 use std::net::SocketAddr;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
@@ -92,4 +99,32 @@ async fn stalled_uploads_over_the_http_api_let_others_pass() {
         Request::new("PUT", &format!("/v1/objects/bucket/{key}")).with("authorization", Signer::default().basic())
     };
     some_are_refused_and_others_pass(&gateway, gateway.api, put, (Answer::problem, "busy")).await;
+}
+
+#[tokio::test]
+async fn a_download_does_not_wait_for_the_memory_of_uploads() {
+    const ENOUGH: usize = BUFFER_BUDGET_BYTES / CHUNK_MAX_BYTES as usize;
+    let gateway = TestGateway::with_bucket().await;
+    assert_eq!(gateway.s3(Request::new("PUT", "/bucket/a").body(noise(LENGTH))).await.status, 200);
+    // Its time stands still, so no upload is found to be slow.
+    let timed = TimedClient::of_gateway(&gateway).await;
+    let (path, stalled) = (FilePath { bucket: bucket("bucket"), key: Key::new("a").unwrap() }, AtomicUsize::new(0));
+    let upload = |_| {
+        let rest = async {
+            stalled.fetch_add(1, Ordering::Relaxed);
+            std::future::pending::<std::io::Result<Bytes>>().await
+        };
+        let body = stream::iter([Ok(Bytes::from(noise(32 << 10)))]).chain(stream::once(rest)).boxed();
+        let options = PutOptions { chunking: Some(Chunking::WIDE), ..PutOptions::default() };
+        timed.client.put(&path, StreamSource(body), options)
+    };
+    let download = async {
+        eventually("uploads have all their memory", async || stalled.load(Ordering::Relaxed) == ENOUGH).await;
+        let file = timed.client.get(&path, GetOptions::default()).await.unwrap().into_file().unwrap();
+        futures::TryStreamExt::try_collect::<Vec<Bytes>>(file).await.unwrap().concat()
+    };
+    tokio::select! {
+        ended = futures::future::join_all((0..ENOUGH).map(upload)) => panic!("{ended:?}"),
+        read = tokio::time::timeout(HANG, download) => assert!(read.unwrap() == noise(LENGTH)),
+    }
 }
