@@ -38,5 +38,8 @@ fn a_run_names_its_prefix_and_the_options_that_have_no_effect() {
     let said = String::from_utf8_lossy(&output.stderr);
     let is_told = ["load/mine/", "--limit-rate", "--time", "--phases"].iter().all(|word| said.contains(word));
     assert!(output.status.success() && is_told, "{said}");
+    let refused = cluster.cli(&["--s3-endpoint", cluster.s3.as_str(), "bench", "b1"]).unwrap();
+    let said = String::from_utf8_lossy(&refused.stderr);
+    assert!(refused.status.code() == Some(2) && !said.contains("--s3-endpoint"), "{said}");
     cluster.wipe().unwrap();
 }

@@ -11,7 +11,7 @@ mod target;
 use crate::context::CommandContext;
 use crate::failure::{AtPath as _, Exit, Failure};
 use crate::output::OutputRecord;
-use crate::s3_client::S3Client;
+use crate::s3_client::{S3Client, S3Failure, S3FailureAt as _};
 use crate::sigv4::{RegionArgs, endpoint, signer};
 use crate::transfer::{ItemOutcome, Tally};
 use crate::units::{parse_age, parse_size, size};
@@ -171,12 +171,12 @@ pub(crate) async fn run(session: &CommandContext, args: BenchArgs) -> Result<Tal
         verify: args.verify,
         stored: AtomicU64::new(0),
     });
-    let advice = "--s3-endpoint must be the port of S3 (9000), and the access key must be allowed to create the bucket";
-    run.target
-        .prepare()
-        .await
-        .map_err(|problem| Failure::new(Exit::Network, problem).at(&args.bucket).advise(advice))?;
-    session.out.note(&format!("objects go to {}/{}/, and only the phase delete removes them", args.bucket, run.prefix));
+    run.target.prepare().await.map_err(|problem| no_bucket(&problem, &args.bucket))?;
+    session.out.note(&format!(
+        "objects go to {}/{}/, and only the phase delete removes them. A store with a history keeps their space: on Cairn, until \
+         `cairn rm -r --now` of that directory",
+        args.bucket, run.prefix
+    ));
     let mut tally = Tally::default();
     for phase in args.phases {
         let seen = load::run(&run, phase).await;
@@ -189,6 +189,15 @@ pub(crate) async fn run(session: &CommandContext, args: BenchArgs) -> Result<Tal
         session.out.flush()?;
     }
     Ok(tally)
+}
+
+/// Why the bucket could not be created.
+fn no_bucket(problem: &S3Failure, bucket: &str) -> Failure {
+    if problem.code == "InvalidBucketName" {
+        return Failure::new(Exit::Usage, problem.to_string()).at(bucket);
+    }
+    let advice = "--s3-endpoint must be the port of S3 (9000), and the access key must be allowed to create the bucket";
+    problem.at(bucket).advise(advice)
 }
 
 fn note_ineffective(session: &CommandContext, args: &BenchArgs) {

@@ -29,11 +29,11 @@ pub(super) type BenchFailure = String;
 
 impl Target {
     /// Makes the bucket, if it is not there.
-    pub(super) async fn prepare(&self) -> Result<(), BenchFailure> {
+    pub(super) async fn prepare(&self) -> Result<(), S3Failure> {
         let Target::S3(s3) = self else { return Ok(()) };
         match s3.call("PUT", "", &[], Bytes::new(), None).await {
             Err(problem) if problem.code.starts_with("BucketAlready") => Ok(()),
-            made => made.map(drop).map_err(told),
+            made => made.map(drop),
         }
     }
 
