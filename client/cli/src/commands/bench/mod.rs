@@ -173,8 +173,8 @@ pub(crate) async fn run(session: &CommandContext, args: BenchArgs) -> Result<Tal
     });
     run.target.prepare().await.map_err(|problem| no_bucket(&problem, &args.bucket))?;
     session.out.note(&format!(
-        "objects go to {}/{}/, and only the phase delete removes them. A store with a history keeps their space: on Cairn, until \
-         `cairn rm -r --now` of that directory",
+        "objects go to {}/{}/, and only the phase delete removes them. A store with a history keeps their space until that ends: \
+         on Cairn, after 7 days by default",
         args.bucket, run.prefix
     ));
     let mut tally = Tally::default();
