@@ -131,7 +131,7 @@ pub(crate) struct ClientInner {
     /// For parity and compressed bytes. Apart, because it is taken by those who hold some of the other, and never while a body is awaited.
     pub(crate) stripe_budget: MemoryBudget,
     /// For the stripes that a node has read whole and not sent yet. Nobody waits for it: without it, a reader takes small pieces.
-    pub(crate) read_budget: MemoryBudget,
+    pub(crate) unsent_budget: MemoryBudget,
     pub(crate) slow_budget: SlowBudget,
     pub(crate) health: NodeHealth,
     pub(crate) directory: ChunkserverConnections,
@@ -263,7 +263,7 @@ impl Client {
             slow_budget,
             fetch_budget,
             stripe_budget: MemoryBudget::new(config.buffer_bytes / 3),
-            read_budget: MemoryBudget::new(config.buffer_bytes),
+            unsent_budget: MemoryBudget::new(config.buffer_bytes),
             health: NodeHealth::default(),
             directory,
             sessions: Sessions::default(),

@@ -378,7 +378,7 @@ impl ManifestReader {
                 let local = sources.replicas.iter().any(|(node, _)| self.inner.directory.is_local(*node));
                 // A node has too many readers to hold a whole chunk for each.
                 let is_large = self.inner.is_node() && left > u64::from(LOCAL_PIECE_BYTES);
-                let held = (is_large && !local).then(|| self.inner.read_budget.try_hold(left as usize)).flatten();
+                let held = (is_large && !local).then(|| self.inner.unsent_budget.try_hold(left as usize)).flatten();
                 let range = if local || (is_large && held.is_none()) { small } else { rest };
                 let wanted = ChunkRead {
                     path: Arc::clone(&self.path),
