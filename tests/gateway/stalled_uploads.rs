@@ -77,6 +77,7 @@ async fn some_are_refused_and_others_pass(
             stored += 1;
         } else {
             assert_eq!((answer.status, refusal(&answer).as_str(), answer.header("retry-after")), (503, expected, "1"));
+            assert!(answer.text().contains("slowed down"), "{}", answer.text());
             assert_eq!(read.status, 404);
         }
     }
@@ -97,6 +98,20 @@ async fn stalled_uploads_over_the_http_api_let_others_pass() {
     let gateway = TestGateway::with_smallest_buffers().await;
     let put = |key: &str| {
         Request::new("PUT", &format!("/v1/objects/bucket/{key}")).with("authorization", Signer::default().basic())
+    };
+    some_are_refused_and_others_pass(&gateway, gateway.api, put, (Answer::problem, "busy")).await;
+}
+
+#[tokio::test]
+async fn stalled_resumable_uploads_let_others_pass() {
+    let gateway = TestGateway::with_smallest_buffers().await;
+    let put = |key: &str| {
+        let length = if key == "fast" { 3 * LENGTH } else { LENGTH };
+        Request::new("POST", &format!("/v1/uploads/bucket/{key}"))
+            .with("authorization", Signer::default().basic())
+            .with("tus-resumable", "1.0.0")
+            .with("content-type", "application/offset+octet-stream")
+            .with("upload-length", length.to_string())
     };
     some_are_refused_and_others_pass(&gateway, gateway.api, put, (Answer::problem, "busy")).await;
 }

@@ -523,9 +523,7 @@ impl From<BodyError> for Problem {
                     .with(header::CONNECTION, "close")
             }
             BodyError::Shed => {
-                let detail =
-                    "The upload had slowed down, and the gateway has no memory for more slow ones; send it again.";
-                Problem::new(StatusCode::SERVICE_UNAVAILABLE, "busy", "The gateway is busy", detail)
+                Problem::new(StatusCode::SERVICE_UNAVAILABLE, "busy", "The gateway is busy", format!("{problem}."))
             }
             BodyError::BrokenOff => bad_request("The body was interrupted before its end. Nothing was stored."),
             BodyError::Form(FormError::TooLarge { .. }) => {
