@@ -41,5 +41,10 @@ fn a_run_names_its_prefix_and_the_options_that_have_no_effect() {
     let refused = cluster.cli(&["--s3-endpoint", cluster.s3.as_str(), "bench", "b1"]).unwrap();
     let said = String::from_utf8_lossy(&refused.stderr);
     assert!(refused.status.code() == Some(2) && !said.contains("--s3-endpoint"), "{said}");
+    let key = cluster.folder().join("reader.key");
+    let key = key.to_str().unwrap();
+    cluster.cli_json(&["admin", "key", "create", "reader", "--grant", "load=read", "--out", key]).unwrap();
+    let denied = cluster.cli(&["--key-file", key, "--s3-endpoint", cluster.s3.as_str(), "bench", "other"]).unwrap();
+    assert_eq!(denied.status.code(), Some(4), "{denied:?}");
     cluster.wipe().unwrap();
 }
