@@ -176,8 +176,12 @@ pub(crate) async fn touch(
     chunk: &DurableChunk,
     earlier: Option<&Arc<Window>>,
 ) -> Result<DurableChunk, PutError> {
-    let stripe = if let QuorumReceipts::Stripe(stripe) = chunk.receipts.now() { Some(stripe) } else { None };
-    reach_quorum(inner, target, (chunk.address, chunk.length), &ReplicaOp::Touch, stripe.as_deref(), earlier).await
+    let (replicas, stripe) = match chunk.receipts.now() {
+        QuorumReceipts::Replicas(replicas) => (replicas, None),
+        QuorumReceipts::Stripe(stripe) => (Vec::new(), Some(stripe)),
+    };
+    let job = ReplicaOp::Touch(replicas.into());
+    reach_quorum(inner, target, (chunk.address, chunk.length), &job, stripe.as_deref(), earlier).await
 }
 
 /// `stripe`: the one that is to be touched. `earlier`: the window to use, in place of the standing one.
@@ -205,12 +209,11 @@ async fn reach_quorum(
             return Err(MasterError::Unavailable("no chunkserver serves yet".to_owned()).into());
         };
         let tokens = window.tokens(inner, &target.asker, &target.scope, Some(ring)).await?;
-        let form = match stripe {
-            Some(stripe) => WrittenForm::KnownStripe(stripe.clone().into()),
-            None if job.chunk().is_some() && target.writes_stripes(&view) => {
-                WrittenForm::Stripe { is_encrypted: target.is_encrypted }
-            }
-            None => WrittenForm::Replicas(target.replicas),
+        let form = match (stripe, job) {
+            (Some(stripe), _) => WrittenForm::KnownStripe(stripe.clone().into()),
+            (None, ReplicaOp::Touch(receipts)) => WrittenForm::KnownReplicas(target.replicas, receipts.to_vec()),
+            (None, _) if target.writes_stripes(&view) => WrittenForm::Stripe { is_encrypted: target.is_encrypted },
+            (None, _) => WrittenForm::Replicas(target.replicas),
         };
         let (needs_all, tokens, relay) = (target.needs_all(), &*tokens, inner.directory.relay());
         let attempt = Attempt {
@@ -287,17 +290,20 @@ pub(crate) async fn write_for_client(
     let relay::QuorumWrite { address, length, form, tokens } = write;
     let (tokens, view) = (&BTreeMap::from_iter(tokens), inner.view());
     let knows_nodes = view.ring().is_some_and(|ring| tokens.keys().all(|node| ring.spec().zone_of(*node).is_some()));
-    let knows_code =
-        matches!(form, WrittenForm::Replicas(_)) || view.coding().is_some_and(|coding| coding.code.is_some());
+    let knows_code = form.replicas().is_some() || view.coding().is_some_and(|coding| coding.code.is_some());
     if !(knows_nodes && knows_code) {
         // The client has seen a newer membership. If the masters do not answer, the older one may do.
         let _ = inner.refresh().await;
     }
     let view = &inner.view();
     let Some(ring) = view.ring() else { return Err(Vec::new()) };
+    let job = match (chunk, &form) {
+        (Some((chunk, held)), _) => ReplicaOp::Put(chunk, held),
+        (None, WrittenForm::KnownReplicas(_, receipts)) => ReplicaOp::Touch(receipts.as_slice().into()),
+        (None, _) => ReplicaOp::Touch(Arc::default()),
+    };
     let attempt =
         Attempt { inner, view, ring, address, length, form, tokens, window: None, needs_all: false, may_renew: false };
-    let job = chunk.map_or(ReplicaOp::Touch, |(chunk, held)| ReplicaOp::Put(chunk, held));
     Ok(attempt.direct(&job).await?.now())
 }
 
@@ -321,11 +327,11 @@ pub(crate) struct Attempt<'a> {
 impl Attempt<'_> {
     /// The replicas that are needed; 0: it writes a stripe.
     fn wanted(&self) -> usize {
-        match self.form {
-            WrittenForm::Replicas(copies) if self.needs_all => usize::from(copies).min(self.ring.spec().members.len()),
-            WrittenForm::Replicas(_) if seeded_bug("commit-below-quorum") => 1,
-            WrittenForm::Replicas(copies) => write_quorum(copies),
-            WrittenForm::Stripe { .. } | WrittenForm::KnownStripe(_) => 0,
+        match self.form.replicas() {
+            Some(copies) if self.needs_all => usize::from(copies).min(self.ring.spec().members.len()),
+            Some(_) if seeded_bug("commit-below-quorum") => 1,
+            Some(copies) => write_quorum(copies),
+            None => 0,
         }
     }
 
@@ -337,7 +343,7 @@ impl Attempt<'_> {
     async fn direct(&self, job: &ReplicaOp) -> Result<Receipts, Failures> {
         let Attempt { inner, ring, address, length, tokens, may_renew, .. } = *self;
         match &self.form {
-            WrittenForm::Replicas(copies) => {
+            WrittenForm::Replicas(copies) | WrittenForm::KnownReplicas(copies, _) => {
                 self.note(address);
                 let (wanted, copies, epoch) = (self.wanted(), usize::from(*copies), ring.epoch());
                 QuorumWrite { inner, ring, wanted, copies, address, length, epoch, tokens, may_renew }
@@ -355,7 +361,7 @@ impl Attempt<'_> {
     async fn through(&self, relay: &Relay, job: &ReplicaOp) -> Result<Receipts, Failures> {
         let slot = self.address.slot();
         let (mut nodes, copies) = match &self.form {
-            WrittenForm::Replicas(copies) => (Vec::new(), usize::from(*copies)),
+            WrittenForm::Replicas(copies) | WrittenForm::KnownReplicas(copies, _) => (Vec::new(), usize::from(*copies)),
             WrittenForm::Stripe { .. } => (StripeWrite::new(self)?.owners(None), 0),
             WrittenForm::KnownStripe(stripe) => (StripeWrite::new(self)?.owners(Some(stripe)), 0),
         };
@@ -371,7 +377,7 @@ impl Attempt<'_> {
             form: self.form.clone(),
             tokens: tokens.collect(),
         };
-        if let WrittenForm::Replicas(_) = self.form {
+        if self.form.replicas().is_some() {
             self.note(self.address);
         }
         let mut found = None;

@@ -211,8 +211,13 @@ impl Client {
             let Some((cut, held)) = cut else { break };
             writing.push_back(write_cut(Arc::clone(&self.inner), upload.target.clone(), cut, held));
         }
-        while let Some(written) = writing.next().await {
-            upload.took(written?, &mut writing, progress.as_deref()).await?;
+        while !writing.is_empty() {
+            let has_receipts = !upload.segment.is_empty();
+            tokio::select! {
+                biased;
+                Some(written) = writing.next() => upload.took(written?, &mut writing, progress.as_deref()).await?,
+                () = aging.step(&self.inner, &upload.target, &mut upload.segment), if has_receipts => {}
+            }
         }
         let (md5, checksums) = cutter.digest().await?;
         Ok(StoredBody { encryption, ..upload.finish(md5, checksums) })

@@ -1,7 +1,7 @@
 //! New receipts for the chunks of an upload, whose bytes are no longer in memory.
 //!
-//! A receipt stops counting when its node restarts or its window ends. Most tokens get another one only under the window that wrote the chunk
-//! (docs/decisions/0015-asking-for-chunks.md), and that has usually been replaced by then.
+//! A receipt stops counting when its node restarts or its window ends. Most tokens get another one only for a receipt whose window has not
+//! expired (docs/decisions/0015-asking-for-chunks.md).
 
 use crate::client::{Asker, Backoff, ClientInner};
 use crate::durable::{DurableChunk, WriteTarget, touch};
@@ -11,9 +11,11 @@ use cairn_common::chunk::ChunkAddress;
 use cairn_common::limits::WINDOW_MAX_MS;
 use cairn_common::wire::chunk::ChunkError;
 use futures::future::BoxFuture;
+use futures::{StreamExt as _, stream};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::task::JoinError;
 use tokio_util::task::AbortOnDropHandle;
 
 /// How long a holder is waited for that is to renew its receipt.
@@ -22,6 +24,8 @@ const PATIENCE: Duration = Duration::from_secs(30);
 const AGE_MAX: Duration = Duration::from_millis(WINDOW_MAX_MS / 2);
 /// How often an upload looks for such chunks, so that each has several tries before its window ends.
 const INTERVAL: Duration = Duration::from_millis(WINDOW_MAX_MS / 12);
+/// Chunks that are moved at a time. On a full line each call takes seconds, and a segment has 1,024 chunks.
+const MOVES_MAX: usize = 8;
 
 /// Different chunks, however often each occurs in its file.
 type Distinct = BTreeMap<ChunkAddress, DurableChunk>;
@@ -94,7 +98,12 @@ impl AgingRenewal {
                 AgingRenewal::Running(AbortOnDropHandle::new(task))
             }
             AgingRenewal::Running(task) => {
-                replace(chunks, &task.await.unwrap_or_default());
+                match task.await.map_err(JoinError::try_into_panic) {
+                    Ok(renewed) => replace(chunks, &renewed),
+                    Err(Ok(panic)) => std::panic::resume_unwind(panic),
+                    // The runtime is shutting down.
+                    Err(Err(_)) => {}
+                }
                 AgingRenewal::Idle
             }
         };
@@ -104,17 +113,23 @@ impl AgingRenewal {
 /// Those of `chunks` that could be moved to the standing window.
 async fn move_all(inner: Arc<ClientInner>, target: WriteTarget, chunks: Distinct) -> Distinct {
     let mut renewed = Distinct::new();
-    for (address, chunk) in chunks {
-        match move_to_standing_window(&inner, &target, &chunk).await {
-            Ok(moved) => drop(renewed.insert(address, moved)),
+    let (inner, target) = (&inner, &target);
+    let try_move =
+        move |chunk: DurableChunk| async move { (move_to_standing_window(inner, target, &chunk).await, chunk) };
+    let (mut moves, mut failure) = (stream::iter(chunks.into_values()).map(try_move).buffer_unordered(MOVES_MAX), None);
+    while let Some((outcome, chunk)) = moves.next().await {
+        match outcome {
+            Ok(moved) => drop(renewed.insert(chunk.address, moved)),
+            // Other chunks have other holders. Any other reason, such as nodes that accept no receipts, is theirs too.
+            Err(error) if is_holder_away(&chunk, &error) => failure = Some(error),
             Err(error) => {
-                tracing::debug!(%error, "cannot renew the receipts of a long upload");
-                // Other chunks have other holders. Any other reason, such as a key that may not ask by hash, is theirs too.
-                if !is_holder_away(&chunk, &error) {
-                    break;
-                }
+                failure = Some(error);
+                break;
             }
         }
+    }
+    if let Some(error) = failure {
+        tracing::warn!(%error, "cannot renew all receipts of a long upload; it fails if later tries do not either");
     }
     renewed
 }

@@ -16,7 +16,7 @@ use cairn_common::limits::CHUNK_STALL_MS;
 use cairn_common::quorum::write_quorum;
 use cairn_common::ring::{Places, Ring};
 use cairn_common::seam::Clock;
-use cairn_common::wire::chunk::{ChunkError, ChunkService, PutChunk, StatChunk};
+use cairn_common::wire::chunk::{ChunkError, ChunkService, PutChunk, RenewReceipt, StatChunk};
 use futures::FutureExt as _;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -41,8 +41,8 @@ pub(crate) enum ReplicaOp {
     Put(VerifiedChunk, Arc<MemoryPermit>),
     /// Ask for the chunk by its name, and send the bytes where it is not. Notes whether a node needed them.
     PutIfMissing(VerifiedChunk, Arc<MemoryPermit>, Arc<AtomicBool>),
-    /// Have the existing replica verified again.
-    Touch,
+    /// Have the existing replica verified again. A token that may not ask by hash needs the node's earlier receipt for that.
+    Touch(Arc<[Receipt]>),
 }
 
 /// A chunk of the version that is being replaced. It is referenced, and so it was durable on a quorum and has been maintained since: if a
@@ -116,7 +116,7 @@ impl ReplicaOp {
     fn begins_with(&self, wanted: usize, copies: usize) -> usize {
         match self {
             ReplicaOp::PutIfMissing(..) => wanted,
-            ReplicaOp::Put(..) | ReplicaOp::Touch => copies,
+            ReplicaOp::Put(..) | ReplicaOp::Touch(_) => copies,
         }
     }
 
@@ -124,7 +124,7 @@ impl ReplicaOp {
     pub(crate) fn chunk(&self) -> Option<&VerifiedChunk> {
         match self {
             ReplicaOp::Put(chunk, _) | ReplicaOp::PutIfMissing(chunk, ..) => Some(chunk),
-            ReplicaOp::Touch => None,
+            ReplicaOp::Touch(_) => None,
         }
     }
 
@@ -133,7 +133,7 @@ impl ReplicaOp {
         match self.clone() {
             ReplicaOp::Put(_, held) => ReplicaOp::Put(fragment, held),
             ReplicaOp::PutIfMissing(_, held, sent) => ReplicaOp::PutIfMissing(fragment, held, sent),
-            ReplicaOp::Touch => ReplicaOp::Touch,
+            touch @ ReplicaOp::Touch(_) => touch,
         }
     }
 
@@ -204,7 +204,16 @@ impl ReplicaOp {
                 sent.store(true, Ordering::Relaxed);
                 service.put(request, chunk).await
             }
-            ReplicaOp::Touch => service.touch(request).await,
+            ReplicaOp::Touch(earlier) => {
+                let receipt = earlier.iter().find(|receipt| receipt.node == node && !request.token.allows_dedup);
+                // First what nodes of 0.2.0 can answer, too.
+                match (service.touch(request.clone()).await, receipt.cloned()) {
+                    (Err(ChunkError::Absent), Some(receipt)) => {
+                        service.renew(RenewReceipt { chunk: request, receipt }).await
+                    }
+                    (answer, _) => answer,
+                }
+            }
         };
         result.and_then(|receipt| {
             // Another node's receipt, or for another length, is no answer to us.
@@ -218,7 +227,7 @@ impl ReplicaOp {
         match self {
             ReplicaOp::Put(chunk, held) => ReplicaOp::Put(chunk.cold(), held),
             ReplicaOp::PutIfMissing(chunk, held, sent) => ReplicaOp::PutIfMissing(chunk.cold(), held, sent),
-            ReplicaOp::Touch => ReplicaOp::Touch,
+            touch @ ReplicaOp::Touch(_) => touch,
         }
     }
 

@@ -56,6 +56,13 @@ async fn an_upload_with_a_key_that_may_read_everything_may_take_hours() {
     outlasts_two_windows(&gateway, &TimedClient::of_key(&gateway, &Default::default()).await).await;
 }
 
+#[tokio::test]
+async fn an_upload_with_a_key_that_may_only_write_may_take_hours() {
+    let gateway = TestGateway::with_bucket().await;
+    let key = gateway.add_key(TestKey::new("AKWRITER").grant("bucket=write")).await;
+    outlasts_two_windows(&gateway, &TimedClient::of_key(&gateway, &key).await).await;
+}
+
 /// Why an upload fails that spans two windows, if the masters answer each of its commits with `refusal`. That is the refusal itself if all its
 /// renewals succeed.
 async fn error_despite_renewals(gateway: &TestGateway, timed: &TimedClient, refusal: Refusal) -> PutError {
@@ -85,10 +92,10 @@ async fn a_gateway_renews_receipts_whose_window_has_ended() {
 }
 
 #[tokio::test]
-async fn a_gateway_that_may_not_ask_by_hash_does_not_blame_the_request() {
+async fn a_gateway_that_may_not_ask_by_hash_shows_its_receipts() {
     let gateway = TestGateway::with_bucket().await;
     gateway.master.refuse("RecodeTokens", MasterError::BadRequest("an unknown request".to_owned()));
     let timed = TimedClient::of_gateway(&gateway).await;
     let error = error_despite_renewals(&gateway, &timed, Refusal::WindowEnded).await;
-    assert!(matches!(error, PutError::ShortOfQuorum { .. }), "{error}");
+    assert!(matches!(error, PutError::Master(MasterError::Refused(Refusal::WindowEnded))), "{error}");
 }

@@ -1,4 +1,4 @@
-//! Uploads through a gateway that are in progress while the other nodes restart, and outlast their first upload window.
+//! Uploads that are in progress while two of three nodes restart, which then know their chunks by another upload window.
 
 use cairn_common::limits::WINDOW_REPLACE_MS;
 use cairn_tests::cluster::{Cluster, Plan, Shape};
@@ -7,6 +7,13 @@ use cairn_tests::suites::codes;
 use std::io::Write as _;
 use std::process::{Command, Stdio};
 use std::time::Duration;
+
+fn restart(cluster: &Cluster, names: &[&str]) {
+    for name in names {
+        cluster.kill(name, "TERM").unwrap();
+        cluster.start_process(name).unwrap();
+    }
+}
 
 fn survives_a_rolling_restart(plan: Plan) {
     let cluster = Cluster::start(plan).unwrap();
@@ -21,10 +28,7 @@ fn survives_a_rolling_restart(plan: Plan) {
     body.write_all(first).unwrap();
     std::thread::sleep(Duration::from_millis(WINDOW_REPLACE_MS + 5_000));
     assert!(cluster.counted("cairn_chunk_bytes_put_total").unwrap() >= 8 << 20);
-    for name in ["node-2", "node-3"] {
-        cluster.kill(name, "TERM").unwrap();
-        cluster.start_process(name).unwrap();
-    }
+    restart(&cluster, &["node-2", "node-3"]);
     body.write_all(rest).unwrap();
     drop(body);
     assert!(upload.wait().unwrap().success());
@@ -40,4 +44,52 @@ fn an_upload_of_replicas_survives_a_rolling_restart() {
 #[test]
 fn an_upload_of_stripes_survives_a_rolling_restart() {
     survives_a_rolling_restart(codes::plan(3, 2));
+}
+
+/// The command line with a key that may not ask by hash, directly and through one address. Another upload has sent the same chunks meanwhile.
+fn a_narrow_key_shows_its_receipts(plan: Plan) {
+    let cluster = Cluster::start(plan).unwrap();
+    cluster.cli_json(&["mb", "long"]).unwrap();
+    let key = cluster.folder().join("narrow.key");
+    let key = key.to_str().unwrap();
+    cluster.cli_json(&["admin", "key", "create", "narrow", "--grant", "long=write", "--out", key]).unwrap();
+    let begin = |name: &str, is_relayed: bool, bytes: &[u8]| {
+        let direct = if is_relayed { "never" } else { "always" };
+        let to = format!("cairn://long/{name}");
+        let mut put = cluster.cli_command(&["--key-file", key, "--direct", direct, "put", "-", &to]);
+        put.envs(is_relayed.then_some(("CAIRN_CLUSTER_THROUGH", &cluster.api)));
+        let mut put = put.stdin(Stdio::piped()).spawn().unwrap();
+        put.stdin.as_mut().unwrap().write_all(bytes).unwrap();
+        put
+    };
+    let stored = || cluster.counted("cairn_chunk_bytes_put_total").unwrap();
+    let uploads = [("direct", false), ("relayed", true)].map(|(name, is_relayed)| {
+        let (bytes, before) = (TestBody { seed: is_relayed.into(), length: 14 << 20 }.bytes(), stored());
+        let put = begin(name, is_relayed, &bytes[..13 << 20]);
+        assert!(crate::resume::soon(|| stored() >= before + (8 << 20)), "{name} stores no chunks");
+        let before = stored();
+        let mut other = begin("other", false, &bytes[..13 << 20]);
+        assert!(crate::resume::soon(|| stored() >= before + (8 << 20)), "the other stores no chunks");
+        other.kill().unwrap();
+        other.wait().unwrap();
+        (name, put, bytes)
+    });
+    // All: for a while, a new cluster still accepts the quorum of its first node alone.
+    restart(&cluster, &["node-1", "node-2", "node-3"]);
+    for (name, mut put, bytes) in uploads {
+        put.stdin.as_mut().unwrap().write_all(&bytes[13 << 20..]).unwrap();
+        assert!(put.wait().unwrap().success(), "{name}");
+        assert!(cluster.fetch_from("long", name).unwrap() == bytes);
+    }
+    cluster.wipe().unwrap();
+}
+
+#[test]
+fn a_narrow_key_shows_its_receipts_for_replicas() {
+    a_narrow_key_shows_its_receipts(Plan { replicas: Some(3), ..Plan::new(Shape::Nodes(3)) });
+}
+
+#[test]
+fn a_narrow_key_shows_its_receipts_for_stripes() {
+    a_narrow_key_shows_its_receipts(codes::plan(3, 2));
 }

@@ -20,7 +20,7 @@ fn text(path: &Path) -> &str {
 }
 
 /// Waits until something is so, at most twenty seconds.
-fn soon(is_so: impl Fn() -> bool) -> bool {
+pub(crate) fn soon(is_so: impl Fn() -> bool) -> bool {
     (0..2000).any(|_| {
         std::thread::sleep(Duration::from_millis(10));
         is_so()

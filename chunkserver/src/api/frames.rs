@@ -28,6 +28,7 @@ impl ChunkFrames {
         }
         Ok(match request {
             ChunkRequest::Touch(request) => ChunkReply::Receipt(self.service.touch(request).await?),
+            ChunkRequest::Renew(request) => ChunkReply::Receipt(self.service.renew(request.0).await?),
             ChunkRequest::Stat(request) => ChunkReply::Stat(self.service.stat(request).await?),
             ChunkRequest::ReportBad(request) => {
                 self.service.report_bad(request).await?;

@@ -16,7 +16,8 @@ use cairn_common::limits::CONFIRMS_MAX;
 use cairn_common::ring::SLOTS;
 use cairn_common::seam::{Clock, DiskErrorKind, seeded_bug};
 use cairn_common::wire::chunk::{
-    ChunkError, ChunkService, ChunkSlice, ChunkStat, ConfirmChunk, GetChunk, HeldChunk, PutChunk, SlotDigest, StatChunk,
+    ChunkError, ChunkService, ChunkSlice, ChunkStat, ConfirmChunk, GetChunk, HeldChunk, PutChunk, RenewReceipt,
+    SlotDigest, StatChunk,
 };
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -208,6 +209,19 @@ impl ChunkService for Service {
         let stored = stored.ok_or(ChunkError::Absent)?;
         metrics::counter!("cairn_chunks_found_total").increment(1);
         metrics::counter!("cairn_chunk_bytes_found_total").increment(u64::from(stored.length));
+        Ok(self.receipt(&address, stored, token.window))
+    }
+
+    async fn renew(&self, request: RenewReceipt) -> Result<Receipt, ChunkError> {
+        self.authorise_put(&request.chunk)?;
+        let (PutChunk { address, token, .. }, now_ms) = (request.chunk, self.clock.wall_ms());
+        // Not an error of the token: its bearer would fetch another in vain.
+        self.keys.check_renewal(&request.receipt, &address, now_ms).map_err(|_| ChunkError::Absent)?;
+        let length = u64::from(request.receipt.length);
+        let charge = self.windows.charge(token.window, length, token.limit_bytes, token.expires_ms, now_ms)?;
+        let stored = self.store.touch(address, stamp_of(token.window), DedupScope::Domain).await.map_err(put_error)?;
+        let stored = stored.ok_or(ChunkError::Absent)?;
+        charge.keep();
         Ok(self.receipt(&address, stored, token.window))
     }
 

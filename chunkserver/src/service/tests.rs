@@ -8,7 +8,7 @@ use crate::testing::{
 use cairn_common::auth::{Mac, ReadToken, TokenError, WriteToken};
 use cairn_common::error::ErrorKind;
 use cairn_common::ids::{Domain, Epoch};
-use cairn_common::limits::GROUP_BYTES;
+use cairn_common::limits::{GROUP_BYTES, WINDOW_MAX_MS};
 use cairn_common::sim::disk::{DiskErrno, DiskFault, DiskOp};
 
 async fn started() -> (TestNode, Chunkserver) {
@@ -125,6 +125,46 @@ async fn only_the_window_that_showed_the_bytes_gets_a_new_receipt_without_them()
     assert_eq!(service.touch(put_request(&chunk, 8)).await, Err(ChunkError::Absent));
     service.put(put_request(&chunk, 8), chunk.clone()).await.unwrap();
     service.touch(put_request(&chunk, 8)).await.unwrap();
+}
+
+/// With a token that does not expire, and allows `limit_bytes`.
+fn renewal(chunk: &VerifiedChunk, receipt: &Receipt, window: u64, limit_bytes: u64) -> RenewReceipt {
+    let token = token_keys().write_token(DOMAIN, WindowId(window), limit_bytes, u64::MAX);
+    RenewReceipt { chunk: PutChunk { token, ..put_request(chunk, window) }, receipt: receipt.clone() }
+}
+
+#[tokio::test]
+async fn a_receipt_moves_its_chunk_to_another_window_within_that_windows_limit() {
+    let (_node, server) = started().await;
+    let (service, one, other) = (server.service(), chunk(1, 1_000), chunk(2, 1_000));
+    let first = service.put(put_request(&one, 7), one.clone()).await.unwrap();
+    let renewed = service.renew(renewal(&one, &first, 8, 1_500)).await.unwrap();
+    assert_eq!(token_keys().check_receipt(&renewed, &one.address()), Ok(()));
+    assert_eq!((renewed.window, renewed.length), (WindowId(8), 1_000));
+    // Collection spares it for the new window.
+    service.touch(put_request(&one, 8)).await.unwrap();
+    let second = service.put(put_request(&other, 7), other.clone()).await.unwrap();
+    assert_eq!(service.renew(renewal(&other, &second, 8, 1_500)).await, Err(ChunkError::LimitReached));
+}
+
+#[tokio::test]
+async fn only_its_own_receipt_of_the_last_hour_reveals_a_chunk() {
+    let (node, server) = started().await;
+    let (service, wanted, own, absent) = (server.service(), chunk(1, 1_000), chunk(2, 1_000), chunk(3, 1_000));
+    let window = Stamp::from_ms(NOW_MS).0;
+    let good = service.put(put_request(&wanted, window), wanted.clone()).await.unwrap();
+    let renew = async |chunk, receipt: &Receipt| service.renew(renewal(chunk, receipt, window + 1, 1 << 20)).await;
+    let of_another_chunk = service.put(put_request(&own, window), own.clone()).await.unwrap();
+    let later = Receipt { window: WindowId(window + 1), ..good.clone() };
+    for receipt in [of_another_chunk, later, Receipt { mac: Mac([0; 16]), ..good.clone() }] {
+        assert_eq!(renew(&wanted, &receipt).await, Err(ChunkError::Absent));
+    }
+    let of_lost = token_keys().receipt(&absent.address(), 1_000, good.volume, good.boot, good.window);
+    assert_eq!(renew(&absent, &of_lost).await, Err(ChunkError::Absent));
+    node.clock.advance(WINDOW_MAX_MS);
+    renew(&wanted, &good).await.unwrap();
+    node.clock.advance(1);
+    assert_eq!(renew(&wanted, &good).await, Err(ChunkError::Absent));
 }
 
 #[tokio::test]

@@ -91,6 +91,8 @@ pub const KEYED_BODY_STALL_MS: u64 = 10 * 60_000;
 pub const PAUSED_BODIES_MAX: usize = 24;
 /// Chunks that arrive at the relay at a time; more wait. They count against the client's budget only when they are whole.
 pub const RELAYED_CHUNKS_MAX: usize = 32;
+/// Chunks that the relay asks for without their bytes at a time; more wait. Each is read and verified by its nodes.
+pub const RELAYED_TOUCHES_MAX: usize = 32;
 
 /// What is read and thrown away of a body whose request was refused, so that its client sees the answer and not a reset.
 pub const DRAIN_MAX_BYTES: u64 = 8 << 20;

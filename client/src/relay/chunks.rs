@@ -27,7 +27,8 @@ impl Relay {
     /// Has the relay bring a chunk to a quorum; without `bytes`, ask a quorum for it. Repeating it is harmless.
     pub(crate) async fn write(&self, write: &QuorumWrite, bytes: Option<Bytes>) -> QuorumOutcome {
         let failed = |error| Err(Vec::from_iter(write.tokens.first().map(|(node, _)| (*node, error))));
-        let _turn = self.transfers.acquire().await.expect("never closed");
+        let turns = if bytes.is_some() { &self.transfers } else { &self.touches };
+        let _turn = turns.acquire().await.expect("never closed");
         if bytes.is_some() && self.refuses(write.length) {
             return failed(ChunkError::BadRequest("the chunk is too large for the proxy".to_owned()));
         }

@@ -35,8 +35,10 @@ use tokio::sync::{OnceCell, Semaphore};
 
 /// Chunks that are on their way through the relay at a time. With more, each would crawl on a slow line.
 const TRANSFERS_MAX: usize = 12;
-/// Other calls at a time. Each takes a connection, and a gateway that may open 1,024 files allows a peer 85.
-const CALLS_MAX: usize = 64;
+/// Chunks that are asked for without their bytes at a time. On a slow line, receipts would expire if their renewals waited behind transfers.
+const TOUCHES_MAX: usize = 12;
+/// Other calls at a time. All of these take a connection each, and a gateway that may open 1,024 files allows a peer 85.
+const CALLS_MAX: usize = 52;
 /// Slowest that one of them may be sent, in bytes a second.
 const PACE_BYTES: u64 = 2 << 10;
 /// How long an answer that has begun may pause.
@@ -85,6 +87,7 @@ pub(crate) struct Relay {
     transport: HttpTransport,
     clock: Arc<dyn Clock>,
     transfers: Semaphore,
+    touches: Semaphore,
     calls: Semaphore,
     /// Whether a proxy has refused a chunk for its size.
     is_limited: AtomicBool,
@@ -139,6 +142,7 @@ impl Relay {
             outage: Mutex::new(Outage::ended_at(clock.monotonic())),
             clock,
             transfers: Semaphore::new(TRANSFERS_MAX),
+            touches: Semaphore::new(TOUCHES_MAX),
             calls: Semaphore::new(CALLS_MAX),
             is_limited: AtomicBool::new(false),
             mode,

@@ -11,7 +11,7 @@ use cairn_common::ids::NodeId;
 use cairn_common::limits::{CHUNK_MAX_BYTES, REPLICAS_MAX};
 use cairn_common::wire::chunk::ChunkError;
 use cairn_common::wire::master::{Actor, CallContext, MasterCall, MasterError, MasterReply, ServedRequest, Subject};
-use cairn_common::wire::relay::{NodeCall, NodeReply, QuorumOutcome, QuorumWrite, WrittenForm};
+use cairn_common::wire::relay::{NodeCall, NodeReply, QuorumOutcome, QuorumWrite};
 use std::sync::Arc;
 
 impl Client {
@@ -56,7 +56,7 @@ impl Client {
         write: QuorumWrite,
         body: Option<impl ByteSource>,
     ) -> Result<QuorumOutcome, PutError> {
-        let has_no_count = matches!(write.form, WrittenForm::Replicas(count) if !(1..=REPLICAS_MAX).contains(&count));
+        let has_no_count = write.form.replicas().is_some_and(|count| !(1..=REPLICAS_MAX).contains(&count));
         if !(1..=CHUNK_MAX_BYTES).contains(&write.length) || has_no_count {
             return Err(MasterError::BadRequest("no chunk has this length or replica count".to_owned()).into());
         }

@@ -102,7 +102,8 @@ impl<'a> StripeWrite<'a> {
     /// Gets receipts for a stripe that was written before.
     pub(crate) async fn touch(self, stripe: &StripeReceipts) -> Result<Receipts, Failures> {
         let written = StripeReceipts { receipts: BTreeMap::new(), ..*stripe };
-        self.run(written, self.known_places(stripe), |_| ReplicaOp::Touch, None).await
+        let job_of = |number| ReplicaOp::Touch(stripe.receipts.get(&number).cloned().into_iter().collect());
+        self.run(written, self.known_places(stripe), job_of, None).await
     }
 
     /// Whether there is a receipt for every fragment that has a disk to go to.

@@ -7,6 +7,7 @@ use super::keys::{NodeKey, Secret};
 use super::proof::{Mac, MacInput};
 use crate::chunk::ChunkAddress;
 use crate::ids::{BootCount, Domain, KeyId, ManifestId, NodeId, Stamp, VolumeId, WindowId};
+use crate::limits::WINDOW_MAX_MS;
 use arc_swap::ArcSwap;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -186,6 +187,13 @@ impl TokenKeys {
         if valid { Ok(()) } else { Err(TokenError::Invalid) }
     }
 
+    /// Chunkserver: whether `receipt` shows that its bearer had the chunk, or could read it. It does so only as long as the tokens of its window last:
+    /// later the chunk may be here for another's file alone, and that is not the bearer's to learn (P5).
+    pub fn check_renewal(&self, receipt: &Receipt, address: &ChunkAddress, now_ms: u64) -> Result<(), TokenError> {
+        self.check_receipt(receipt, address)?;
+        if now_ms > Stamp(receipt.window.0).ms() + WINDOW_MAX_MS { Err(TokenError::Expired) } else { Ok(()) }
+    }
+
     fn write_input(&self, token: &WriteToken) -> MacInput {
         MacInput::new("write")
             .number(u64::from(self.node.0))
@@ -244,6 +252,11 @@ impl ReplaceableTokenKeys {
         now_ms: u64,
     ) -> Result<(), TokenError> {
         self.check(|keys| keys.check_confirm(token, address, stamp, now_ms))
+    }
+
+    /// See [`TokenKeys::check_renewal`].
+    pub fn check_renewal(&self, receipt: &Receipt, address: &ChunkAddress, now_ms: u64) -> Result<(), TokenError> {
+        self.check(|keys| keys.check_renewal(receipt, address, now_ms))
     }
 
     /// See [`TokenKeys::receipt`].

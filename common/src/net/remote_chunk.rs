@@ -10,7 +10,7 @@ use crate::seam::{BodyStream, CallError, Clock, Random, Transport};
 use crate::wire::backup_search::{BackupAnswer, BackupQuery};
 use crate::wire::chunk::{
     ChunkError, ChunkReply, ChunkRequest, ChunkService, ChunkSlice, ChunkStat, ConfirmChunk, GetChunk, HeldChunk,
-    PutChunk, SlotDigest, StatChunk, header,
+    PutChunk, RenewReceipt, SlotDigest, StatChunk, header,
 };
 use crate::wire::disks::{AddedDisk, TakeDisk};
 use crate::wire::frame::Service;
@@ -241,6 +241,13 @@ impl ChunkService for RemoteChunkserver {
 
     async fn touch(&self, request: PutChunk) -> Result<Receipt, ChunkError> {
         match self.frame(ChunkRequest::Touch(request)).await? {
+            ChunkReply::Receipt(receipt) => Ok(receipt),
+            _ => wrong_reply(),
+        }
+    }
+
+    async fn renew(&self, request: RenewReceipt) -> Result<Receipt, ChunkError> {
+        match self.frame(ChunkRequest::Renew(Extensible(request))).await? {
             ChunkReply::Receipt(receipt) => Ok(receipt),
             _ => wrong_reply(),
         }

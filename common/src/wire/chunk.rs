@@ -31,6 +31,12 @@ pub trait ChunkService: Send + Sync {
     /// Issues a new receipt for an existing chunk, after reading it from disk and hashing it.
     async fn touch(&self, request: PutChunk) -> Result<Receipt, ChunkError>;
 
+    /// The same for a token that may not ask by hash, whose bearer shows this node's receipt of a window that has not expired. With any
+    /// other receipt the answer is `Absent`, whether the chunk exists or not. The chunk counts against the token's limit. Cancel-safe.
+    async fn renew(&self, request: RenewReceipt) -> Result<Receipt, ChunkError> {
+        self.touch(request.chunk).await
+    }
+
     /// Whether the chunk exists, without reading its body.
     async fn stat(&self, request: StatChunk) -> Result<ChunkStat, ChunkError>;
 
@@ -65,6 +71,16 @@ pub struct PutChunk {
     pub token: WriteToken,
     /// The ring the writer used.
     pub epoch: Epoch,
+}
+
+/// See [`ChunkService::renew`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RenewReceipt {
+    /// Which chunk, and the token of the window that the new receipt is for.
+    pub chunk: PutChunk,
+    /// An earlier one for that chunk.
+    pub receipt: Receipt,
 }
 
 /// Head of a read.
@@ -267,12 +283,14 @@ pub enum ChunkRequest {
     Backup(Extensible<BackupQuery>),
     /// For masters only: puts a disk into service. What keeps it out is a [`ChunkError::Volume`].
     TakeDisk(Extensible<TakeDisk>),
+    /// [`ChunkService::renew`]. Nodes of 0.2.0 refuse it as one that they cannot read.
+    Renew(Extensible<RenewReceipt>),
 }
 
 /// Their answers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ChunkReply {
-    /// To `Touch`.
+    /// To `Touch` and `Renew`.
     Receipt(Receipt),
     /// To `Stat`.
     Stat(ChunkStat),

@@ -115,6 +115,18 @@ pub enum WrittenForm {
     },
     /// As this stripe, which the nodes are asked for: first those whose receipts it has.
     KnownStripe(Box<StripeReceipts>),
+    /// As so many replicas, which the nodes are asked for. These are the receipts that they gave before.
+    KnownReplicas(u8, Vec<Receipt>),
+}
+
+impl WrittenForm {
+    /// The replica count; `None`: it is a stripe.
+    pub fn replicas(&self) -> Option<u8> {
+        match self {
+            WrittenForm::Replicas(count) | WrittenForm::KnownReplicas(count, _) => Some(*count),
+            WrittenForm::Stripe { .. } | WrittenForm::KnownStripe(_) => None,
+        }
+    }
 }
 
 /// The receipts of a quorum. Variants are only ever appended.

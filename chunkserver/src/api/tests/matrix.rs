@@ -7,7 +7,9 @@ use cairn_common::chunk::VerifiedChunk;
 use cairn_common::error::ErrorKind;
 use cairn_common::ids::{BootCount, Domain, Epoch, Generation, KeyId, NodeId, Stamp, VolumeId, WindowId};
 use cairn_common::net::RemoteChunkserver;
-use cairn_common::wire::chunk::{ChunkError, ChunkService as _, ConfirmChunk, GetChunk, PutChunk, StatChunk};
+use cairn_common::wire::chunk::{
+    ChunkError, ChunkService as _, ConfirmChunk, GetChunk, PutChunk, RenewReceipt, StatChunk,
+};
 
 const STAMP: Stamp = Stamp(9);
 const GOOD_UNTIL: u64 = NOW_MS + 60_000;
@@ -110,7 +112,9 @@ async fn ask_everything(client: &RemoteChunkserver, chunk: &VerifiedChunk, refus
     for (name, token) in bad_writes(chunk) {
         let request = PutChunk { address, token, epoch: Epoch(1) };
         refused.check("put", &name, client.put(request.clone(), chunk.clone()).await);
-        refused.check("touch", &name, client.touch(request).await);
+        refused.check("touch", &name, client.touch(request.clone()).await);
+        let receipt = token_keys().receipt(&address, chunk.length(), VolumeId(1_000), BootCount(1), WindowId(7));
+        refused.check("renew", &name, client.renew(RenewReceipt { chunk: request, receipt }).await);
     }
     let mut reads = bad_reads(chunk, read_token);
     reads.push(("the right to confirm".to_owned(), confirm_token(&token_keys(), chunk, GOOD_UNTIL)));

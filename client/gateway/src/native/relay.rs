@@ -78,8 +78,10 @@ pub(super) async fn answer(
         relay::WRITE => {
             log.set_operation("RelayWrite");
             let write = token_from_header(&parts.headers).map_err(|error| bad_request(format!("{error}.")))?;
-            let _place = features.uploads.relayed_chunks.acquire(Sharer::Key(access)).await;
-            let body = (length != Some(0)).then(|| UploadBody::plain(body));
+            let (has_chunk, uploads) = (length != Some(0), &features.uploads);
+            let places = if has_chunk { &uploads.relayed_chunks } else { &uploads.relayed_touches };
+            let _place = places.acquire(Sharer::Key(access)).await;
+            let body = has_chunk.then(|| UploadBody::plain(body));
             encode(&client.relay_write(write, body).await?)
         }
         _ => return Err(not_found("The relay has no such call.")),

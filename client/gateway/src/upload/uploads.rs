@@ -1,7 +1,7 @@
 //! What all incoming bodies of a gateway share.
 
 use super::body::{Arrived, Drain, IncomingBody};
-use crate::limits::{APPENDS_MAX, LONG_JSON_MAX, PAUSED_BODIES_MAX, RELAYED_CHUNKS_MAX};
+use crate::limits::{APPENDS_MAX, LONG_JSON_MAX, PAUSED_BODIES_MAX, RELAYED_CHUNKS_MAX, RELAYED_TOUCHES_MAX};
 use crate::shares::Shares;
 use axum::body::Body;
 use cairn_common::seam::Clock;
@@ -18,6 +18,8 @@ pub(crate) struct Uploads {
     pub(crate) pauses: Arc<Shares>,
     /// One permit per chunk that a client sends through the relay.
     pub(crate) relayed_chunks: Arc<Shares>,
+    /// One permit per chunk that a client asks for through the relay, so that it waits behind no slow body.
+    pub(crate) relayed_touches: Arc<Shares>,
     drain: Arc<Drain>,
 }
 
@@ -29,6 +31,7 @@ impl Uploads {
             long_documents: Shares::new(LONG_JSON_MAX),
             pauses: Shares::new(PAUSED_BODIES_MAX),
             relayed_chunks: Shares::new(RELAYED_CHUNKS_MAX),
+            relayed_touches: Shares::new(RELAYED_TOUCHES_MAX),
             drain,
         }
     }
