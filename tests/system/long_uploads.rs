@@ -1,4 +1,4 @@
-//! Uploads that are in progress while two of three nodes restart, which then know their chunks by another upload window.
+//! Uploads that are in progress while nodes restart.
 
 use cairn_common::limits::WINDOW_REPLACE_MS;
 use cairn_tests::cluster::{Cluster, Plan, Shape};
@@ -92,4 +92,27 @@ fn a_narrow_key_shows_its_receipts_for_replicas() {
 #[test]
 fn a_narrow_key_shows_its_receipts_for_stripes() {
     a_narrow_key_shows_its_receipts(codes::plan(3, 2));
+}
+
+#[test]
+fn a_relayed_upload_waits_for_its_only_gateway() {
+    let cluster = Cluster::start(Plan { replicas: Some(1), ..Plan::new(Shape::Nodes(1)) }).unwrap();
+    cluster.cli_json(&["mb", "long"]).unwrap();
+    let bytes = TestBody { seed: 1, length: 14 << 20 }.bytes();
+    let mut put = cluster.cli_command(&["--direct", "never", "put", "-", "cairn://long/a"]);
+    let mut put = put.env("CAIRN_CLUSTER_THROUGH", &cluster.api).stdin(Stdio::piped()).spawn().unwrap();
+    let mut body = put.stdin.take().unwrap();
+    body.write_all(&bytes[..13 << 20]).unwrap();
+    assert!(crate::resume::soon(|| cluster.counted("cairn_chunk_bytes_put_total").unwrap() >= 4 << 20));
+    cluster.kill("node-1", "KILL").unwrap();
+    std::thread::scope(|scope| {
+        let rest = &bytes[13 << 20..];
+        scope.spawn(move || body.write_all(rest).unwrap());
+        // The question for a chunk and its write each have their own patience.
+        std::thread::sleep(Duration::from_secs(24));
+        cluster.start_process("node-1").unwrap();
+    });
+    assert!(put.wait().unwrap().success());
+    assert!(cluster.fetch_from("long", "a").unwrap() == bytes);
+    cluster.wipe().unwrap();
 }

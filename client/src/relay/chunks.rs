@@ -19,9 +19,9 @@ use std::time::Duration;
 
 /// How long a gateway may work on a chunk: it waits for silent nodes, and tries others.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// Pauses before a write is sent again, after a gateway has gone or was busy.
-const RETRY_PAUSES: [Duration; 4] =
-    [Duration::from_millis(100), Duration::from_secs(1), Duration::from_secs(3), Duration::from_secs(6)];
+/// Pauses before a write is sent again, after a gateway has gone or was busy. Together they are as long as a commit is repeated: a gateway that
+/// restarts first finishes its running requests, with closed ports.
+const RETRY_PAUSES_MS: [u64; 8] = [100, 1_000, 3_000, 6_000, 5_000, 5_000, 5_000, 5_000];
 
 impl Relay {
     /// Has the relay bring a chunk to a quorum; without `bytes`, ask a quorum for it. Repeating it is harmless.
@@ -32,7 +32,7 @@ impl Relay {
         if bytes.is_some() && self.refuses(write.length) {
             return failed(ChunkError::BadRequest("the chunk is too large for the proxy".to_owned()));
         }
-        let (mut pauses, mut breaks) = (RETRY_PAUSES.into_iter(), 0);
+        let (mut pauses, mut breaks) = (RETRY_PAUSES_MS.into_iter().map(Duration::from_millis), 0);
         loop {
             let head = http::Request::post(relay::WRITE).header(header::TOKEN, token_to_header(write));
             let error = match self.post(head, bytes.clone().unwrap_or_default(), PATIENCE).await {
