@@ -233,7 +233,11 @@ impl GatewayClient {
         answer: impl Future<Output = Result<http::Response<BodyStream>, CallError>>,
     ) -> Result<http::Response<BodyStream>, Failure> {
         let answer = answer.await.map_err(|error| {
-            Failure::new(Exit::Network, error.to_string()).advise("check --endpoint; cairn doctor looks at everything")
+            let advice = match error.nothing_was_sent() {
+                true => "check --endpoint; cairn doctor looks at everything",
+                false => "the gateway may have restarted: repeat the command. cairn doctor looks at everything",
+            };
+            Failure::new(Exit::Network, error.to_string()).advise(advice)
         })?;
         if answer.status().is_success() { Ok(answer) } else { Err(refused(answer).await) }
     }
