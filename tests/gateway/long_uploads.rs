@@ -22,14 +22,20 @@ fn content() -> Bytes {
     [&two[..], &two[..MIB]].concat().into()
 }
 
-/// Stores a file whose last chunk comes `pause_ms` after the first two.
-async fn put_with_pause(gateway: &TestGateway, timed: &TimedClient, pause_ms: u64) -> Result<(), PutError> {
+/// Stores a file whose last chunk comes `pause_ms` after the first two. `accident` happens just before it.
+async fn put_with_pause(
+    gateway: &TestGateway,
+    timed: &TimedClient,
+    pause_ms: u64,
+    accident: impl FnOnce(),
+) -> Result<(), PutError> {
     let (sender, body) = mpsc::unbounded::<std::io::Result<Bytes>>();
     let send = async move {
         let mut rest = content();
         sender.unbounded_send(Ok(rest.split_to(2 * MIB))).unwrap();
         eventually("two chunks are written", async || gateway.chunks.count() == 2).await;
         timed.pass(gateway, Duration::from_millis(pause_ms)).await;
+        accident();
         sender.unbounded_send(Ok(rest)).unwrap();
     };
     let path = FilePath { bucket: bucket("bucket"), key: Key::new("a").unwrap() };
@@ -39,7 +45,7 @@ async fn put_with_pause(gateway: &TestGateway, timed: &TimedClient, pause_ms: u6
 }
 
 async fn outlasts_two_windows(gateway: &TestGateway, timed: &TimedClient) {
-    put_with_pause(gateway, timed, 2 * WINDOW_MAX_MS).await.unwrap();
+    put_with_pause(gateway, timed, 2 * WINDOW_MAX_MS, || ()).await.unwrap();
     assert_eq!(gateway.master.take_calls()["CommitFile"], 1, "its chunks were left to collection for a while");
     assert!(gateway.s3(Request::new("GET", "/bucket/a")).await.body == content());
 }
@@ -67,7 +73,7 @@ async fn an_upload_with_a_key_that_may_only_write_may_take_hours() {
 /// renewals succeed.
 async fn error_despite_renewals(gateway: &TestGateway, timed: &TimedClient, refusal: Refusal) -> PutError {
     gateway.master.refuse("CommitFile", refusal.into());
-    let error = put_with_pause(gateway, timed, 2 * WINDOW_REPLACE_MS).await.unwrap_err();
+    let error = put_with_pause(gateway, timed, 2 * WINDOW_REPLACE_MS, || ()).await.unwrap_err();
     assert!(error.kind().is_retryable(), "{error}");
     error
 }
@@ -98,4 +104,17 @@ async fn a_gateway_that_may_not_ask_by_hash_shows_its_receipts() {
     let timed = TimedClient::of_gateway(&gateway).await;
     let error = error_despite_renewals(&gateway, &timed, Refusal::WindowEnded).await;
     assert!(matches!(error, PutError::Master(MasterError::Refused(Refusal::WindowEnded))), "{error}");
+}
+
+#[tokio::test]
+async fn a_gateway_that_cannot_renew_a_receipt_does_not_blame_the_request() {
+    let gateway = TestGateway::with_bucket().await;
+    gateway.master.refuse("RecodeTokens", MasterError::BadRequest("an unknown request".to_owned()));
+    gateway.master.refuse("CommitFile", Refusal::WindowEnded.into());
+    let timed = TimedClient::of_gateway(&gateway).await;
+    // The second chunk: the first is sent again.
+    let rot = || gateway.chunks.damage(&content()[MIB..MIB + 64]);
+    let error = put_with_pause(&gateway, &timed, 2 * WINDOW_REPLACE_MS, rot).await.unwrap_err();
+    assert!(error.kind().is_retryable(), "{error}");
+    assert!(matches!(error, PutError::ShortOfQuorum { .. }), "{error}");
 }
