@@ -380,6 +380,11 @@ async fn a_policy_can_demand_a_condition_on_writes_and_limit_the_age_of_links() 
     assert_eq!(gateway.api(Request::new("PUT", "/v1/objects/bucket/b")).await.status, 403);
     assert_eq!(gateway.s3(Request::new("PUT", "/bucket/b").with("if-none-match", "*")).await.status, 200);
     assert_eq!(gateway.s3(Request::new("POST", "/bucket/c?uploads")).await.status, 200);
+    // An empty resumable upload ends at once.
+    let resumable =
+        || Request::new("POST", "/v1/uploads/bucket/d").with("tus-resumable", "1.0.0").with("upload-length", "0");
+    assert_eq!(gateway.api(resumable()).await.status, 403);
+    assert_eq!(gateway.api(resumable().with("if-none-match", "*")).await.status, 201);
     let link = Signer::default().presign("GET", "/bucket/a", gateway.s3, 3600);
     assert_eq!(link.send(gateway.s3).await.status, 200);
     gateway.advance(HOUR / 4);

@@ -8,6 +8,7 @@ use crate::store::key::{
 };
 use crate::store::{KeyRange, MetaView, ScanDirection, StoreError, Table, successor};
 use cairn_common::chunk::Chunking;
+use cairn_common::file::Condition;
 use cairn_common::ids::{BucketId, Stamp, UploadId};
 use cairn_common::limits::{LIST_MAX_KEYS, PARTS_MAX, SEGMENT_ENTRIES};
 use cairn_common::name::{BucketName, FilePath, Key};
@@ -43,15 +44,15 @@ pub fn staging(view: &dyn MetaView, upload: UploadId) -> Result<Option<StagingIn
     }))
 }
 
-/// What an open multipart upload was begun with; `None`: there is no such upload.
+/// What an open multipart upload was begun with, and its condition on the version that it replaces; `None`: there is no such upload.
 pub fn upload_attributes(
     view: &dyn MetaView,
     path: &FilePath,
     upload: UploadId,
-) -> Result<Option<VersionAttributes>, QueryError> {
+) -> Result<Option<(VersionAttributes, Condition)>, QueryError> {
     let Some(bucket) = view.row(&BucketKey(&path.bucket))? else { return Ok(None) };
     let key = MultipartKey { bucket: bucket.id, key: path.key.as_str().to_owned(), upload };
-    Ok(view.row(&key)?.map(|row| row.attributes))
+    Ok(view.row(&key)?.map(|row| (row.attributes, row.condition)))
 }
 
 /// An open upload that is appended to.

@@ -6,7 +6,7 @@
 use super::access::Demand;
 use super::incoming::{Incoming, StatedDefaults, Way, sends_released_form, stated};
 use super::policy::{AccessQuery, Grounds};
-use super::policy_actions::{facts_of_encryption, facts_of_upload};
+use super::policy_actions::{facts_of_condition, facts_of_encryption, facts_of_upload};
 use super::request::Request;
 use crate::query;
 use crate::server::MasterServer;
@@ -71,7 +71,11 @@ impl MasterServer {
         let path = key.filter(|_| incoming.system.grants.is_some()).map(|key| in_bucket(incoming.bucket, key));
         let give = path.as_ref().map(Demand::give_acl);
         let begun = incoming.begun.as_ref().filter(|_| with_policy.is_some());
-        let of_upload = begun.map(|begun| facts_of_upload(begun, self.clock.wall_ms())).unwrap_or_default();
+        let mut of_upload =
+            begun.map(|begun| facts_of_upload(&begun.attributes, self.clock.wall_ms())).unwrap_or_default();
+        if let (Some(begun), Way::Completed(_)) = (begun, incoming.way) {
+            of_upload.extend(facts_of_condition(&begun.condition));
+        }
         let mut decide = |defaults, of_encryption: &[(ConditionKey, String)]| {
             let derived = with_policy.map(|rules| incoming.condition_values(question.asking, defaults, rules.owner));
             grounds.derived = derived.map(|derived| [&derived[..], &of_upload[..], of_encryption].concat());
@@ -84,7 +88,7 @@ impl MasterServer {
         }
         // Only the request that made the upload or the version had headers. An encryption may have been the bucket's default, which needs none.
         // It is tried last, as the context keeps its headers.
-        let of_encryption = begun.and_then(|begun| begun.encryption.as_ref()).map(facts_of_encryption);
+        let of_encryption = begun.and_then(|begun| begun.attributes.encryption.as_ref()).map(facts_of_encryption);
         let plain = StatedDefaults::all().skip(1).map(|defaults| (defaults, [].as_slice()));
         let encrypted = of_encryption.iter().flat_map(|facts| StatedDefaults::all().map(|it| (it, facts.as_slice())));
         for (defaults, of_encryption) in plain.chain(encrypted) {

@@ -7,7 +7,7 @@ use super::payload::Payload;
 use super::policy::{AccessQuery, Grounds};
 use crate::query;
 use crate::server::MasterServer;
-use cairn_common::file::Attributes;
+use cairn_common::file::{Attributes, Condition};
 use cairn_common::ids::{TenantId, UploadId};
 use cairn_common::name::{BucketName, FilePath, Key};
 use cairn_common::policy::{
@@ -25,8 +25,15 @@ pub(super) struct Incoming<'a> {
     pub(super) bucket: &'a BucketName,
     pub(super) system: SystemAttributes,
     pub(super) way: Way<'a>,
-    /// The other attributes of the upload that it continues.
-    pub(super) begun: Option<Attributes>,
+    /// The upload that it continues.
+    pub(super) begun: Option<Begun>,
+}
+
+/// What an upload was begun with, beside its system attributes.
+pub(super) struct Begun {
+    pub(super) attributes: Attributes,
+    /// On the version that it replaces in the end.
+    pub(super) condition: Condition,
 }
 
 /// Where system attributes come from.
@@ -136,8 +143,9 @@ impl MasterServer {
         way: Way<'a>,
     ) -> Result<Option<Incoming<'a>>, MasterError> {
         let begun = self.read(|view| query::upload_attributes(view, path, upload))?;
-        let begun = begun.map(|begun| begun.split());
-        Ok(begun.map(|(given, system)| Incoming { bucket: &path.bucket, system, way, begun: Some(given) }))
+        let Some((attributes, condition)) = begun else { return Ok(None) };
+        let (attributes, system) = attributes.split();
+        Ok(Some(Incoming { bucket: &path.bucket, system, way, begun: Some(Begun { attributes, condition }) }))
     }
 }
 

@@ -4,7 +4,7 @@ use super::access::Listing;
 use super::payload::Payload;
 use cairn_common::bucket::BucketChange;
 use cairn_common::encryption::{Encryption, GatewayKey, KeyHolder};
-use cairn_common::file::{Attributes, ETagCondition};
+use cairn_common::file::{Attributes, Condition, ETagCondition};
 use cairn_common::policy::{Action, ConditionKey, Level};
 use cairn_common::version::{LockChange, Retention, RetentionMode, VersionSelector};
 use cairn_common::wire::command::Command;
@@ -132,14 +132,16 @@ fn facts_of_creation(command: &Command) -> impl Iterator<Item = (ConditionKey, S
         Command::RenameFile { condition, .. } => Some(condition),
         _ => None,
     };
+    let is_creation = (ConditionKey::ObjectCreation, condition.is_some().to_string());
+    condition.into_iter().flat_map(facts_of_condition).chain([is_creation])
+}
+
+/// The headers that state a condition on the version that is replaced.
+pub(super) fn facts_of_condition(condition: &Condition) -> impl Iterator<Item = (ConditionKey, String)> {
     let text =
         |tags: &ETagCondition| if let ETagCondition::OneOf(tags) = tags { tags.join(",") } else { "*".to_owned() };
-    let stated = [
-        (ConditionKey::ObjectCreation, Some(condition.is_some().to_string())),
-        (ConditionKey::IfMatch, condition.and_then(|it| it.if_match.as_ref()).map(text)),
-        (ConditionKey::IfNoneMatch, condition.and_then(|it| it.if_none_match.as_ref()).map(text)),
-    ];
-    stated.into_iter().filter_map(|(key, value)| Some((key, value?)))
+    let stated = [(ConditionKey::IfMatch, &condition.if_match), (ConditionKey::IfNoneMatch, &condition.if_none_match)];
+    stated.into_iter().filter_map(move |(key, tags)| Some((key, text(tags.as_ref()?))))
 }
 
 fn facts_of_lock(
