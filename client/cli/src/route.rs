@@ -30,6 +30,12 @@ impl Gateways {
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         known.entry(name).or_insert_with(|| GatewayClient::new(settings).map(Arc::new)).clone()
     }
+
+    /// [`GatewayClient::abandon_streams`], at each of them.
+    pub(crate) async fn abandon_streams(&self) {
+        let known = Vec::from_iter(self.0.lock().unwrap_or_else(PoisonError::into_inner).values().flatten().cloned());
+        futures::future::join_all(known.iter().map(|gateway| gateway.abandon_streams())).await;
+    }
 }
 
 impl CommandContext {

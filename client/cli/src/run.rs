@@ -68,7 +68,7 @@ async fn run(cli: Cli, name: &'static str, dry_run: bool) -> Exit {
         _ = tokio::signal::ctrl_c(), if !watches => {
             tokio::select! {
                 biased;
-                () = session.clients.abandon_uploads() => {}
+                _ = futures::future::join(session.clients.abandon_uploads(), session.gateways.abandon_streams()) => {}
                 () = clock.sleep(INTERRUPT_PATIENCE) => {}
             }
             let failure = Failure::new(Exit::Interrupted, "interrupted");

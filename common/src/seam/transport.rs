@@ -119,22 +119,12 @@ impl HttpTransport {
         self.send(address, head, reqwest::Body::wrap_stream(body), length).await
     }
 
-    /// The same for a body of unknown length.
-    pub async fn http_chunked(
-        &self,
-        address: &str,
-        request: http::Request<BodyStream>,
-    ) -> Result<http::Response<BodyStream>, CallError> {
-        let (head, body) = request.into_parts();
-        self.send(address, head, reqwest::Body::wrap_stream(body), "a stream of").await
-    }
-
     async fn send(
         &self,
         address: &str,
         head: http::request::Parts,
         body: reqwest::Body,
-        sent: impl std::fmt::Display,
+        sent: u64,
     ) -> Result<http::Response<BodyStream>, CallError> {
         let path = head.uri.path().to_owned();
         tracing::trace!(target: HTTP_LOG, "{} {address}{path}: {sent} bytes sent", head.method);

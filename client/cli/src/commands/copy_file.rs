@@ -135,7 +135,8 @@ async fn encrypt(
     let mut turn = Some(session.jobs.admit_copy_to_gateways().await);
     let (ObjectInfo { file: info, system }, body) = opened(session, way, from, &mut turn).await?;
     let file = NewFile { path: to.clone(), attributes: info.attributes, system, only_new: way.only_new };
-    Ok(CopyOutcome { length: info.length, receipt: relay.store(&file, info.length, body).await? })
+    let (length, receipt) = relay.store(&file, Some(info.length), body).await?;
+    Ok(CopyOutcome { length, receipt })
 }
 
 /// The metadata and the rate-limited bytes for a copy that shares no bytes with its source. If they need a gateway, the copy gets

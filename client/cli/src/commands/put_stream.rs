@@ -5,13 +5,16 @@ use super::records::ActionRecord;
 use super::store_args::StoreArgs;
 use crate::address::Remote;
 use crate::context::CommandContext;
-use crate::failure::{AtPath as _, Failure};
+use crate::failure::{AtPath as _, Exit, Failure};
 use crate::gateway_client::{GatewayClient, NewFile};
 use crate::profile::Direct;
 use crate::stdin;
 use crate::transfer::ItemOutcome;
-use cairn_client::Client;
+use bytes::Bytes;
+use cairn_client::{ByteSource, Client};
+use futures::Stream;
 use std::path::Path;
+use std::pin::pin;
 use std::sync::Arc;
 use tokio::io::AsyncRead;
 
@@ -48,7 +51,7 @@ pub(super) async fn store(
         Some(gateway) => {
             let (attributes, only_new) = (options.attributes, sending.no_clobber);
             let new = NewFile { path: file, attributes, system: Default::default(), only_new };
-            let (length, receipt) = gateway.put_stream(&new, source).await.at(&to)?;
+            let (length, receipt) = gateway.store(&new, None, pin!(pieces_of(source))).await.at(&to)?;
             (length, record.stored(length, receipt))
         }
         None => {
@@ -58,6 +61,13 @@ pub(super) async fn store(
     };
     record.print(session)?;
     Ok(ItemOutcome::Done(length))
+}
+
+fn pieces_of(source: impl ByteSource) -> impl Stream<Item = Result<Bytes, Failure>> {
+    futures::stream::try_unfold(source, async |mut source| {
+        let piece = source.next().await.map_err(|error| Failure::new(Exit::Other, format!("cannot read: {error}")))?;
+        Ok(piece.map(|piece| (piece, source)))
+    })
 }
 
 /// The gateway that a stream has to go through; `None`: it goes to the chunkservers.

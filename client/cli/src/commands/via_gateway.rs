@@ -8,7 +8,7 @@ use crate::change_guard::ChangeGuard;
 use crate::context::CommandContext;
 use crate::failure::{Exit, Failure};
 use crate::gateway_client::resume_file::{self, ResumeFile, ResumePoint};
-use crate::gateway_client::{GatewayClient, NewFile, PIECE_BYTES, StoredFile, UploadProgress};
+use crate::gateway_client::{GatewayClient, NewFile, PIECE_BYTES, Piece, StoredFile, UploadProgress, piece_bytes};
 use crate::platform;
 use crate::profile::variable;
 use crate::transfer::ItemOutcome;
@@ -90,30 +90,16 @@ impl Upload<'_> {
         loop {
             let body = self.read(at, piece.min(length - at)).await?;
             let sent = body.len() as u64;
-            if at + sent == length
-                && let Err(failure) = self.is_unchanged()
-            {
+            let is_last = at + sent == length;
+            if is_last && let Err(failure) = self.is_unchanged() {
                 // No later upload is one of this state of the file.
                 self.relay.give_up(&place).await;
                 forget(kept);
                 return Err(failure);
             }
-            let receipt = match self.relay.piece(&place, (at, body)).await {
-                // The last piece of the run that was interrupted may have been stored only now.
-                Err(failure) if matches!(failure.exit, Exit::Conflict | Exit::NotFound) => {
-                    match self.relay.progress(&place).await {
-                        Ok(Some(UploadProgress::At(offset))) if offset == at + sent && offset < length => {
-                            at = offset;
-                            continue;
-                        }
-                        Ok(Some(UploadProgress::Done(receipt))) if self.is_current(&receipt).await? => receipt,
-                        _ => return Err(failure),
-                    }
-                }
-                receipt => receipt?,
-            };
+            let receipt = self.relay.append(&place, &Piece { offset: at, bytes: body, is_last }).await?;
             at += sent;
-            if at == length {
+            if is_last {
                 forget(kept);
                 return Ok((receipt, found));
             }
@@ -121,8 +107,9 @@ impl Upload<'_> {
     }
 
     async fn begin(&self, kept: &mut Option<ResumeFile>) -> Result<ResumePoint, Failure> {
-        let (place, piece) = self.relay.begin(&self.new, self.before.len()).await?;
-        let place = ResumePoint { place, piece };
+        let length = Some(self.before.len());
+        let piece = piece_bytes(&self.new, length)?;
+        let place = ResumePoint { place: self.relay.begin(&self.new, length).await?, piece };
         if let Some(Err(error)) = kept.as_mut().map(|kept| kept.keep(&place)) {
             tracing::debug!(%error, "cannot save the upload's resume point");
         }

@@ -7,14 +7,15 @@
 mod download;
 mod link;
 mod new_file;
+mod resumable;
 pub(crate) mod resume_file;
 mod sign_in;
 mod stream;
-mod unbounded;
 mod verified;
 
 pub(crate) use download::FileBody;
 pub(crate) use new_file::NewFile;
+pub(crate) use resumable::{Piece, UploadProgress, piece_bytes};
 pub(crate) use sign_in::Provider;
 pub(crate) use verified::verified;
 
@@ -33,12 +34,12 @@ use http::{HeaderMap, Method, StatusCode};
 use new_file::Headers;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
+use std::collections::BTreeSet;
+use std::sync::Mutex;
 use std::time::Duration;
 
 /// Largest body sent in one request; longer ones are sent in pieces of this size, as a resumable upload.
 pub(crate) const PIECE_BYTES: u64 = 16 << 20;
-/// Pieces that one upload may have, by the API's limit less a margin.
-const PIECES_MAX: u64 = cairn_common::limits::APPENDED_PARTS_MAX as u64 * 9 / 10;
 /// Timeout for a response, not counting the time to send the request body, and for a stalled response body.
 pub(super) const PATIENCE: Duration = Duration::from_secs(120);
 /// Slowest that a body is sent, in bytes a second.
@@ -46,15 +47,21 @@ const PACE_BYTES: u64 = 64 << 10;
 /// Bytes that are read of an answer that is no file.
 const ANSWER_MAX_BYTES: usize = 1 << 20;
 
+/// The advice when a request that makes a file has no answer.
+const MAY_BE_STORED: &str = "what was sent may be stored all the same: see cairn stat, then repeat it";
+
 /// A gateway's HTTP API.
 pub(crate) struct GatewayClient {
     transport: HttpTransport,
     clock: SystemClock,
     endpoint: String,
     authorization: Option<String>,
+    /// Where the uploads of streams are that have neither ended nor been aborted.
+    unfinished_streams: Mutex<BTreeSet<String>>,
 }
 
 /// What is said about a file that was stored.
+#[derive(Default)]
 pub(crate) struct StoredFile {
     /// Its native tag.
     pub(crate) etag: String,
@@ -72,14 +79,6 @@ impl From<&Committed> for StoredFile {
             replicas_durable: Some(committed.replicas_durable),
         }
     }
-}
-
-/// How far an upload in pieces is.
-pub(crate) enum UploadProgress {
-    /// This many bytes are stored.
-    At(u64),
-    /// It is a file.
-    Done(StoredFile),
 }
 
 #[derive(Deserialize)]
@@ -107,7 +106,13 @@ impl GatewayClient {
         }
         let authorization = credential.map(|(access, secret)| authorization_of(&access, &secret));
         let endpoint = endpoint.trim_end_matches('/').to_owned();
-        Ok(GatewayClient { transport, clock: SystemClock::new(), endpoint, authorization })
+        Ok(GatewayClient {
+            transport,
+            clock: SystemClock::new(),
+            endpoint,
+            authorization,
+            unfinished_streams: Mutex::default(),
+        })
     }
 
     /// Stores a body of at most [`PIECE_BYTES`].
@@ -117,64 +122,6 @@ impl GatewayClient {
         headers.extend(file.headers()?);
         let answer = self.call(Method::PUT, &target("objects", &file.path), &headers, body).await?;
         Ok(receipt(answer.headers()))
-    }
-
-    /// Begins an upload in pieces; returns where to send them, and how large each piece is to be.
-    pub(crate) async fn begin(&self, file: &NewFile, length: u64) -> Result<(String, u64), Failure> {
-        let piece = length.div_ceil(PIECES_MAX).max(PIECE_BYTES);
-        if piece > 16 * PIECE_BYTES {
-            let failure = Failure::new(Exit::Unsupported, "it is too large to go through the HTTP API");
-            let failure = failure.advise("store it from a machine that reaches the chunkservers, or over S3");
-            return Err(failure.at(&file.path));
-        }
-        let mut headers = named([tus(), ("upload-length", length.to_string())]);
-        headers.extend(file.metadata()?.map(|metadata| ("upload-metadata".to_owned(), metadata)));
-        headers.extend(file.common_headers());
-        let answer = self.call(Method::POST, &target("uploads", &file.path), &headers, Bytes::new()).await?;
-        let place = answer.headers().get(http::header::LOCATION).and_then(|place| place.to_str().ok());
-        let place =
-            place.ok_or_else(|| Failure::new(Exit::Other, "the gateway did not return the upload's location"))?;
-        let place = place.strip_prefix(self.endpoint.as_str()).unwrap_or(place);
-        match place.starts_with('/') {
-            true => Ok((place.to_owned(), piece)),
-            false => Err(Failure::new(Exit::Other, format!("the gateway sends the upload elsewhere: {place}"))),
-        }
-    }
-
-    /// Sends a piece of an upload; the last one makes the file, on the conditions that the upload was begun with.
-    pub(crate) async fn piece(&self, place: &str, (offset, piece): (u64, Bytes)) -> Result<StoredFile, Failure> {
-        let headers = named([
-            tus(),
-            ("upload-offset", offset.to_string()),
-            ("upload-checksum", format!("sha256 {}", sha256(&piece))),
-            ("content-type", "application/offset+octet-stream".to_owned()),
-        ]);
-        let answer = self.call(Method::PATCH, place, &headers, piece).await?;
-        Ok(receipt(answer.headers()))
-    }
-
-    /// How far an upload is; `None`: it has ended. One that has all bytes becomes the file, as far as its conditions allow.
-    pub(crate) async fn progress(&self, place: &str) -> Result<Option<UploadProgress>, Failure> {
-        let headers = named([tus()]);
-        let answer = match self.call(Method::HEAD, place, &headers, Bytes::new()).await {
-            Err(failure) if failure.exit == Exit::NotFound => return Ok(None),
-            answer => answer?,
-        };
-        if answer.headers().contains_key(http::header::ETAG) {
-            return Ok(Some(UploadProgress::Done(receipt(answer.headers()))));
-        }
-        let offset = answer.headers().get("upload-offset").and_then(|offset| offset.to_str().ok()?.parse().ok());
-        offset.map(|offset| Some(UploadProgress::At(offset))).ok_or_else(|| {
-            Failure::new(Exit::Other, "the gateway did not say how far the upload is").advise("check --endpoint")
-        })
-    }
-
-    /// Aborts an upload. If that fails, the upload expires.
-    pub(crate) async fn give_up(&self, place: &str) {
-        let headers = named([tus()]);
-        if let Err(failure) = self.call(Method::DELETE, place, &headers, Bytes::new()).await {
-            tracing::debug!(reason = failure.message, "an upload cannot be aborted");
-        }
     }
 
     /// Sends a request with the access key, and returns whatever is answered. It has no time limit.
@@ -262,16 +209,11 @@ pub(crate) async fn read_short(answer: http::Response<BodyStream>) -> Vec<u8> {
 
 fn no_answer() -> Failure {
     let failure = Failure::new(Exit::Network, "the HTTP API does not answer");
-    failure.advise("what was sent may be stored all the same: see cairn stat, then repeat it")
+    failure.advise(MAY_BE_STORED)
 }
 
 fn named<const N: usize>(headers: [(&str, String); N]) -> Headers {
     headers.map(|(name, value)| (name.to_owned(), value)).into()
-}
-
-/// The protocol of resumable uploads.
-fn tus() -> (&'static str, String) {
-    ("tus-resumable", "1.0.0".to_owned())
 }
 
 /// The path of a file in the API. As a parameter: nothing between here and there folds it.
@@ -307,8 +249,9 @@ async fn refused(answer: http::Response<BodyStream>) -> Failure {
     let kind = problem.as_ref().and_then(|problem| problem.r#type.as_deref()).unwrap_or_default();
     let is_about_key = matches!(kind, "urn:cairn:problem:unauthorized" | "urn:cairn:problem:forbidden");
     let exit = if kind == "urn:cairn:problem:file-damaged" { Exit::Corrupt } else { exit_of(status) };
-    let said = problem.and_then(|problem| problem.detail.or(problem.title)).unwrap_or_default();
-    let message = format!("the HTTP API answers {status}: {said}{id}");
+    let said = problem.and_then(|problem| problem.detail.or(problem.title));
+    let said = said.map(|said| format!(": {said}")).unwrap_or_default();
+    let message = format!("the HTTP API answers {status}{said}{id}");
     Failure { is_about_key, ..Failure::new(exit, message) }
 }
 
@@ -318,7 +261,8 @@ fn exit_of(status: StatusCode) -> Exit {
         404 => Exit::NotFound,
         409 | 412 | 428 => Exit::Conflict,
         413 | 507 => Exit::NoSpace,
-        429 | 500..=599 => Exit::Network,
+        // 460: a piece was changed on its way.
+        408 | 429 | 460 | 500..=599 => Exit::Network,
         _ => Exit::Usage,
     }
 }

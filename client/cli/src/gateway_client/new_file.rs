@@ -52,6 +52,10 @@ impl NewFile {
         if let Some(name) = untold.or((!self.attributes.tags.is_empty()).then_some("labels")) {
             return Err(self.untold(name));
         }
+        // The first would become the type, and the others be split.
+        if let Some(name) = self.attributes.user.keys().find(|name| *name == "filetype" || name.contains([',', ' '])) {
+            return Err(self.untold(&format!("metadata {name:?}")));
+        }
         let kind = self.attributes.content_type.iter().map(|kind| ("filetype", kind));
         let named = kind.chain(self.attributes.user.iter().map(|(name, value)| (name.as_str(), value)));
         let named: Vec<String> = named.map(|(name, value)| format!("{name} {}", STANDARD.encode(value))).collect();
@@ -108,6 +112,10 @@ mod tests {
         let cached = new_file(Attributes { cache_control: Some("no-store".to_owned()), ..attributes.clone() });
         assert!(cached.headers().unwrap().contains(&pair("cache-control", "no-store")));
         assert_eq!(cached.metadata().unwrap_err().exit, Exit::Unsupported);
+        for name in ["filetype", "a,b", "a b"] {
+            let odd = new_file(Attributes { user: [pair(name, "c")].into(), ..Attributes::default() });
+            assert_eq!(odd.metadata().unwrap_err().exit, Exit::Unsupported, "{name}");
+        }
         let labelled = new_file(Attributes { tags: [pair("a", "b")].into(), ..attributes });
         assert!(labelled.headers().is_err() && labelled.metadata().is_err());
     }
