@@ -18,11 +18,21 @@ fn number(variable: &str) -> Option<u64> {
     std::env::var(variable).ok()?.parse().ok()
 }
 
+/// The seeds are in two tests, so that they use two cores.
 #[test]
-fn chunks_outlast_whatever_happens_under_every_seed() {
+fn chunks_outlast_whatever_happens_under_even_seeds() {
+    chunks_outlast_whatever_happens(|seed| seed.is_multiple_of(2));
+}
+
+#[test]
+fn chunks_outlast_whatever_happens_under_odd_seeds() {
+    chunks_outlast_whatever_happens(|seed| !seed.is_multiple_of(2));
+}
+
+fn chunks_outlast_whatever_happens(is_chosen: fn(&u64) -> bool) {
     let first = number("CAIRN_SIM_FIRST").unwrap_or(0);
     let (mut sum, mut failures) = ([0; 10], Vec::new());
-    for seed in first..first + number("CAIRN_SIM_SEEDS").unwrap_or(SEEDS) {
+    for seed in (first..first + number("CAIRN_SIM_SEEDS").unwrap_or(SEEDS)).filter(is_chosen) {
         let broken = match catch_unwind(|| run(seed)) {
             Ok(Ok(report)) => {
                 // One with replicas, and one with a code.
@@ -52,7 +62,7 @@ fn chunks_outlast_whatever_happens_under_every_seed() {
     println!(
         "{conversions} conversions, {drains} drains, {unplugged} times unplugged, {beside} fragments beside others"
     );
-    let happened = commits > 1000 && reads > 1000 && !sum.contains(&0);
+    let happened = commits > 500 && reads > 500 && !sum.contains(&0);
     assert!(happened || number("CAIRN_SIM_SEEDS").is_some(), "too little happened");
 }
 
