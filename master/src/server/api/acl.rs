@@ -6,7 +6,7 @@
 use super::access::Demand;
 use super::incoming::{Incoming, StatedDefaults, Way, sends_released_form, stated};
 use super::policy::{AccessQuery, Grounds};
-use super::policy_actions::{facts_of_condition, facts_of_encryption, facts_of_upload};
+use super::policy_actions::{facts_of_encryption, facts_of_upload};
 use super::request::Request;
 use crate::query;
 use crate::server::MasterServer;
@@ -71,11 +71,7 @@ impl MasterServer {
         let path = key.filter(|_| incoming.system.grants.is_some()).map(|key| in_bucket(incoming.bucket, key));
         let give = path.as_ref().map(Demand::give_acl);
         let begun = incoming.begun.as_ref().filter(|_| with_policy.is_some());
-        let mut of_upload =
-            begun.map(|begun| facts_of_upload(&begun.attributes, self.clock.wall_ms())).unwrap_or_default();
-        if let (Some(begun), Way::Completed(_)) = (begun, incoming.way) {
-            of_upload.extend(facts_of_condition(&begun.condition));
-        }
+        let of_upload = begun.map(|begun| facts_of_upload(begun, self.clock.wall_ms())).unwrap_or_default();
         let mut decide = |defaults, of_encryption: &[(ConditionKey, String)]| {
             let derived = with_policy.map(|rules| incoming.condition_values(question.asking, defaults, rules.owner));
             grounds.derived = derived.map(|derived| [&derived[..], &of_upload[..], of_encryption].concat());

@@ -1,6 +1,7 @@
 //! Requests in policy terms: their actions and their condition values.
 
 use super::access::Listing;
+use super::incoming::Begun;
 use super::payload::Payload;
 use cairn_common::bucket::BucketChange;
 use cairn_common::encryption::{Encryption, GatewayKey, KeyHolder};
@@ -105,10 +106,11 @@ pub(super) fn facts_of(request: &MasterRequest, version: VersionSelector, now_ms
     version.into_iter().chain(tags).chain(facts_of_creation(command)).chain(facts_of_lock(lock, now_ms)).collect()
 }
 
-/// The tags and the lock that an upload was begun with.
-pub(super) fn facts_of_upload(begun: &Attributes, now_ms: u64) -> Vec<(ConditionKey, String)> {
-    let tags = begun.tags.iter().map(|(name, value)| (ConditionKey::RequestTag(name.clone()), value.clone()));
-    tags.chain(facts_of_lock((begun.lock.retention, begun.lock.legal_hold.then_some(true)), now_ms)).collect()
+/// The tags, the lock and the condition that an upload was begun with.
+pub(super) fn facts_of_upload(Begun { attributes, condition }: &Begun, now_ms: u64) -> Vec<(ConditionKey, String)> {
+    let tags = attributes.tags.iter().map(|(name, value)| (ConditionKey::RequestTag(name.clone()), value.clone()));
+    let lock = (attributes.lock.retention, attributes.lock.legal_hold.then_some(true));
+    tags.chain(facts_of_lock(lock, now_ms)).chain(facts_of_condition(condition)).collect()
 }
 
 /// The headers that ask for an encryption.
@@ -125,19 +127,19 @@ pub(super) fn facts_of_encryption(encryption: &Encryption) -> Vec<(ConditionKey,
 }
 
 fn facts_of_creation(command: &Command) -> impl Iterator<Item = (ConditionKey, String)> {
-    let condition = match command {
-        Command::CommitFile(commit) => Some(&commit.condition),
-        Command::CompleteMultipart(complete) => Some(&complete.condition),
-        Command::CopyFile(copy) => Some(&copy.condition),
-        Command::RenameFile { condition, .. } => Some(condition),
-        _ => None,
+    let (condition, is_creation) = match command {
+        Command::CommitFile(commit) => (Some(&commit.condition), true),
+        Command::CompleteMultipart(complete) => (Some(&complete.condition), true),
+        Command::CopyFile(copy) => (Some(&copy.condition), true),
+        Command::RenameFile { condition, .. } => (Some(condition), true),
+        Command::BeginMultipart { condition, .. } => (Some(&**condition), false),
+        _ => (None, false),
     };
-    let is_creation = (ConditionKey::ObjectCreation, condition.is_some().to_string());
-    condition.into_iter().flat_map(facts_of_condition).chain([is_creation])
+    condition.into_iter().flat_map(facts_of_condition).chain([(ConditionKey::ObjectCreation, is_creation.to_string())])
 }
 
 /// The headers that state a condition on the version that is replaced.
-pub(super) fn facts_of_condition(condition: &Condition) -> impl Iterator<Item = (ConditionKey, String)> {
+fn facts_of_condition(condition: &Condition) -> impl Iterator<Item = (ConditionKey, String)> {
     let text =
         |tags: &ETagCondition| if let ETagCondition::OneOf(tags) = tags { tags.join(",") } else { "*".to_owned() };
     let stated = [(ConditionKey::IfMatch, &condition.if_match), (ConditionKey::IfNoneMatch, &condition.if_none_match)];
