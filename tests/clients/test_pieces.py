@@ -4,6 +4,7 @@ import collections
 import contextlib
 import http.client
 import http.server
+import json
 import os
 import signal
 import subprocess
@@ -126,6 +127,28 @@ def test_nothing_is_read_for_an_upload_that_cannot_begin(cluster, bucket, tmp_pa
         done = cluster.cli("--endpoint", endpoint, "put", "--no-clobber", "-", f"cairn://{bucket}/dump", stdin=source, check=False)
         assert done.returncode == code
         assert source.read() == b"only here"
+    assert (b"it exists already" in b" ".join(done.stderr.split())) == (code == 6)
+
+
+@pytest.mark.parametrize("source", ["-", "file"])
+def test_pieces_that_are_left_are_mentioned(cluster, bucket, tmp_path, monkeypatch, source):
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    (tmp_path / "file").write_bytes(DATA)
+    faults = {"PATCH": [507], "DELETE": [403] if source == "-" else []}
+    with faulty_endpoint(cluster, faults) as endpoint, (tmp_path / "file").open("rb") as file:
+        done = cluster.cli("--endpoint", endpoint, "put", source, f"cairn://{bucket}/dump", stdin=file, cwd=tmp_path, check=False)
+    assert done.returncode == 10
+    assert f"cairn uploads ls {bucket}" in " ".join(done.stderr.decode().split())
+
+
+def test_a_policy_that_demands_a_condition_takes_a_stream_with_one(cluster, bucket):
+    unconditional = {"Null": {"s3:if-none-match": "true"}}
+    deny = {"Effect": "Deny", "Principal": "*", "Action": "s3:PutObject", "Resource": f"arn:aws:s3:::{bucket}/*", "Condition": unconditional}
+    cluster.boto3().put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Version": "2012-10-17", "Statement": [deny]}))
+    assert cluster.cli("put", "-", f"cairn://{bucket}/dump", check=False).returncode == 4
+    done = cluster.cli("put", "--no-clobber", "--progress", "json", "-", f"cairn://{bucket}/dump", stdin=None, input=DATA)
+    assert f'"bytes":{len(DATA)}' in done.stderr.decode()
+    assert_stored_once(cluster, bucket, DATA)
 
 
 def test_an_interrupted_stream_leaves_no_upload(cluster, bucket):

@@ -17,6 +17,10 @@ use std::fmt;
 use std::io;
 use std::path::Path;
 
+/// The advice when the condition of a write does not hold.
+pub(crate) const CONDITION_FAILED: &str =
+    "with --no-clobber: it exists already. Otherwise it was changed meanwhile: check it with cairn stat";
+
 /// Exit codes; part of the interface.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Exit {
@@ -265,9 +269,7 @@ fn advice_on(refusal: &Refusal) -> Option<String> {
         Refusal::NoSuchSnapshot { bucket, .. } | Refusal::SnapshotExists { bucket, .. } => {
             return Some(format!("see which there are: cairn snap ls {bucket}"));
         }
-        Refusal::ConditionFailed { .. } => {
-            "with --no-clobber: it exists already. Otherwise it was changed meanwhile: check it with cairn stat"
-        }
+        Refusal::ConditionFailed { .. } => CONDITION_FAILED,
         Refusal::Locked { .. } => "check the current state (cairn stat), then decide",
         Refusal::QuotaBytes { .. } | Refusal::QuotaFiles { .. } => SEE_QUOTA,
         Refusal::NotFetched { failure: None, .. } => {

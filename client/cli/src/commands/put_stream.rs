@@ -12,7 +12,7 @@ use crate::stdin;
 use crate::transfer::ItemOutcome;
 use bytes::Bytes;
 use cairn_client::{ByteSource, Client};
-use futures::Stream;
+use futures::{Stream, TryStreamExt as _};
 use std::path::Path;
 use std::pin::pin;
 use std::sync::Arc;
@@ -51,7 +51,8 @@ pub(super) async fn store(
         Some(gateway) => {
             let (attributes, only_new) = (options.attributes, sending.no_clobber);
             let new = NewFile { path: file, attributes, system: Default::default(), only_new };
-            let (length, receipt) = gateway.store(&new, None, pin!(pieces_of(source))).await.at(&to)?;
+            let pieces = pin!(pieces_of(source).inspect_ok(|piece| session.out.bar().inc(piece.len() as u64)));
+            let (length, receipt) = gateway.store(&new, None, pieces).await.at(&to)?;
             (length, record.stored(length, receipt))
         }
         None => {

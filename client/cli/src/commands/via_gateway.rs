@@ -8,7 +8,9 @@ use crate::change_guard::ChangeGuard;
 use crate::context::CommandContext;
 use crate::failure::{Exit, Failure};
 use crate::gateway_client::resume_file::{self, ResumeFile, ResumePoint};
-use crate::gateway_client::{GatewayClient, NewFile, PIECE_BYTES, Piece, StoredFile, UploadProgress, piece_bytes};
+use crate::gateway_client::{
+    GatewayClient, NewFile, PIECE_BYTES, Piece, StoredFile, UploadProgress, leaving_pieces, piece_bytes,
+};
 use crate::platform;
 use crate::profile::variable;
 use crate::transfer::ItemOutcome;
@@ -93,11 +95,15 @@ impl Upload<'_> {
             let is_last = at + sent == length;
             if is_last && let Err(failure) = self.is_unchanged() {
                 // No later upload is one of this state of the file.
-                self.relay.give_up(&place).await;
+                let is_gone = self.relay.give_up(&place).await;
                 forget(kept);
-                return Err(failure);
+                return Err(if is_gone { failure } else { leaving_pieces(failure, &self.new) });
             }
-            let receipt = self.relay.append(&place, &Piece { offset: at, bytes: body, is_last }).await?;
+            let receipt = match self.relay.append(&place, &Piece { offset: at, bytes: body, is_last }).await {
+                // The next run continues after them.
+                Err(failure) if failure.exit != Exit::NotFound => return Err(leaving_pieces(failure, &self.new)),
+                receipt => receipt?,
+            };
             at += sent;
             if is_last {
                 forget(kept);

@@ -15,11 +15,11 @@ mod verified;
 
 pub(crate) use download::FileBody;
 pub(crate) use new_file::NewFile;
-pub(crate) use resumable::{Piece, UploadProgress, piece_bytes};
+pub(crate) use resumable::{Piece, UploadProgress, leaving_pieces, piece_bytes};
 pub(crate) use sign_in::Provider;
 pub(crate) use verified::verified;
 
-use crate::failure::{Exit, Failure};
+use crate::failure::{CONDITION_FAILED, Exit, Failure};
 use crate::profile::ConnectionSettings;
 use crate::s3_client::S3Body;
 use base64::Engine as _;
@@ -248,11 +248,12 @@ async fn refused(answer: http::Response<BodyStream>) -> Failure {
     }
     let kind = problem.as_ref().and_then(|problem| problem.r#type.as_deref()).unwrap_or_default();
     let is_about_key = matches!(kind, "urn:cairn:problem:unauthorized" | "urn:cairn:problem:forbidden");
+    let advice = (kind == "urn:cairn:problem:precondition-failed").then(|| CONDITION_FAILED.to_owned());
     let exit = if kind == "urn:cairn:problem:file-damaged" { Exit::Corrupt } else { exit_of(status) };
     let said = problem.and_then(|problem| problem.detail.or(problem.title));
     let said = said.map(|said| format!(": {said}")).unwrap_or_default();
     let message = format!("the HTTP API answers {status}{said}{id}");
-    Failure { is_about_key, ..Failure::new(exit, message) }
+    Failure { advice, is_about_key, ..Failure::new(exit, message) }
 }
 
 fn exit_of(status: StatusCode) -> Exit {

@@ -82,6 +82,7 @@ impl GatewayClient {
             };
             let failure = match failure.exit {
                 Exit::Network if piece.is_last => failure.advise(MAY_BE_STORED),
+                Exit::NotFound => failure.advise("the upload was aborted, or has expired: repeat the command"),
                 _ => failure,
             };
             let progress = loop {
@@ -142,18 +143,26 @@ impl GatewayClient {
         })
     }
 
-    /// Aborts an upload. If that fails, it warns, and the upload expires.
-    pub(crate) async fn give_up(&self, place: &str) {
-        let headers = named([tus()]);
-        if let Err(failure) = self.call(Method::DELETE, place, &headers, Bytes::new()).await
-            && failure.exit != Exit::NotFound
-        {
-            tracing::warn!(
-                reason = failure.message,
-                "an upload was not aborted, and may take space for seven days: see cairn uploads ls BUCKET"
-            );
-        }
+    /// Aborts an upload. Returns whether it is gone; otherwise it expires.
+    pub(crate) async fn give_up(&self, place: &str) -> bool {
+        let Err(failure) = self.call(Method::DELETE, place, &named([tus()]), Bytes::new()).await else { return true };
+        tracing::debug!(reason = failure.message, "an upload cannot be aborted");
+        failure.exit == Exit::NotFound
     }
+}
+
+/// A failure that leaves the upload of `file` open.
+pub(crate) fn leaving_pieces(failure: Failure, file: &NewFile) -> Failure {
+    let left = format!(
+        "pieces may take space for seven days: cairn uploads ls {} lists them, and cairn uploads abort removes them",
+        file.path.bucket
+    );
+    if failure.is_about_key {
+        // Its advice is added when it is printed, unless it has one.
+        return Failure { message: format!("{}; {left}", failure.message), ..failure };
+    }
+    let advice = failure.advice.as_ref().map_or_else(|| left.clone(), |advice| format!("{advice}. Also, {left}"));
+    failure.advise(advice)
 }
 
 /// The time that is left to repeat a request.

@@ -1,6 +1,6 @@
 //! Storing a stream through a gateway. An interrupted one restarts: its bytes may differ the second time.
 
-use super::{GatewayClient, NewFile, PIECE_BYTES, Piece, StoredFile, piece_bytes};
+use super::{GatewayClient, NewFile, PIECE_BYTES, Piece, StoredFile, leaving_pieces, piece_bytes};
 use crate::failure::{Exit, Failure};
 use bytes::{Bytes, BytesMut};
 use futures::{Stream, StreamExt as _};
@@ -24,9 +24,9 @@ impl GatewayClient {
         // Before anything is read, which may not be possible twice: a wrong endpoint, key or condition shows here.
         let place = self.begin(file, length).await?;
         self.unfinished_streams().insert(place.clone());
-        let stored = self.append_all(&place, pieces).await;
-        if stored.is_err() {
-            self.give_up(&place).await;
+        let mut stored = self.append_all(&place, pieces).await;
+        if stored.is_err() && !self.give_up(&place).await {
+            stored = stored.map_err(|failure| leaving_pieces(failure, file));
         }
         self.unfinished_streams().remove(&place);
         stored
