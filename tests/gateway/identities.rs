@@ -379,6 +379,12 @@ async fn a_policy_can_demand_a_condition_on_writes_and_limit_the_age_of_links() 
     assert_eq!(gateway.s3(Request::new("PUT", "/bucket/b")).await.status, 403);
     assert_eq!(gateway.api(Request::new("PUT", "/v1/objects/bucket/b")).await.status, 403);
     assert_eq!(gateway.s3(Request::new("PUT", "/bucket/b").with("if-none-match", "*")).await.status, 200);
+    for tag in ["\"other\"", "\"*\""] {
+        assert_eq!(
+            gateway.api(Request::new("PUT", "/v1/objects/bucket/b").with("if-none-match", tag)).await.status,
+            403
+        );
+    }
     assert_eq!(gateway.s3(Request::new("POST", "/bucket/c?uploads")).await.status, 200);
     // An empty resumable upload ends at once.
     let resumable =

@@ -138,12 +138,15 @@ fn facts_of_creation(command: &Command) -> impl Iterator<Item = (ConditionKey, S
     condition.into_iter().flat_map(facts_of_condition).chain([(ConditionKey::ObjectCreation, is_creation.to_string())])
 }
 
-/// The headers that state a condition on the version that is replaced.
+/// The headers that state a condition on the version that is replaced. `If-None-Match` counts only as `*`: policies demand it so that nothing
+/// is replaced, and a list of tags replaces all other versions.
 fn facts_of_condition(condition: &Condition) -> impl Iterator<Item = (ConditionKey, String)> {
-    let text =
-        |tags: &ETagCondition| if let ETagCondition::OneOf(tags) = tags { tags.join(",") } else { "*".to_owned() };
-    let stated = [(ConditionKey::IfMatch, &condition.if_match), (ConditionKey::IfNoneMatch, &condition.if_none_match)];
-    stated.into_iter().filter_map(move |(key, tags)| Some((key, text(tags.as_ref()?))))
+    let if_match = condition.if_match.as_ref().map(|tags| match tags {
+        ETagCondition::Any => (ConditionKey::IfMatch, "*".to_owned()),
+        ETagCondition::OneOf(tags) => (ConditionKey::IfMatch, tags.join(",")),
+    });
+    let only_new = matches!(condition.if_none_match, Some(ETagCondition::Any));
+    if_match.into_iter().chain(only_new.then(|| (ConditionKey::IfNoneMatch, "*".to_owned())))
 }
 
 fn facts_of_lock(
