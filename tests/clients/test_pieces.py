@@ -146,7 +146,9 @@ def test_a_policy_that_demands_a_condition_takes_a_stream_with_one(cluster, buck
     deny = {"Effect": "Deny", "Principal": "*", "Action": "s3:PutObject", "Resource": f"arn:aws:s3:::{bucket}/*", "Condition": unconditional}
     cluster.boto3().put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Version": "2012-10-17", "Statement": [deny]}))
     assert cluster.cli("put", "-", f"cairn://{bucket}/dump", check=False).returncode == 4
-    done = cluster.cli("put", "--no-clobber", "--progress", "json", "-", f"cairn://{bucket}/dump", stdin=None, input=DATA)
+    with faulty_endpoint(cluster, {"PATCH": [None, None, "no answer"]}) as endpoint:
+        put = ["--endpoint", endpoint, "put", "--no-clobber", "--progress", "json", "-", f"cairn://{bucket}/dump"]
+        done = cluster.cli(*put, stdin=None, input=DATA)
     assert f'"bytes":{len(DATA)}' in done.stderr.decode()
     assert_stored_once(cluster, bucket, DATA)
 

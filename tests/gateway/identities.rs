@@ -390,7 +390,10 @@ async fn a_policy_can_demand_a_condition_on_writes_and_limit_the_age_of_links() 
     let resumable =
         || Request::new("POST", "/v1/uploads/bucket/d").with("tus-resumable", "1.0.0").with("upload-length", "0");
     assert_eq!(gateway.api(resumable()).await.status, 403);
-    assert_eq!(gateway.api(resumable().with("if-none-match", "*")).await.status, 201);
+    let ended = gateway.api(resumable().with("if-none-match", "*")).await;
+    assert_eq!(ended.status, 201);
+    let head = Request::new("HEAD", ended.header("location")).with("tus-resumable", "1.0.0");
+    assert_eq!(gateway.api(head).await.status, 200);
     let link = Signer::default().presign("GET", "/bucket/a", gateway.s3, 3600);
     assert_eq!(link.send(gateway.s3).await.status, 200);
     gateway.advance(HOUR / 4);

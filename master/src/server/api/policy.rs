@@ -3,7 +3,7 @@
 
 use super::access::{Demand, Instead, Listing, Requirement, forks, makes_bucket, need};
 use super::incoming::is_derived;
-use super::policy_actions::{condition_values, facts_of};
+use super::policy_actions::{asks_about_upload, condition_values, facts_of};
 use super::request::Request;
 use crate::query;
 use crate::server::MasterServer;
@@ -94,6 +94,8 @@ pub(super) struct Grounds {
     context: Option<Context>,
     /// Whether files count as having no tags.
     hides_tags: bool,
+    /// Whether the request only asks what became of an upload. What that was begun with is no longer known, so the best is assumed.
+    asks_about_ended_upload: bool,
     /// Labels of files that were looked at, for the log to compare.
     pub(super) seen: Vec<TagsDigest>,
     /// What is decided about the versions that a command makes.
@@ -142,7 +144,9 @@ impl MasterServer {
             need => return Ok(if need.is_met_by(question.who) { Decision::Allow } else { Decision::NoMatch }),
         };
         grounds.derived = None;
-        match self.incoming(question, grounds)? {
+        let incoming = self.incoming(question, grounds)?;
+        grounds.asks_about_ended_upload = incoming.is_none() && asks_about_upload(question.request);
+        match incoming {
             Some(incoming) => self.decide_incoming(question, &demands, incoming, grounds),
             None => self.decide_all(question, &demands, None, grounds),
         }
@@ -412,8 +416,10 @@ impl MasterServer {
                 let stated = || question.asking.facts.iter().filter(|(fact, _)| is_derived(fact)).cloned().collect();
                 let of_version: Vec<_> = grounds.derived.clone().unwrap_or_else(stated);
                 let now_ms = self.clock.wall_ms();
+                let assumes_best = grounds.asks_about_ended_upload;
                 let context = grounds.context(question, demand.listing, now_ms);
                 context.next_object();
+                context.is_early = assumes_best;
                 // Who may list its own folder may know that a file is not in it.
                 if let (Scope::Key(key), [Action::ListBucket], true) =
                     (scope, &demand.actions[..], question.who.has_policies())

@@ -67,6 +67,17 @@ pub(super) fn looks_at_object(action: Action) -> bool {
     action.level() == Level::Object && action.name().starts_with("Get")
 }
 
+/// Whether a request is about an upload, and can change nothing. An end without parts is refused, or repeats the result of the real one.
+pub(super) fn asks_about_upload(request: &MasterRequest) -> bool {
+    match request {
+        MasterRequest::Parts { .. } | MasterRequest::Appended(_) => true,
+        MasterRequest::Write { command, .. } => {
+            matches!(command, Command::CompleteMultipart(end) if end.parts.is_empty())
+        }
+        _ => false,
+    }
+}
+
 /// What is known about a request. What it does counts, whatever a gateway read in an address.
 pub(super) fn condition_values(
     listing: Option<Listing<'_>>,
