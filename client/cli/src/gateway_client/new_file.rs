@@ -52,8 +52,10 @@ impl NewFile {
         if let Some(name) = untold.or((!self.attributes.tags.is_empty()).then_some("labels")) {
             return Err(self.untold(name));
         }
-        // The first would become the type, and the others be split.
-        if let Some(name) = self.attributes.user.keys().find(|name| *name == "filetype" || name.contains([',', ' '])) {
+        // It would become the type, be split, or have its line ends escaped.
+        let is_altered =
+            |name: &str, value: &str| name == "filetype" || name.contains([',', ' ']) || value.contains(['\r', '\n']);
+        if let Some((name, _)) = self.attributes.user.iter().find(|(name, value)| is_altered(name, value)) {
             return Err(self.untold(&format!("metadata {name:?}")));
         }
         let kind = self.attributes.content_type.iter().map(|kind| ("filetype", kind));
@@ -112,8 +114,8 @@ mod tests {
         let cached = new_file(Attributes { cache_control: Some("no-store".to_owned()), ..attributes.clone() });
         assert!(cached.headers().unwrap().contains(&pair("cache-control", "no-store")));
         assert_eq!(cached.metadata().unwrap_err().exit, Exit::Unsupported);
-        for name in ["filetype", "a,b", "a b"] {
-            let odd = new_file(Attributes { user: [pair(name, "c")].into(), ..Attributes::default() });
+        for (name, value) in [("filetype", "c"), ("a,b", "c"), ("a b", "c"), ("a", "b\nc")] {
+            let odd = new_file(Attributes { user: [pair(name, value)].into(), ..Attributes::default() });
             assert_eq!(odd.metadata().unwrap_err().exit, Exit::Unsupported, "{name}");
         }
         let labelled = new_file(Attributes { tags: [pair("a", "b")].into(), ..attributes });
