@@ -175,3 +175,20 @@ def test_a_stream_outlasts_a_node_that_is_killed(cluster, bucket):
         put.communicate(DATA[PIECE + (1 << 20) :])
     assert put.returncode == 0
     assert_stored_once(cluster, bucket, DATA)
+
+
+def test_a_gateway_that_stays_away_is_given_up(cluster, bucket):
+    command = [TOP / "scripts/cluster", "cli", cluster.folder, "put", "-", f"cairn://{bucket}/dump"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stderr=subprocess.PIPE) as put:
+        put.stdin.write(bytes(1 << 20))
+        put.stdin.flush()
+        cluster._script("kill", "node-1", "KILL")
+        try:
+            told = b" ".join(put.communicate(timeout=120)[1].split())
+        finally:
+            put.kill()
+            cluster._script("start", "node-1")
+    assert put.returncode == 3
+    assert b"may be stored all the same" in told
+    assert b"cairn uploads abort" in told
+    assert "Contents" not in cluster.boto3().list_objects_v2(Bucket=bucket)
