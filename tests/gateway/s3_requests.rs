@@ -267,6 +267,11 @@ async fn buckets_can_be_named_in_the_host() {
     assert_eq!(Signer::default().sign(path_style, gateway.s3, EMPTY).send(gateway.s3).await.text(), "x");
     let elsewhere = get("/bucket/dir/key").with("host", "other.example.org");
     assert_eq!(Signer::default().sign(elsewhere, gateway.s3, EMPTY).send(gateway.s3).await.text(), "x");
+    for method in ["PUT", "GET", "DELETE"] {
+        let asterisk = Request::new(method, "*").with("host", "bucket.s3.test");
+        let answer = Signer::default().sign(asterisk, gateway.s3, EMPTY).send(gateway.s3).await;
+        assert_eq!(answer.code(), "InvalidURI", "{method}");
+    }
 }
 
 #[tokio::test]

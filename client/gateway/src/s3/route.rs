@@ -40,7 +40,9 @@ fn level(parts: &Parts, domains: &BaseDomains) -> Level {
 
 /// The bucket that a request names, and the key, unless it is of [`Level::Bucket`].
 pub(super) fn subject(uri: &Uri, headers: &HeaderMap, domains: &BaseDomains) -> S3Result<(BucketName, Option<Key>)> {
-    let path = percent_decode_str(uri.path()).decode_utf8().map_err(|_| S3Error::new(S3ErrorCode::InvalidURI))?;
+    // The target `*` is the server itself, and no key of the bucket that the host names.
+    let path = percent_decode_str(uri.path()).decode_utf8().ok().filter(|path| path.starts_with('/'));
+    let path = path.ok_or_else(|| S3Error::new(S3ErrorCode::InvalidURI))?;
     let (bucket, key) = domains.split(headers.get(header::HOST), &path);
     match key {
         "" => Ok((dto::bucket(&bucket)?, None)),
