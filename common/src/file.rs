@@ -9,7 +9,7 @@ pub use crate::old_names::file::*;
 use crate::version::{Lock, VersionId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::fmt;
+use std::fmt::{self, Write as _};
 
 /// Headers and metadata that are given with a file and returned with it.
 #[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -151,10 +151,21 @@ impl ETags {
 
     /// The S3 tag, without quotes.
     pub fn s3(&self) -> String {
-        match self.s3 {
-            S3ETag::Md5(md5) => digits(&md5),
-            S3ETag::Multipart(md5, parts) => format!("{}-{parts}", digits(&md5)),
-            S3ETag::Root => format!("{}-1", digits(self.root.0.first_chunk().expect("it is longer"))),
+        let mut tag = String::new();
+        self.append_s3(&mut tag);
+        tag
+    }
+
+    /// Appends [`ETags::s3`] to `text`.
+    pub fn append_s3(&self, text: &mut String) {
+        let (hash, parts) = match &self.s3 {
+            S3ETag::Md5(md5) => (md5, None),
+            S3ETag::Multipart(md5, parts) => (md5, Some(*parts)),
+            S3ETag::Root => (self.root.0.first_chunk().expect("it is longer"), Some(1)),
+        };
+        append_digits(text, hash);
+        if let Some(parts) = parts {
+            write!(text, "-{parts}").expect("a string takes everything");
         }
     }
 
@@ -164,11 +175,14 @@ impl ETags {
     }
 }
 
-/// What `hex::encode` makes, which collects digit by digit: a listing has a thousand.
-fn digits(bytes: &[u8; 16]) -> String {
-    let digit = |half: u8| b"0123456789abcdef"[usize::from(half)];
-    let digits = bytes.map(|byte| [digit(byte >> 4), digit(byte & 15)]);
-    str::from_utf8(digits.as_flattened()).expect("digits are text").to_owned()
+/// What `hex::encode` makes, which collects digit by digit: a listing has a thousand. Without a table, all are computed side by side.
+fn append_digits(text: &mut String, bytes: &[u8; 16]) {
+    let digit = |half: u8| half + if half < 10 { b'0' } else { b'a' - 10 };
+    let mut digits = [[0; 2]; 16];
+    for (pair, byte) in digits.iter_mut().zip(bytes) {
+        *pair = [digit(byte >> 4), digit(byte & 15)];
+    }
+    text.push_str(str::from_utf8(digits.as_flattened()).expect("digits are text"));
 }
 
 /// A condition on the current version of a key, evaluated in the commit itself, so it is exact.

@@ -17,6 +17,11 @@ use time::OffsetDateTime;
 /// Bytes of an entry with a key of usual length.
 const ENTRY_BYTES: usize = 256;
 
+/// Appends pieces to a string. Literals are copied in place; `extend` would call `memcpy` for each.
+macro_rules! append {
+    ($text:expr, $($piece:expr),+) => { $($text.push_str($piece);)+ };
+}
+
 /// In the extensions of an answer: elements that belong into its document.
 #[derive(Clone)]
 pub(super) struct ListEntries(String);
@@ -37,7 +42,7 @@ impl ListEntries {
             let other = (owner != details.owner).then(|| element(owner));
             entries.begin("Contents", &file.key, file.stamp, encoding);
             entries.content(file.length, &file.tags, class);
-            entries.0.extend([other.as_ref().unwrap_or(&usual), "</Contents>"]);
+            append!(entries.0, other.as_ref().unwrap_or(&usual), "</Contents>");
         }
         entries
     }
@@ -60,7 +65,7 @@ impl ListEntries {
                 entries.content(*length, tags, class);
             }
             let called = (marks_imported && stamp.is_imported()).then_some(origin::OWNER);
-            entries.0.extend([&owner_element(owner, called), "</", name, ">"]);
+            append!(entries.0, &owner_element(owner, called), "</", name, ">");
         }
         entries
     }
@@ -72,14 +77,16 @@ impl ListEntries {
             Encoding::Literal => escape(key.as_str()),
             Encoding::Url => encoding.borrowed(key.as_str()),
         };
-        self.0.extend(["<", element, "><Key>", &key, "</Key><LastModified>"]);
+        append!(self.0, "<", element, "><Key>", &key, "</Key><LastModified>");
         write_time(&mut self.0, stamp.ms());
         self.0.push_str("</LastModified>");
     }
 
     fn content(&mut self, length: u64, tags: &ETags, class: Option<&str>) {
-        self.0.extend(["<ETag>\"", &tags.s3(), "\"</ETag><Size>", itoa::Buffer::new().format(length)]);
-        self.0.extend(["</Size><StorageClass>", super::dto::class(class), "</StorageClass>"]);
+        self.0.push_str("<ETag>\"");
+        tags.append_s3(&mut self.0);
+        append!(self.0, "\"</ETag><Size>", itoa::Buffer::new().format(length));
+        append!(self.0, "</Size><StorageClass>", super::dto::class(class), "</StorageClass>");
     }
 
     /// The answer that has them in the document of `output`.
