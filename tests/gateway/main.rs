@@ -32,6 +32,7 @@ mod s3_documents;
 mod s3_multipart;
 mod s3_objects;
 mod s3_operations;
+mod s3_put_headers;
 mod s3_requests;
 mod s3_routes;
 mod settings;

@@ -3,7 +3,7 @@
 
 use super::dto;
 use super::error::{self, error, precondition_failed};
-use super::object_request::{ObjectRequest, parse_http_date, parsed_header};
+use super::object_request::{ObjectRequest, parse_boolean, parse_http_date, parsed_header};
 use super::service::{Answer, Caller};
 use crate::bucket_log::OtherObject;
 use crate::conditions::ConditionHeaders;
@@ -43,14 +43,6 @@ pub(super) async fn delete_object(caller: &Caller, request: ObjectRequest<'_>) -
     }
     answer.headers_mut().extend(dto::version_header(version));
     Ok(answer)
-}
-
-fn parse_boolean(text: &str) -> Option<bool> {
-    match text {
-        "true" | "True" => Some(true),
-        "false" | "False" => Some(false),
-        _ => None,
-    }
 }
 
 /// Deletes up to 1,000 objects and versions; each has its own result.

@@ -1,14 +1,14 @@
-//! Operations that are served without `s3s`. None has a document. GetObject, HeadObject and DeleteObject are frequent, and do so little that a
-//! second reading of their head counts. `s3s` would drop the error code of HeadBucket, which access logs have, and refuse conditions of
-//! RenameObject that HTTP allows.
+//! Operations that are served without `s3s`. None has a document. PutObject, GetObject, HeadObject and DeleteObject are frequent, and with
+//! small objects do so little that a second reading of their head counts. `s3s` would drop the error code of HeadBucket, which access logs have,
+//! and refuse conditions of RenameObject that HTTP allows.
 
 use super::access::{self, AccessRequest};
 use super::host::BaseDomains;
 use super::object_request::ObjectRequest;
-use super::operation::{Operation, Query};
+use super::operation::{BodyKind, Operation, Query};
 use super::service::Caller;
 use super::signed::SignedRequest;
-use super::{buckets, delete, get, rename, route};
+use super::{buckets, delete, get, put, rename, route};
 use crate::access_log::RequestLog;
 use crate::features::Features;
 use cairn_common::name::{FilePath, Key};
@@ -30,7 +30,7 @@ pub(super) struct DirectRequest<'a> {
 
 /// Whether an operation goes this way.
 pub(super) fn serves(operation: &Operation) -> bool {
-    matches!(operation.name, "GetObject" | "HeadObject" | "DeleteObject" | "HeadBucket" | "RenameObject")
+    matches!(operation.name, "PutObject" | "GetObject" | "HeadObject" | "DeleteObject" | "HeadBucket" | "RenameObject")
 }
 
 impl DirectRequest<'_> {
@@ -54,10 +54,11 @@ impl DirectRequest<'_> {
         };
         let identity = access::authorize(features, asked).await?;
         let caller = Caller::new(features, identity, signed.headers, Some(Arc::clone(log)), &mut parts.extensions)?;
-        // The rare ones in a box, so that the future of the others stays small.
+        // The rare and the large ones in a box, so that the future of the others stays small.
         let Some(key) = key else { return Box::pin(buckets::head_bucket(&caller, &bucket)).await };
         let request = ObjectRequest { path: FilePath { bucket, key }, query };
         match parts.method {
+            _ if operation.body == BodyKind::Content => Box::pin(put::put_object(&caller, request.path)).await,
             Method::PUT => Box::pin(rename::rename_object(&caller, request.path)).await,
             Method::DELETE => delete::delete_object(&caller, request).await,
             Method::HEAD => get::head_object(&caller, request).await,

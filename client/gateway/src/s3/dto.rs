@@ -49,7 +49,13 @@ pub(crate) fn version_id(version: Option<VersionId>) -> Option<String> {
 
 /// The same as a header.
 pub(crate) fn version_header(version: Option<VersionId>) -> Option<(HeaderName, HeaderValue)> {
-    Some((HeaderName::from_static("x-amz-version-id"), HeaderValue::try_from(version_id(version)?).ok()?))
+    answer_header("x-amz-version-id", version_id(version))
+}
+
+/// A header of an answer, if it has a value that a header can have. `name` is in lower case.
+pub(crate) fn answer_header(name: &'static str, value: Option<String>) -> Option<(HeaderName, HeaderValue)> {
+    let value = HeaderValue::try_from(value?.into_bytes()).ok()?;
+    Some((HeaderName::from_static(name), value))
 }
 
 /// The id of a version that was made. S3 does not name those that replace each other.
@@ -184,6 +190,19 @@ impl Sums {
             sha256: value(Algorithm::Sha256),
             kind: checksums.values().next().map(|checksum| ChecksumType::from_static(kind(checksum))),
         }
+    }
+
+    /// As the headers of an answer.
+    pub(crate) fn into_headers(self) -> impl Iterator<Item = (HeaderName, HeaderValue)> {
+        let values = [
+            ("x-amz-checksum-crc32", self.crc32),
+            ("x-amz-checksum-crc32c", self.crc32c),
+            ("x-amz-checksum-crc64nvme", self.crc64nvme),
+            ("x-amz-checksum-sha1", self.sha1),
+            ("x-amz-checksum-sha256", self.sha256),
+            ("x-amz-checksum-type", self.kind.map(|kind| kind.as_str().to_owned())),
+        ];
+        values.into_iter().filter_map(|(name, value)| answer_header(name, value))
     }
 
     /// Those of the part at `index` of a file's, if they are known; `None`: they are not.

@@ -191,19 +191,14 @@ impl<'a> ReadRequest<'a> {
         headers.insert(header::ACCEPT_RANGES, HeaderValue::from_static("bytes"));
         headers.insert(header::CONTENT_LENGTH, HeaderValue::from(end - start));
         metadata_headers::add(&mut headers, &info.attributes);
+        headers.extend(sums.into_headers());
         let mut show = |name: &'static str, value: Option<String>| {
-            if let Some(Ok(value)) = value.map(|text| HeaderValue::try_from(text.into_bytes())) {
+            if let Some((name, value)) = dto::answer_header(name, value) {
                 headers.insert(name, value);
             }
         };
         let is_partial = range != GetRange::All && end > start;
         show("content-range", is_partial.then(|| dto::content_range((start, end), info.length)));
-        show("x-amz-checksum-crc32", sums.crc32);
-        show("x-amz-checksum-crc32c", sums.crc32c);
-        show("x-amz-checksum-crc64nvme", sums.crc64nvme);
-        show("x-amz-checksum-sha1", sums.sha1);
-        show("x-amz-checksum-sha256", sums.sha256);
-        show("x-amz-checksum-type", sums.kind.map(|kind| kind.as_str().to_owned()));
         show(STORAGE_CLASS_HEADER, info.system.storage_class.clone());
         show(REDIRECT_HEADER, info.system.redirect.clone());
         show("x-amz-mp-parts-count", parts_count(info, range).map(|count| count.to_string()));

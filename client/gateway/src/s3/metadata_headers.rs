@@ -1,9 +1,12 @@
-//! User metadata as the headers of an answer. A value that no header can have is sent as encoded words (RFC 2047), as S3 does.
+//! User metadata as headers. A value that no header can have is sent as encoded words (RFC 2047), as S3 does.
 
+use super::object_request::invalid_header;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use cairn_common::file::Attributes;
 use http::{HeaderMap, HeaderName, HeaderValue};
+use s3s::S3Result;
+use s3s::dto::Metadata;
 use std::borrow::Cow;
 
 /// Bytes of a value in one word of several, which has at most 75 characters.
@@ -11,7 +14,18 @@ const WORD_BYTES: usize = 45;
 /// A value of up to so many bytes is one word, as earlier releases sent it.
 const ONLY_WORD_BYTES: usize = 47;
 
-/// Adds them. A form or the command line can store a name that no header can have: those are left out, and counted.
+/// Those of a request, decoded. A value that is not UTF-8, as it is sent or once it is decoded, is refused.
+pub(super) fn read(headers: &HeaderMap) -> S3Result<Metadata> {
+    let mut metadata = Metadata::default();
+    for (name, value) in headers {
+        let Some(key) = name.as_str().strip_prefix("x-amz-meta-").filter(|key| !key.is_empty()) else { continue };
+        let decoded = str::from_utf8(value.as_bytes()).ok().and_then(|text| s3s_rfc2047::decode(text).ok());
+        metadata.insert(key.to_owned(), decoded.ok_or_else(|| invalid_header(name.as_str(), value))?.into_owned());
+    }
+    Ok(metadata)
+}
+
+/// Adds them to an answer. A form or the command line can store a name that no header can have: those are left out, and counted.
 pub(super) fn add(headers: &mut HeaderMap, attributes: &Attributes) {
     let mut missing = 0_usize;
     for (name, value) in &attributes.user {

@@ -206,8 +206,12 @@ async fn admit(door: &S3State, mut parts: Parts, body: axum::body::Body, log: &A
     let signed = SignedRequest::verify(&door.features.context, &mut parts, &query, &head.signer).await?;
     let region = door.features.context.options.region();
     if direct::serves(operation) {
-        // They have no document, and may not state nonsense about one either.
-        document_digests(&signed.headers, head, operation)?;
+        if operation.body == BodyKind::Content {
+            parts.extensions.insert(prepare_upload(&signed.headers, body, head)?);
+        } else {
+            // They have no document, and may not state nonsense about one either.
+            document_digests(&signed.headers, head, operation)?;
+        }
         let direct = DirectRequest { features: &door.features, domains: &door.domains, operation, query: &query, log };
         let answer = Box::pin(signed.answer(parts, |signed, parts| direct.answer(signed, parts))).await;
         return Ok(render::answer(answer, region, log));

@@ -7,9 +7,9 @@ use super::operation::Query;
 use crate::http_date;
 use cairn_common::name::FilePath;
 use cairn_common::version::VersionId;
-use http::HeaderMap;
+use http::{HeaderMap, HeaderValue};
 use s3s::dto::Timestamp;
-use s3s::{S3ErrorCode, S3Result};
+use s3s::{S3Error, S3ErrorCode, S3Result};
 
 /// Which object is meant, and what the query says.
 pub(super) struct ObjectRequest<'a> {
@@ -47,7 +47,21 @@ pub(super) fn parsed_header<T>(
 ) -> S3Result<Option<T>> {
     let Some(value) = headers.get(name).filter(|value| !value.is_empty()) else { return Ok(None) };
     let text = String::from_utf8_lossy(value.as_bytes());
-    parse(&text).map(Some).ok_or_else(|| error::argument(name, &text, format!("invalid header: {name}: {value:?}")))
+    parse(&text).map(Some).ok_or_else(|| invalid_header(name, value))
+}
+
+/// The refusal of a header that cannot be read.
+pub(super) fn invalid_header(name: &str, value: &HeaderValue) -> S3Error {
+    error::argument(name, &String::from_utf8_lossy(value.as_bytes()), format!("invalid header: {name}: {value:?}"))
+}
+
+/// A flag as SDKs write it.
+pub(super) fn parse_boolean(text: &str) -> Option<bool> {
+    match text {
+        "true" | "True" => Some(true),
+        "false" | "False" => Some(false),
+        _ => None,
+    }
 }
 
 /// A time as HTTP writes it.

@@ -1,11 +1,14 @@
 //! PutObject, and what it shares with UploadPart: refusing early, reading the body, storing it.
 
 use super::copy::algorithm;
-use super::dto::{self, Sums, with_sums};
+use super::dto::{self, Sums};
 use super::encryption;
 use super::error::{self, error};
 use super::lifecycle;
-use super::service::{Answer, Caller};
+use super::metadata_headers;
+use super::object_request::{invalid_header, parse_boolean, parsed_header};
+use super::service::Caller;
+use super::signed::STORED;
 use super::unsupported;
 use super::upload_body::PendingBody;
 use crate::checksum::Algorithm;
@@ -19,20 +22,34 @@ use cairn_common::limits::INLINE_MAX_BYTES;
 use cairn_common::name::FilePath;
 use cairn_common::wire::command::{Committed, Refusal};
 use cairn_common::wire::master::{MasterError, ReadOutcome};
-use http::HeaderMap;
-use s3s::dto::{PutObjectInput, PutObjectOutput};
-use s3s::{S3Error, S3ErrorCode, S3Response, S3Result};
+use http::{HeaderMap, header};
+use s3s::dto::{Timestamp, TimestampFormat};
+use s3s::{HttpResponse, S3Error, S3ErrorCode, S3Result};
+
+/// How the names of headers begin whose values are ASCII.
+const ASCII_HEADERS: [&str; 8] = [
+    "x-amz-acl",
+    "x-amz-checksum-algorithm",
+    "x-amz-grant-",
+    "x-amz-object-lock-",
+    "x-amz-request-payer",
+    "x-amz-server-side-encryption",
+    "x-amz-storage-class",
+    "x-amz-tagging",
+];
 
 /// Stores an object. Nothing is visible before the whole body, every signature and every checksum was found right.
-pub(crate) async fn put_object(caller: &Caller, input: PutObjectInput) -> Answer<PutObjectOutput> {
-    let path = dto::path(&input.bucket, &input.key)?;
+pub(super) async fn put_object(caller: &Caller, path: FilePath) -> S3Result<HttpResponse> {
+    check_readable(&caller.headers)?;
+    let metadata = metadata_headers::read(&caller.headers)?;
     let (wish, system) = unsupported::wishes(caller, &path).await?;
-    let attributes = dto::attributes(&caller.headers, input.metadata)?;
+    let attributes = dto::attributes(&caller.headers, Some(metadata))?;
     attributes.check().map_err(error::attributes)?;
     let condition = ConditionHeaders::S3.of_write(&caller.headers).map_err(error::tags)?;
     let arrival = caller.arrival()?;
     refuse_early(caller, arrival, &path, &condition).await?;
-    let computed = input.checksum_algorithm.as_ref().map(|name| algorithm(name.as_str())).transpose()?;
+    let computed =
+        parsed_header(&caller.headers, "x-amz-checksum-algorithm", |name| Some(algorithm(name)))?.transpose()?;
     let upload = arrival.open(caller.secret(), computed.unwrap_or(Algorithm::Crc64Nvme))?;
     let computed = upload.inspector.computed();
     let (tags, length) = (attributes.tags.clone(), upload.length);
@@ -40,17 +57,33 @@ pub(crate) async fn put_object(caller: &Caller, input: PutObjectInput) -> Answer
     let content = (upload.body, upload.inspector);
     let with_system = (!system.is_empty()).then(|| Box::new(caller.client.with_system_attributes(system)));
     let client = with_system.as_deref().unwrap_or(&caller.client);
-    let (committed, headers) = store((&caller.features.keyring, client), &path, &wish, content, options).await?;
-    let sums = Sums::of(&computed.get().cloned().unwrap_or_default());
-    let output = with_sums!(PutObjectOutput {
-        sums,
-        checksum_type: sums.kind,
-        e_tag: Some(dto::tag(&committed.tags)),
-        expiration: lifecycle::expiration(&caller.features.context, &path, (&tags, length), committed.stamp).await,
-        version_id: dto::made(committed.version),
-        ..PutObjectOutput::default()
-    });
-    Ok(S3Response::with_headers(output, headers))
+    let (committed, mut headers) = store((&caller.features.keyring, client), &path, &wish, content, options).await?;
+    let expiration = lifecycle::expiration(&caller.features.context, &path, (&tags, length), committed.stamp).await;
+    headers.extend(dto::answer_header("etag", Some(format!("\"{}\"", committed.tags.s3()))));
+    headers.extend(computed.get().map(Sums::of).unwrap_or_default().into_headers());
+    headers.extend(dto::answer_header("x-amz-expiration", expiration));
+    headers.extend(dto::answer_header("x-amz-version-id", dto::made(committed.version)));
+    let mut answer = HttpResponse::default();
+    *answer.headers_mut() = headers;
+    Ok(answer)
+}
+
+/// Refuses headers that would be lost or misread, in the words that `s3s` has for other operations.
+fn check_readable(headers: &HeaderMap) -> S3Result<()> {
+    if headers.get_all(header::CONTENT_TYPE).iter().nth(1).is_some() {
+        return Err(error(S3ErrorCode::InvalidRequest, "duplicate header: content-type"));
+    }
+    let parse_time = |text: &str| Timestamp::parse(TimestampFormat::DateTime, text).ok();
+    parsed_header(headers, "x-amz-object-lock-retain-until-date", parse_time)?;
+    parsed_header(headers, "x-amz-server-side-encryption-bucket-key-enabled", parse_boolean)?;
+    for (name, value) in headers.iter().filter(|(_, value)| !value.as_bytes().is_ascii()) {
+        let name = name.as_str();
+        let is_lost = STORED.contains(&name) && str::from_utf8(value.as_bytes()).is_err();
+        if is_lost || ASCII_HEADERS.iter().any(|start| name.starts_with(start)) {
+            return Err(invalid_header(name, value));
+        }
+    }
+    Ok(())
 }
 
 /// How objects are cut. Each fragment costs a request and a seek, so a code that cuts chunks gets larger ones. The HTTP API does not follow:

@@ -7,7 +7,7 @@ use super::signed::SignedRequest;
 use super::upload_body::PendingBody;
 use super::{
     acl, buckets, copy, cors, delete, encryption, get, lifecycle, list, lock, logging, multipart, notify, policy,
-    public_access, put, settings, tagging, unconfigured, versioning, website,
+    public_access, settings, tagging, unconfigured, versioning, website,
 };
 use crate::access_log::RequestLog;
 use crate::bucket_log::{OtherObject, RequestNotes};
@@ -230,7 +230,6 @@ macro_rules! operations {
 
 operations! {
     get_object_attributes(GetObjectAttributesInput) -> GetObjectAttributesOutput = get::get_object_attributes;
-    put_object(PutObjectInput) -> PutObjectOutput = put::put_object;
     copy_object(CopyObjectInput) -> CopyObjectOutput = copy::copy_object;
     delete_objects(DeleteObjectsInput) -> DeleteObjectsOutput {} = delete::delete_objects;
     list_objects(ListObjectsInput) -> ListObjectsOutput {} = list::list_objects;

@@ -35,7 +35,7 @@ const READ_HERE: &[&str] = &[
 ];
 
 /// Headers that are stored as they were sent, which `s3s` refuses unless they are ASCII.
-const STORED: &[&str] = &[
+pub(super) const STORED: &[&str] = &[
     "cache-control",
     "content-disposition",
     "content-encoding",
