@@ -28,7 +28,7 @@ const CUSTOMER: &str = "x-amz-server-side-encryption-customer";
 const SOURCE: &str = "x-amz-copy-source-server-side-encryption-customer";
 const KEY_NAME: &str = "x-amz-server-side-encryption-aws-kms-key-id";
 const CONTEXT: &str = "x-amz-server-side-encryption-context";
-const BUCKET_KEY: &str = "x-amz-server-side-encryption-bucket-key-enabled";
+pub(super) const BUCKET_KEY: &str = "x-amz-server-side-encryption-bucket-key-enabled";
 const AES256: &str = "AES256";
 const KMS: &str = "aws:kms";
 const KMS_TWICE: &str = "aws:kms:dsse";
@@ -43,7 +43,7 @@ pub(crate) fn key(caller: &Caller) -> S3Result<Option<CustomerKey>> {
     if !has_prefix(&caller.headers, CLUSTER) {
         return Ok(None);
     }
-    if caller.headers.contains_key(CLUSTER) || names_key(&caller.headers) {
+    if [CLUSTER, BUCKET_KEY].iter().any(|name| caller.headers.contains_key(*name)) || names_key(&caller.headers) {
         let message = "x-amz-server-side-encryption header is not supported for this operation";
         return Err(error(S3ErrorCode::InvalidArgument, message));
     }
@@ -104,7 +104,7 @@ fn gateway_key(algorithm: &str, name: Option<&str>) -> S3Result<GatewayKey> {
 }
 
 fn names_key(headers: &HeaderMap) -> bool {
-    [KEY_NAME, CONTEXT, BUCKET_KEY].iter().any(|name| headers.contains_key(*name))
+    [KEY_NAME, CONTEXT].iter().any(|name| headers.contains_key(*name))
 }
 
 fn invalid(message: impl Into<Cow<'static, str>>) -> S3Error {
@@ -272,6 +272,18 @@ mod tests {
             ("x-amz-server-side-encryption-customer-key-md5", "x"),
         ]);
         assert_eq!(code(wish_of(&some, false)), "InvalidRequest");
+    }
+
+    #[test]
+    fn a_bucket_key_changes_no_wish() {
+        for flag in ["true", "false"] {
+            let wish = |pairs: &[(&str, &str)]| wish_of(&headers(&[&[(BUCKET_KEY, flag)], pairs].concat()), true);
+            assert!(matches!(wish(&[]), Ok(EncryptionRequest::BucketDefault)), "{flag}");
+            assert!(
+                matches!(wish(&[(CLUSTER, AES256)]), Ok(EncryptionRequest::Gateways(GatewayKey::Cluster))),
+                "{flag}"
+            );
+        }
     }
 
     #[test]

@@ -75,7 +75,7 @@ fn check_readable(headers: &HeaderMap) -> S3Result<()> {
     }
     let parse_time = |text: &str| Timestamp::parse(TimestampFormat::DateTime, text).ok();
     parsed_header(headers, "x-amz-object-lock-retain-until-date", parse_time)?;
-    parsed_header(headers, "x-amz-server-side-encryption-bucket-key-enabled", parse_boolean)?;
+    parsed_header(headers, encryption::BUCKET_KEY, parse_boolean)?;
     for (name, value) in headers.iter().filter(|(_, value)| !value.as_bytes().is_ascii()) {
         let name = name.as_str();
         let is_lost = STORED.contains(&name) && str::from_utf8(value.as_bytes()).is_err();
