@@ -99,12 +99,16 @@ struct InFlightCommand<'a> {
 }
 
 impl Session {
-    fn number(&self) -> InFlightCommand<'_> {
+    /// `None`: the masters would refuse it, for being too far ahead of the lowest unanswered one.
+    fn number(&self) -> Option<InFlightCommand<'_>> {
         let mut numbers = self.numbers.lock().unwrap_or_else(PoisonError::into_inner);
-        numbers.last += 1;
-        let sequence = numbers.last;
+        let sequence = numbers.last + 1;
+        if numbers.unanswered.first().is_some_and(|lowest| sequence - lowest >= SESSION_UNANSWERED_MAX) {
+            return None;
+        }
+        numbers.last = sequence;
         numbers.unanswered.insert(sequence);
-        InFlightCommand { session: self, sequence }
+        Some(InFlightCommand { session: self, sequence })
     }
 }
 
@@ -319,7 +323,13 @@ async fn write_in(
     command: &Command,
     patience: &mut Backoff<'_>,
 ) -> Result<Result<CommandOutput, MasterError>, SessionEnded> {
-    let number = session.number();
+    let number = loop {
+        match session.number() {
+            Some(number) => break number,
+            None if patience.wait().await => {}
+            None => return Ok(Err(Refusal::SessionCrowded.into())),
+        }
+    };
     let mut maybe_executed = false;
     loop {
         let request = call::Write { session: Some(number.place()), command: command.clone() };

@@ -23,6 +23,7 @@ mod receipts;
 mod replace;
 mod reused;
 mod seeding;
+mod sessions;
 mod shares;
 mod together;
 
