@@ -302,6 +302,16 @@ mod tests {
     }
 
     #[test]
+    fn a_link_in_place_of_an_unfinished_download_is_not_followed() {
+        let (folder, outside) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let place = Partial::open(&folder.path().join("f"), &DiskFull::default()).unwrap().temporary.clone();
+        std::os::unix::fs::symlink(outside.path().join("made"), place).unwrap();
+        assert_eq!(small::write_together(vec![whole(folder.path(), "f")]), [Ok(())]);
+        assert_eq!(std::fs::read(folder.path().join("f")).unwrap(), b"abc");
+        assert!(names(outside.path()).is_empty());
+    }
+
+    #[test]
     fn what_a_failed_sync_may_have_lost_is_not_gone_on_with() {
         let folder = tempfile::tempdir().unwrap();
         let mut partial = Partial::open(&folder.path().join("f"), &DiskFull::default()).unwrap();

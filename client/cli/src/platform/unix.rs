@@ -123,9 +123,11 @@ pub(crate) fn private() -> OpenOptions {
     options
 }
 
-/// The same for a file that is locked next, and whose [`identity`] then shows that it still has its name.
+/// The same for a file that is locked next, and whose [`identity`] then shows that it still has its name. Here a link of that name is refused.
 pub(crate) fn exclusive() -> OpenOptions {
-    private()
+    let mut options = private();
+    options.custom_flags(rustix::fs::OFlags::NOFOLLOW.bits().cast_signed());
+    options
 }
 
 /// Opens a file to change its mode and times.
