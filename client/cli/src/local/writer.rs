@@ -33,7 +33,7 @@ enum Message {
 }
 
 /// Writes `body` after the first `kept` bytes of `partial` and gives it its name. `Ok`: durable under that name, bytes of the whole
-/// file. `Err`, and dropping the future: the name is as it was before. Holds a few pieces and two blocks at most.
+/// file. `Err`, and dropping the future: the name has what it had before or, after the last byte, the whole file. Holds a few pieces and two blocks at most.
 pub(crate) async fn write_file(
     pool: &Pool,
     (partial, kept): (Partial, u64),
