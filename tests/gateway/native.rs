@@ -294,7 +294,7 @@ async fn copies_and_moves_touch_no_bytes() {
     let post = |target: &str, order: Value| request("POST", target).body(order.to_string());
     let copied = send(&gateway, post("/v1/objects/bucket/c?copy", json!({"from": "bucket/a b"}))).await;
     assert_eq!((copied.status, copied.header("etag")), (201, tag.as_str()));
-    let moved = send(&gateway, post("/v1/objects/bucket/d?move", json!({"from": "bucket/c"}))).await;
+    let moved = send(&gateway, post("/v1/objects/bucket/d?move", json!({"from": "bucket/c", "if_match": "*"}))).await;
     assert_eq!((moved.status, moved.header("location")), (201, "/v1/objects/bucket/d"));
     assert_eq!(send(&gateway, request("GET", "/v1/objects/bucket/d")).await.body, body);
     assert_eq!(gateway.stored("c").await, None);

@@ -100,6 +100,11 @@ impl ConditionHeaders {
     }
 }
 
+/// The condition of an ETag in a document, which has no quotes. There, too, `*` stands for any version.
+pub(crate) fn of_document(tag: String) -> ETagCondition {
+    if tag == "*" { ETagCondition::Any } else { ETagCondition::OneOf(vec![tag]) }
+}
+
 fn parse_date(text: &str) -> Option<u64> {
     let since = http_date::parse(text)?.duration_since(UNIX_EPOCH).ok()?;
     u64::try_from(since.as_millis()).ok()

@@ -5,6 +5,7 @@ use super::json;
 use super::problem::{Outcome, bad_request};
 use super::representation::COMMIT;
 use crate::bucket_log::OtherObject;
+use crate::conditions;
 use crate::context::content_length;
 use crate::limits::{CHANGES_JSON_MAX_BYTES, JSON_MAX_BYTES};
 use crate::made_private::MadePrivate;
@@ -145,7 +146,7 @@ impl ChangeDocument {
 }
 
 fn on(tag: Option<String>, none: Option<Star>) -> Condition {
-    let if_match = tag.map(|tag| if tag == "*" { ETagCondition::Any } else { ETagCondition::OneOf(vec![tag]) });
+    let if_match = tag.map(conditions::of_document);
     Condition { if_match, if_none_match: none.map(|Star::Any| ETagCondition::Any), ..Condition::default() }
 }
 

@@ -7,12 +7,12 @@ use super::json;
 use super::problem::{Outcome, bad_request};
 use super::snapshots::moment;
 use crate::bucket_log::OtherObject;
-use crate::conditions::ConditionHeaders;
+use crate::conditions::{self, ConditionHeaders};
 use crate::copy::{CopyOutcome, ObjectCopy};
 use crate::made_private::MadePrivate;
 use crate::upload::IncomingBody;
 use axum::response::{IntoResponse as _, Response};
-use cairn_common::file::{Condition, ETagCondition};
+use cairn_common::file::Condition;
 use cairn_common::name::FilePath;
 use cairn_common::policy::Action;
 use cairn_common::version::{VersionId, VersionSelector};
@@ -24,7 +24,7 @@ use serde::Deserialize;
 pub(super) struct CopyDocument {
     /// `BUCKET/KEY`, literally.
     from: String,
-    /// ETag that the source must have, without quotes.
+    /// ETag that the source must have, without quotes; `*` matches any.
     if_match: Option<String>,
     /// Version of the source, for a copy.
     version: Option<String>,
@@ -50,7 +50,7 @@ async fn understand(call: &Call, body: IncomingBody) -> Outcome<CopyRequest> {
     let action = if version.is_some() { Action::GetObjectVersion } else { Action::GetObject };
     may(&call.features.context, &call.identity, &from, action).await?;
     call.features.old_stores.settle(&call.client, action, &from).await?;
-    let if_match = order.if_match.map(|tag| ETagCondition::OneOf(vec![tag]));
+    let if_match = order.if_match.map(conditions::of_document);
     Ok(CopyRequest { from, version, from_condition: Condition { if_match, ..Condition::default() }, condition })
 }
 

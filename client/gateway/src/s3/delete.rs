@@ -6,8 +6,8 @@ use super::error::{self, error, precondition_failed};
 use super::object_request::{ObjectRequest, parse_boolean, parse_http_date, parsed_header};
 use super::service::{Answer, Caller};
 use crate::bucket_log::OtherObject;
-use crate::conditions::ConditionHeaders;
-use cairn_common::file::{Condition, ETagCondition};
+use crate::conditions::{self, ConditionHeaders};
+use cairn_common::file::Condition;
 use cairn_common::limits::LIST_MAX_KEYS;
 use cairn_common::name::{BucketName, FilePath, Key};
 use cairn_common::policy::Action;
@@ -194,11 +194,7 @@ fn answer(key: Key, version: Option<VersionId>, outcome: Option<DeleteOutcome>) 
 fn check(object: ObjectIdentifier) -> S3Result<DeleteEntry> {
     let version = dto::version(object.version_id.as_deref())?;
     let key = Key::new(object.key).map_err(|problem| error::name(&problem))?;
-    // In a document, too, `*` stands for any version.
-    let if_match = object.e_tag.map(ETag::into_value).map(|tag| match tag.as_str() {
-        "*" => ETagCondition::Any,
-        _ => ETagCondition::OneOf(vec![tag]),
-    });
+    let if_match = object.e_tag.map(ETag::into_value).map(conditions::of_document);
     let stated = Condition { if_match, ..Condition::default() };
     Ok(DeleteEntry { key, version, condition: condition(stated, object.size, object.last_modified_time)? })
 }
