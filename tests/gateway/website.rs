@@ -62,6 +62,7 @@ async fn a_folder_is_its_index_document_and_a_missing_file_the_error_document() 
         assert_eq!((answer.status, answer.text()), (200, body.to_owned()), "{target}");
         assert!(answer.find("content-security-policy").is_none(), "its scripts could not run");
     }
+    assert_eq!(get(&gateway, "*").await.status, 400);
     let folder = get(&gateway, "/a?x=1").await;
     assert_eq!((folder.status, folder.header("location")), (302, "/a/?x=1"));
     for (target, status) in [("/a/none", 404), ("/hidden/", 403), ("/hidden", 403), ("/none", 403)] {

@@ -57,6 +57,10 @@ async fn answer(features: Arc<Features>, parts: Parts, log: &RequestLog) -> Resu
     if parts.uri.path_and_query().is_some_and(|uri| uri.as_str().len() > URI_MAX_BYTES) {
         return Err(StatusCode::URI_TOO_LONG.into());
     }
+    // The target `*` is the server itself, and no file.
+    if !parts.uri.path().starts_with('/') {
+        return Err(StatusCode::BAD_REQUEST.into());
+    }
     let host = host::of(&parts).ok_or(StatusCode::BAD_REQUEST)?;
     let found = features.websites.find(&host).await.map_err(Problem::from)?;
     let (bucket, website) = found.ok_or(StatusCode::NOT_FOUND)?;
