@@ -1,5 +1,6 @@
 //! The client itself: what it holds, how it is made, and how it asks the masters.
 
+use crate::bucket_query::UnsentBucketQuery;
 use crate::budget::MemoryBudget;
 use crate::cluster::{ChunkserverConnections, ClusterView};
 use crate::dedup_probe::DedupProbe;
@@ -90,6 +91,13 @@ pub(crate) struct Asker {
     pub(crate) through: Option<Arc<KeyGateway>>,
 }
 
+impl Asker {
+    /// Whether the masters answer it as they answer the default one, and a read has nothing to note for it.
+    pub(crate) fn is_plain(&self) -> bool {
+        self.context == CallContext::default() && self.by_acl.is_none() && self.through.is_none()
+    }
+}
+
 /// Owners and storage classes of the last page that a client has listed ([`Client::noting_details`]).
 #[derive(Clone, Debug, Default)]
 pub struct NotedDetails(Arc<Mutex<Option<ListingDetails>>>);
@@ -136,6 +144,7 @@ pub(crate) struct ClientInner {
     pub(crate) health: NodeHealth,
     pub(crate) directory: ChunkserverConnections,
     pub(crate) sessions: Sessions,
+    pub(crate) bucket_query: UnsentBucketQuery,
     pub(crate) parallel: usize,
     /// When uploads ask for chunks by name first; `None`: never.
     pub(crate) scout: Option<DedupProbe>,
@@ -268,6 +277,7 @@ impl Client {
             directory,
             sessions: Sessions::default(),
             parallel: config.parallel.max(1),
+            bucket_query: UnsentBucketQuery::default(),
             scout: config.find.then(DedupProbe::default),
             inline_full: AtomicBool::new(false),
             view: ArcSwap::from_pointee(view),

@@ -30,6 +30,7 @@ mod abandoned;
 mod address;
 mod admin;
 mod backup;
+mod bucket_query;
 mod bucket_settings;
 #[cfg(feature = "object_store")]
 mod bucket_store;

@@ -159,7 +159,7 @@ impl Client {
         reading: BodyOptions<'_>,
     ) -> Result<StoredBody, PutError> {
         let BodyOptions { replaces, chunking, length: stated, md5, inspector, progress, mut sealer } = reading;
-        let info = self.bucket(bucket).await?;
+        let info = self.bucket_for_upload(bucket).await?;
         let mut encryption = None;
         // The commit would refuse it too, but only after all chunks were stored unencrypted.
         if let Some(path) = replaces.filter(|_| info.settings.encrypts.is_some() && sealer.is_none()) {

@@ -5,6 +5,7 @@
 mod audit;
 mod backlog;
 mod bad_day;
+mod bucket_queries;
 mod chunkservers;
 mod damage;
 mod denials;
