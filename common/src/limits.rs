@@ -216,7 +216,7 @@ pub const SESSION_RENEW_MS: u64 = 30_000;
 pub const SESSIONS_MAX: u64 = 100_000;
 /// Windows that one session may have open.
 pub const WINDOWS_MAX: usize = 1024;
-/// Answers kept for one session; a client may have this many commands unanswered.
+/// Answers kept for one session: a command's number must be less than this above the lowest unanswered one.
 pub const SESSION_UNANSWERED_MAX: u64 = 4096;
 /// Life of an upload window.
 pub const WINDOW_MAX_MS: u64 = 60 * 60_000;
