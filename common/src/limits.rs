@@ -461,7 +461,7 @@ const _: () = assert!(OUTGOING_PIECE_BYTES.is_multiple_of(GROUP_BYTES));
 const _: () = assert!(SILENCE_MS < MASTER_SILENCE_MAX_MS && MASTER_SILENCE_MAX_MS < SILENCE_MAX_MS);
 const _: () = assert!(SILENCE_MAX_MS < CALL_TIMEOUT_MS && MASTER_SILENCE_MAX_MS < MASTER_ANSWER_MS);
 /// How long one master may take to answer. Longer than a group needs for an election: a master that leads no more, or is
-/// stopped, should not hold a call for as long as a connection may stay silent.
+/// stopped, should not hold a call for as long as a connection may stay silent. The time behind earlier calls that are being answered does not count.
 pub const MASTER_ANSWER_MS: u64 = 4_000;
 
 /// Pause between two reports of a node to the leader.

@@ -1,6 +1,6 @@
 //! How many bytes of small files are in flight: as many as the line carries in a moment.
 //!
-//! Calls to the masters have a time limit, and are sent again after it. With more in flight than a slow line carries in that time, none would end.
+//! Calls and chunks have time limits, and are sent again after them. With more in flight than a slow line carries in that time, few would end.
 
 use cairn_common::limits::CALL_TIMEOUT_MS;
 use std::sync::{Mutex, MutexGuard, PoisonError};

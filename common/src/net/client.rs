@@ -20,6 +20,9 @@ use std::time::Duration;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::task::AbortHandle;
 
+/// The longest time for which the answers to earlier calls prolong a call.
+const QUEUED_MAX: Duration = Duration::from_secs(30);
+
 /// One persistent connection to one address, opened on first use and reopened after it broke. Shared by reference; calls of
 /// many tasks are in flight concurrently.
 pub struct FrameClient {
@@ -37,6 +40,10 @@ pub struct FrameClient {
     /// When connecting last failed after a wait, on the monotonic clock, and why.
     slow_failure: Mutex<Option<(Duration, String)>>,
     in_flight: Semaphore,
+    /// The number of the next call. Pings have 0.
+    calls: AtomicU64,
+    /// The highest number of a call that got its answer before it was given up.
+    answered: Arc<AtomicU64>,
     silence_max: Duration,
     /// Whether anything ever listened at the address.
     reached: AtomicBool,
@@ -44,7 +51,6 @@ pub struct FrameClient {
 
 struct Connection {
     sender: mpsc::Sender<Frame>,
-    calls: AtomicU64,
     waiting: Mutex<Waiting>,
     hello: Hello,
     pulse: PeerActivity,
@@ -87,6 +93,8 @@ impl FrameClient {
             current,
             slow_failure: Mutex::default(),
             in_flight,
+            calls: AtomicU64::new(1),
+            answered: Arc::default(),
             silence_max,
             reached: AtomicBool::new(false),
         }
@@ -120,9 +128,37 @@ impl FrameClient {
 
     /// The same for a question whose answer may take up to `limit`.
     pub async fn call_within(&self, service: Service, body: Bytes, limit: Duration) -> Result<Bytes, CallError> {
-        let _permit = self.in_flight.acquire().await.expect("never closed");
-        let connection = self.connection().await?;
-        self.call_on(&connection, service, body, limit).await
+        self.numbered_call(self.calls.fetch_add(1, Ordering::Relaxed), service, body, limit).await
+    }
+
+    /// The same for a call that may have to queue behind others on a slow line. `None`: it has waited for `patience` beyond that time, of
+    /// which at most [`QUEUED_MAX`] count. The other side may or may not have acted then.
+    pub(super) async fn call_in_turn(
+        &self,
+        service: Service,
+        body: Bytes,
+        patience: Duration,
+    ) -> Result<Option<Bytes>, CallError> {
+        let call = self.calls.fetch_add(1, Ordering::Relaxed);
+        tokio::select! {
+            biased;
+            answer = self.numbered_call(call, service, body, Duration::MAX) => answer.map(Some),
+            () = self.overdue(call, patience) => Ok(None),
+        }
+    }
+
+    async fn overdue(&self, call: u64, patience: Duration) {
+        let begun = self.clock.monotonic();
+        let (mut now, mut deadline, mut answered) = (begun, begun + patience, self.answered.load(Ordering::Relaxed));
+        while now < deadline {
+            self.clock.sleep((deadline - now).min(Duration::from_millis(SILENCE_MS))).await;
+            let before = std::mem::replace(&mut answered, self.answered.load(Ordering::Relaxed));
+            // Once a later call is answered, this one has arrived. `now` is the earliest time of the new answers.
+            if before < answered && answered < call {
+                deadline = now.min(begun + QUEUED_MAX) + patience;
+            }
+            now = self.clock.monotonic();
+        }
     }
 
     /// Sends a message that wants no answer. `Ok`: it was queued, nothing more.
@@ -137,17 +173,18 @@ impl FrameClient {
         Ok(self.connection().await?.hello)
     }
 
-    async fn call_on(
+    async fn numbered_call(
         &self,
-        connection: &Connection,
+        call: u64,
         service: Service,
         body: Bytes,
         limit: Duration,
     ) -> Result<Bytes, CallError> {
+        let _permit = self.in_flight.acquire().await.expect("never closed");
+        let connection = &*self.connection().await?;
         if body.len() > FRAME_MAX_BYTES {
             return Err(self.unreachable(&format!("a request of {} bytes is too long", body.len())));
         }
-        let call = connection.calls.fetch_add(1, Ordering::Relaxed);
         let (sender, answer) = oneshot::channel();
         {
             let mut waiting = connection.waiting.lock().unwrap_or_else(PoisonError::into_inner);
@@ -244,7 +281,6 @@ impl FrameClient {
         let (reader, writer, sender) = pipe::split(handshaken);
         let connection = Arc::new(Connection {
             sender,
-            calls: AtomicU64::new(1),
             waiting: Mutex::new(Some(FastMap::default())),
             hello,
             pulse: reader.pulse(),
@@ -254,7 +290,7 @@ impl FrameClient {
             tasks: OnceLock::new(),
         });
         let writing = tokio::spawn(writer.run());
-        let reading = tokio::spawn(read_answers(reader, Arc::downgrade(&connection)));
+        let reading = tokio::spawn(read_answers(reader, Arc::downgrade(&connection), Arc::clone(&self.answered)));
         let _ = connection.tasks.set([reading.abort_handle(), writing.abort_handle()]);
         *current = Some(Arc::clone(&connection));
         Ok(connection)
@@ -340,7 +376,7 @@ impl Drop for Forget<'_> {
     }
 }
 
-async fn read_answers(mut reader: Reader, connection: std::sync::Weak<Connection>) {
+async fn read_answers(mut reader: Reader, connection: std::sync::Weak<Connection>, answered: Arc<AtomicU64>) {
     let ended = loop {
         let frame = match reader.next().await {
             Ok(Some(frame)) => frame,
@@ -351,6 +387,7 @@ async fn read_answers(mut reader: Reader, connection: std::sync::Weak<Connection
         let mut waiting = connection.waiting.lock().unwrap_or_else(PoisonError::into_inner);
         let caller = waiting.as_mut().and_then(|waiting| waiting.remove(&frame.call));
         if let (Some(caller), Kind::Answer) = (caller, frame.kind) {
+            answered.fetch_max(frame.call, Ordering::Relaxed);
             // The caller may have given up.
             let _ = caller.send(frame.body);
         }

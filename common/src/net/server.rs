@@ -308,6 +308,56 @@ mod tests {
         assert!(took_ms >= CALL_TIMEOUT_MS, "{took_ms} ms: {why}");
     }
 
+    /// Answers a request after as many half seconds as its first byte says.
+    struct Delays(QuickClock);
+
+    #[async_trait]
+    impl FrameHandler for Delays {
+        async fn request(&self, _: &Caller, _: Option<Peer>, _: Service, body: Bytes) -> Option<Bytes> {
+            self.0.sleep(Duration::from_millis(500) * u32::from(body[0])).await;
+            Some(body)
+        }
+        async fn message(&self, _: &Caller, _: Service, _: Bytes) -> Option<()> {
+            None
+        }
+    }
+
+    fn client_of_delays() -> (FrameClient, QuickClock) {
+        let (clock, random) = (QuickClock::default(), Arc::new(OsRandom));
+        let server = Arc::new(StoppableServer::new(Arc::new(Delays(clock.clone()))));
+        let time = Arc::new(clock.clone());
+        (FrameClient::new("memory".into(), server, time, random, PeerCredential::anonymous(), None), clock)
+    }
+
+    /// For calls that begin together with a patience of two seconds: after how many milliseconds each was given up, if it was.
+    async fn given_up(delays: &[u8]) -> Vec<Option<u64>> {
+        let (client, clock) = client_of_delays();
+        let calls = delays.iter().map(async |delay| {
+            let answer = client.call_in_turn(Service::Master, vec![*delay].into(), Duration::from_secs(2)).await;
+            answer.unwrap().is_none().then(|| clock.wall_ms())
+        });
+        futures::future::join_all(calls).await
+    }
+
+    #[tokio::test]
+    async fn a_call_waits_while_earlier_ones_are_answered_and_no_longer() {
+        assert_eq!(given_up(&[2, 4, 6, 8]).await, [None; 4]);
+        assert_eq!(given_up(&[200, 200]).await, [Some(2_000); 2]);
+        let behind = given_up(&[2, 4, 200]).await;
+        assert!(matches!(behind[..], [None, None, Some(3_500..=4_250)]), "{behind:?}");
+        assert_eq!(given_up(&[200, 3]).await, [Some(2_000), None], "it was overtaken");
+        let long_queue = given_up(&Vec::from_iter((1..=34).map(|place| 2 * place))).await;
+        assert_eq!((long_queue[29], long_queue[33]), (None, Some(32_000)));
+    }
+
+    #[tokio::test]
+    async fn the_answer_to_a_call_that_was_given_up_prolongs_no_other() {
+        let (client, clock) = client_of_delays();
+        let call = |delay: u8| client.call_in_turn(Service::Master, vec![delay].into(), Duration::from_secs(2));
+        assert_eq!((call(6).await, call(200).await), (Ok(None), Ok(None)));
+        assert_eq!(clock.wall_ms(), 4_000);
+    }
+
     #[tokio::test]
     async fn calls_that_wait_for_one_connection_time_out_together() {
         let (server, clock) = (Arc::new(StoppableServer::new(Arc::new(Echo))), Arc::new(QuickClock::default()));

@@ -417,13 +417,9 @@ impl RemoteMaster {
         body: Bytes,
         patience: Duration,
     ) -> Result<Result<MasterReply, MasterError>, CallError> {
-        let answer = tokio::select! {
-            biased;
-            answer = client.call_within(Service::Master, body, patience) => answer?,
-            () = self.clock.sleep(patience) => {
-                tracing::debug!(address, "a master takes too long to answer");
-                return Ok(Err(MasterError::Unknown));
-            }
+        let Some(answer) = client.call_in_turn(Service::Master, body, patience).await? else {
+            tracing::debug!(address, "a master takes too long to answer");
+            return Ok(Err(MasterError::Unknown));
         };
         let answer: Result<MasterReply, MasterError> =
             decode(&answer).unwrap_or_else(|error| Err(MasterError::Bug(format!("an answer cannot be read: {error}"))));
