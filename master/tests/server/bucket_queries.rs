@@ -54,6 +54,9 @@ async fn uploads_that_begin_together_share_a_query_if_their_bucket_is_the_same()
     let names = ["none", "none", "none", "photos", "photos"];
     assert_eq!(join_all(names.map(|name| finds(&client, name))).await, names.map(|name| name == "photos"));
     assert_eq!(master.count.load(Ordering::SeqCst), 2);
+    let others = [(); 2].map(|()| client.noting_acls(Arc::default()));
+    join_all(others.iter().map(|other| finds(other, "photos"))).await;
+    assert_eq!(master.count.load(Ordering::SeqCst), 4, "clients that ask in their own way share none");
     server.stop().await;
 }
 
