@@ -44,19 +44,29 @@ impl<T> Deref for Extensible<T> {
 
 impl<T: Serialize> Serialize for Extensible<T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_bytes(&rmp_serde::to_vec_named(&self.0).map_err(ser::Error::custom)?)
+        serializer.serialize_bytes(&to_message_pack(&self.0).map_err(ser::Error::custom)?)
     }
 }
 
 impl<'de, T: DeserializeOwned> Deserialize<'de> for Extensible<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Extensible<T>, D::Error> {
         let bytes = serde_bytes::ByteBuf::deserialize(deserializer)?;
-        let mut rest = bytes.as_slice();
-        let mut reader = rmp_serde::Deserializer::new(&mut rest);
-        reader.set_max_depth(DEPTH_MAX);
-        let value = T::deserialize(&mut reader).map_err(de::Error::custom)?;
-        if rest.is_empty() { Ok(Extensible(value)) } else { Err(de::Error::custom("bytes follow the value")) }
+        from_message_pack(&bytes).map(Extensible).map_err(de::Error::custom)
     }
+}
+
+// Not inlined, for the reason at `encode_format`.
+#[inline(never)]
+fn to_message_pack<T: Serialize>(value: &T) -> Result<Vec<u8>, rmp_serde::encode::Error> {
+    rmp_serde::to_vec_named(value)
+}
+
+#[inline(never)]
+fn from_message_pack<T: DeserializeOwned>(mut bytes: &[u8]) -> Result<T, rmp_serde::decode::Error> {
+    let mut reader = rmp_serde::Deserializer::new(&mut bytes);
+    reader.set_max_depth(DEPTH_MAX);
+    let value = T::deserialize(&mut reader)?;
+    if bytes.is_empty() { Ok(value) } else { Err(de::Error::custom("bytes follow the value")) }
 }
 
 #[cfg(test)]

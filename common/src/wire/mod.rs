@@ -55,6 +55,9 @@ pub fn encode_into<T: Serialize>(value: &T, bytes: Vec<u8>) -> Vec<u8> {
 }
 
 /// Encodes a record whose form has changed: another format byte, then postcard, appended to what `bytes` holds already.
+// An optimised crate reuses the instance of a generic function that one of its dependencies has only if it is never inlined. Otherwise
+// each crate compiles the codec of every message again.
+#[inline(never)]
 pub fn encode_format<T: Serialize>(format: u8, value: &T, mut bytes: Vec<u8>) -> Vec<u8> {
     bytes.push(format);
     postcard::to_extend(value, &mut bytes).expect("messages have no unsized or failing parts");
@@ -67,6 +70,7 @@ pub fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, DecodeError>
 }
 
 /// Decodes what [`encode_format`] made with this format byte.
+#[inline(never)]
 pub fn decode_format<'a, T: Deserialize<'a>>(wanted: u8, bytes: &'a [u8]) -> Result<T, DecodeError> {
     match bytes.split_first() {
         None => Err(DecodeError::Malformed),
