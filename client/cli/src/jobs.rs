@@ -4,9 +4,10 @@
 //! together. So more of them are in flight than of large ones, unless a number was given.
 
 use crate::platform;
-use crate::window::Window;
 use cairn_common::limits::{CLIENT_TRANSFERS_MAX, INLINE_MAX_BYTES};
+use cairn_common::net::{CongestionWindow, WindowBounds};
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 
 const JOBS_DEFAULT: usize = 8;
@@ -18,6 +19,8 @@ const OPEN_PER_FILE: usize = 5;
 const TWO_PLACES_MAX_BYTES: u64 = 256 << 10;
 /// Up to this length it takes a third of a job.
 pub(crate) const THIRD_OF_JOB_MAX_BYTES: u64 = 1 << 20;
+/// What a file sends beside its bytes, about.
+pub(crate) const CALL_BYTES: usize = 512;
 
 /// The bound of one command.
 #[derive(Debug)]
@@ -27,7 +30,7 @@ pub(crate) struct Jobs {
     per_job: u32,
     places: Semaphore,
     /// Keeps the files beyond `count` to what the line carries.
-    pub(crate) window: Window,
+    pub(crate) window: CongestionWindow,
     /// To the HTTP API. A file takes one, and a copy two.
     connections: Arc<Semaphore>,
 }
@@ -46,7 +49,12 @@ impl Jobs {
             count,
             per_job,
             places: Semaphore::new(count * per_job as usize),
-            window: Window::new(count),
+            window: CongestionWindow::new(WindowBounds {
+                min_bytes: 128 << 10,
+                max_bytes: 16 << 20,
+                transfers_min: count,
+                slow: Duration::from_secs(1),
+            }),
             connections,
         }
     }

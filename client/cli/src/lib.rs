@@ -51,7 +51,6 @@ mod transfer;
 mod units;
 mod walk;
 mod wildcards;
-mod window;
 mod wrap;
 
 pub use cairn_admin::moment;

@@ -2,7 +2,7 @@
 
 use crate::context::CommandContext;
 use crate::failure::{Exit, Failure};
-use crate::jobs::THIRD_OF_JOB_MAX_BYTES;
+use crate::jobs::{CALL_BYTES, THIRD_OF_JOB_MAX_BYTES};
 use crate::output::OutputRecord;
 use cairn_common::seam::{Clock as _, SystemClock};
 use futures::future::OptionFuture;
@@ -194,8 +194,9 @@ where
         let (length, window) = (length(&item), &session.jobs.window);
         let _turn = session.jobs.admit(length).await;
         // A large file is slow on any line, and takes a whole job.
-        let share =
-            OptionFuture::from(length.filter(|it| *it <= THIRD_OF_JOB_MAX_BYTES).map(|it| window.admit(it as usize)));
+        let share = OptionFuture::from(
+            length.filter(|it| *it <= THIRD_OF_JOB_MAX_BYTES).map(|it| window.admit(it as usize + CALL_BYTES)),
+        );
         let (share, begun) = (share.await, clock.monotonic());
         let outcome = work(item).await;
         if let Some(share) = share {
