@@ -66,6 +66,8 @@ pub(super) struct DownloadItem {
     pub(super) client: Client,
     pub(super) from: Remote,
     pub(super) place: DownloadPath,
+    /// Whether the bar has its length. Only a listing tells that before the file is opened.
+    pub(super) is_in_total: bool,
 }
 
 /// Runs `get`.
@@ -187,7 +189,10 @@ impl Download {
                 PathStatus::Below(file) => return Err(files_above::below(&file).at(from)),
             }
             bar.inc_length(file.length.unwrap_or(0));
-            Ok(Some((DownloadItem { client: client.clone(), from, place }, file.length)))
+            Ok(Some((
+                DownloadItem { client: client.clone(), from, place, is_in_total: file.length.is_some() },
+                file.length,
+            )))
         };
         files.filter_map(move |file| future::ready(file.and_then(&mut item).transpose())).boxed()
     }
@@ -204,7 +209,7 @@ pub(super) async fn one(session: &CommandContext, item: DownloadItem) -> Result<
 
 /// What few files need is boxed: the state of this future is moved several times for each.
 async fn fetch(session: &CommandContext, item: DownloadItem) -> Result<ItemOutcome, Failure> {
-    let DownloadItem { client, from, place: DownloadPath { root, relative, is_folder } } = item;
+    let DownloadItem { client, from, place: DownloadPath { root, relative, is_folder }, is_in_total } = item;
     let shown = root.join(&relative);
     if is_folder {
         if !session.dry_run {
@@ -220,12 +225,16 @@ async fn fetch(session: &CommandContext, item: DownloadItem) -> Result<ItemOutco
         ActionRecord::from("get", &from, shown.display(), Some(length)).print(session)?;
         return Ok(ItemOutcome::Done(length));
     }
+    let note_length = |length| session.out.bar().inc_length(if is_in_total { 0 } else { length });
     let opened = client.get(&path, GetOptions::default()).await.and_then(|outcome| outcome.into_file());
     let file = match opened {
-        Err(GetError::Encrypted { .. }) => return Box::pin(encrypted(session, &client, &from, (root, relative))).await,
+        Err(GetError::Encrypted { .. }) => {
+            return Box::pin(encrypted(session, &client, &from, (root, relative), note_length)).await;
+        }
         opened => opened.map_err(|error| told(error.into()))?,
     };
     let (info, disk) = (file.info().clone(), session.disk.clone());
+    note_length(info.length);
     let attributes = LocalAttributes::of(&info.attributes);
     let (kept, bytes) = if info.length <= WHOLE_MAX_BYTES {
         let body = match file.manifest().is_some() {
@@ -272,10 +281,12 @@ async fn encrypted(
     client: &Client,
     from: &Remote,
     (root, relative): (PathBuf, PathBuf),
+    note_length: impl FnOnce(u64),
 ) -> Result<ItemOutcome, Failure> {
     let _turn = session.jobs.admit_to_gateway().await;
     let read = decrypted(session, client, from.profile.as_deref(), &from.file()?).await;
     let (info, body) = read.at(from)?;
+    note_length(info.length);
     let (target, disk) = (root.join(&relative), session.disk.clone());
     let partial = session.pool.run(move || Partial::below(&root, &relative, &disk)).await?;
     let attributes = LocalAttributes::of(&info.attributes);

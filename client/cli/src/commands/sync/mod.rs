@@ -438,7 +438,7 @@ impl SyncRun<'_> {
             }
         }
         let place = DownloadPath { root: root.to_owned(), relative, is_folder };
-        get::one(self.session, get::DownloadItem { client: client.clone(), from, place }).await
+        get::one(self.session, get::DownloadItem { client: client.clone(), from, place, is_in_total: true }).await
     }
 
     async fn copy(
