@@ -26,8 +26,9 @@ impl Master for Relay {
         let _turn = self.calls.acquire().await.expect("it is never closed");
         let patience = Duration::from_millis(call.request.answer_ms()) + MARGIN;
         let post = || self.post(http::Request::post(relay::MASTER), encode(&call).into(), patience);
-        let mut backoff = Backoff::new(self.clock.as_ref(), ASK_PATIENCE);
         let mut answer = post().await;
+        // From now on: a line that has paused may have taken as long already.
+        let mut backoff = Backoff::new(self.clock.as_ref(), ASK_PATIENCE);
         // The first call of a client is repeated nowhere else.
         let is_first = matches!(call.request, MasterRequest::Membership { revision: 0 });
         while is_first && answer.as_ref().is_err_and(RelayError::may_pass) && backoff.wait().await {
