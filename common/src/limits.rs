@@ -366,8 +366,14 @@ pub const WINDOWS_COUNTED_MAX: usize = 1 << 16;
 pub const INCOMING_BYTES_MAX: usize = 64 << 20;
 /// How long a chunk body waits for that memory before it is refused.
 pub const INCOMING_WAIT_MS: u64 = 5_000;
-/// How long a chunk body may take to come in.
-pub const INCOMING_BODY_MS: u64 = 60_000;
+/// How long the first `bytes` of a chunk body may take to come in, in milliseconds.
+pub const fn incoming_body_ms(bytes: usize) -> u64 {
+    60_000 + slowest_transfer_ms(bytes)
+}
+/// The milliseconds that `bytes` of a chunk take on the slowest connection that a chunkserver serves: 16 KiB a second.
+pub const fn slowest_transfer_ms(bytes: usize) -> u64 {
+    bytes as u64 * 1_000 / (16 << 10)
+}
 /// Chunk bodies on their way out of a chunkserver, each of which holds a few pieces in memory.
 pub const OUTGOING_MAX: usize = 512;
 /// A piece of a chunk body on its way out.

@@ -13,7 +13,7 @@ use axum::extract::{Path, Query, State};
 use axum::response::{IntoResponse as _, Response};
 use cairn_common::chunk::{ChunkAddress, GroupRange};
 use cairn_common::held_bytes::with_permit;
-use cairn_common::limits::{CHUNK_STALL_MS, GROUP_BYTES, OUTGOING_PIECE_BYTES};
+use cairn_common::limits::{CHUNK_STALL_MS, GROUP_BYTES, OUTGOING_PIECE_BYTES, slowest_transfer_ms};
 use cairn_common::net::token_from_header;
 use cairn_common::seam::Clock;
 use cairn_common::wire::chunk::{ChunkError, GetChunk, header};
@@ -29,6 +29,9 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 const LARGE_PIECE_BYTES: u32 = 1 << 20;
 /// How many of those may be in memory. While stalled readers hold them all, others get small ones.
 pub(super) const LARGE_PIECES_MAX: usize = 16;
+/// How long a piece waits for a reader, who may have to take a large one first.
+const PIECE_PATIENCE: Duration =
+    Duration::from_millis(CHUNK_STALL_MS + slowest_transfer_ms(LARGE_PIECE_BYTES as usize));
 
 const _: () = assert!(LARGE_PIECE_BYTES.is_multiple_of(GROUP_BYTES));
 
@@ -117,7 +120,7 @@ impl Outgoing {
             tokio::select! {
                 biased;
                 sent = pieces.send(piece) => if sent.is_err() { break },
-                () = clock.sleep(Duration::from_millis(CHUNK_STALL_MS)) => {
+                () = clock.sleep(PIECE_PATIENCE) => {
                     tracing::debug!(address = %self.address, "a reader stalled; aborting the read");
                     break;
                 }

@@ -12,7 +12,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use cairn_common::chunk::{ChunkAddress, Outboard, VerifiedChunk};
 use cairn_common::ids::Epoch;
-use cairn_common::limits::{CHUNK_MAX_BYTES, CHUNK_STALL_MS, INCOMING_BODY_MS, INCOMING_WAIT_MS};
+use cairn_common::limits::{CHUNK_MAX_BYTES, CHUNK_STALL_MS, INCOMING_WAIT_MS, incoming_body_ms};
 use cairn_common::net::token_from_header;
 use cairn_common::seam::AlignedBuffer;
 use cairn_common::wire::chunk::{ChunkError, ChunkService as _, PutChunk, header};
@@ -94,8 +94,9 @@ async fn store(
 }
 
 async fn collect(api: &Api, body: &mut Body, mut collected: AlignedBuffer) -> Result<Bytes, ChunkError> {
-    let deadline = api.clock.monotonic() + Duration::from_millis(INCOMING_BODY_MS);
-    while let Some(piece) = next(api, body, deadline).await? {
+    let begun = api.clock.monotonic();
+    let deadline = |received: usize| begun + Duration::from_millis(incoming_body_ms(received));
+    while let Some(piece) = next(api, body, deadline(collected.as_ref().len())).await? {
         if collected.as_ref().len() as u64 + piece.len() as u64 > BODY_MAX {
             return Err(bad_request(&"the body is longer than a chunk may be"));
         }
@@ -144,4 +145,32 @@ async fn next(api: &Api, body: &mut Body, deadline: Duration) -> Result<Option<B
 
 fn bad_request(reason: &dyn std::fmt::Display) -> ChunkError {
     ChunkError::BadRequest(reason.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::{TestMaster, TestNode};
+    use cairn_common::seam::Pool;
+    use futures::StreamExt as _;
+    use tokio::sync::Semaphore;
+
+    #[tokio::test]
+    async fn a_body_may_take_minutes_while_it_keeps_its_pace() {
+        let node = TestNode::new(&["/disk-1"]);
+        let server = node.start(&TestMaster::new()).await.unwrap();
+        let [incoming, outgoing, large_pieces] = [(); 3].map(|()| Arc::new(Semaphore::new(0)));
+        let (service, clock) = (Arc::clone(server.service()), Arc::new(node.clock.clone()));
+        let api = Api { service, clock, computing: Pool::for_computing(), incoming, outgoing, large_pieces };
+        for (bytes_a_second, arrives) in [(16 << 10, true), (8 << 10, false)] {
+            let clock = node.clock.clone();
+            let pieces = futures::stream::iter(0..200).map(move |_| {
+                clock.advance(1_000);
+                std::io::Result::Ok(vec![0; bytes_a_second])
+            });
+            let collected =
+                collect(&api, &mut Body::from_stream(pieces), AlignedBuffer::new(BODY_MAX as usize, 0)).await;
+            assert_eq!(collected.is_ok(), arrives, "{bytes_a_second}");
+        }
+    }
 }
