@@ -192,7 +192,7 @@ impl Client {
         // A user who typed a wrong address wants to know immediately.
         let master = Arc::new(master.with_quick_first_failure());
         let remote = Some(Arc::clone(&master));
-        let directory = ChunkserverConnections::new(transport, Arc::clone(&clock), random, None).bounded();
+        let directory = ChunkserverConnections::new(transport, Arc::clone(&clock), random, None).outside();
         Client::start(master, remote, Caller::Anonymous, clock, directory, &config).await
     }
 
@@ -211,7 +211,7 @@ impl Client {
         let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
         let relay = Arc::new(Relay::new(endpoint, &config, direct, Arc::clone(&clock))?);
         let directory = ChunkserverConnections::new(transport, Arc::clone(&clock), Arc::new(OsRandom), None);
-        let directory = directory.bounded().with_relay(Arc::clone(&relay));
+        let directory = directory.outside().with_relay(Arc::clone(&relay));
         Client::start(relay, None, Caller::Anonymous, clock, directory, &config).await
     }
 
@@ -432,14 +432,21 @@ impl Client {
         self.inner.view.load_full()
     }
 
-    /// Waits for replicas that are still being written, and ends the session. The client cannot write afterwards.
+    /// Waits for replicas that are still being written, while one ends every ten seconds, and ends the session. The client cannot write afterwards.
     pub async fn close(&self) {
-        self.inner.background.close();
-        let clock = &self.inner.clock;
-        tokio::select! {
-            biased;
-            () = self.inner.background.wait() => {}
-            () = clock.sleep(CLOSE_PATIENCE) => tracing::warn!("replicas beyond the quorum were not finished"),
+        let ClientInner { background, clock, .. } = &*self.inner;
+        background.close();
+        let mut left = background.len();
+        while left > 0 {
+            tokio::select! {
+                biased;
+                () = background.wait() => break,
+                () = clock.sleep(CLOSE_PATIENCE) => {}
+            }
+            if std::mem::replace(&mut left, background.len()) <= left {
+                tracing::warn!("replicas beyond the quorum were not finished; the cluster makes them itself");
+                break;
+            }
         }
         self.inner.stop.cancel();
         self.inner.sessions.end(&self.inner).await;

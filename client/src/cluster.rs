@@ -7,7 +7,7 @@ use cairn_common::coding::Coding;
 use cairn_common::ids::{Epoch, NodeId};
 use cairn_common::membership::{Membership, Node};
 use cairn_common::net::handshake::PeerCredential;
-use cairn_common::net::{FrameClient, Liveness, RemoteChunkserver};
+use cairn_common::net::{CongestionWindow, FrameClient, Liveness, RemoteChunkserver, Uplink, WindowBounds};
 use cairn_common::ring::{Ring, RingError};
 use cairn_common::seam::{Clock, Random, Transport};
 use cairn_common::wire::chunk::ChunkService;
@@ -16,6 +16,7 @@ use futures::stream::FuturesUnordered;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
+use tokio::sync::SemaphorePermit;
 
 /// How long a client that has a relay waits for a chunkserver to answer directly. One that takes longer is no better way.
 const GREETING_PATIENCE: Duration = Duration::from_secs(1);
@@ -75,6 +76,22 @@ impl ClusterView {
     }
 }
 
+/// The room of one read on a client's line.
+pub(crate) struct ReadTurn<'a> {
+    clock: &'a dyn Clock,
+    /// With the time when it began. `None`: the line is not watched.
+    held: Option<(&'a CongestionWindow, SemaphorePermit<'a>, Duration)>,
+}
+
+impl ReadTurn<'_> {
+    /// The bytes have arrived.
+    pub(crate) fn succeeded(self) {
+        if let Some((window, share, begun)) = self.held {
+            window.note(share, self.clock.monotonic().saturating_sub(begun), true);
+        }
+    }
+}
+
 /// Connections to chunkservers, kept for as long as their addresses stay the same.
 pub(crate) struct ChunkserverConnections {
     transport: Arc<dyn Transport>,
@@ -83,8 +100,10 @@ pub(crate) struct ChunkserverConnections {
     local: Option<LocalNode>,
     /// Of a client that knows the cluster by one address.
     relay: Option<Arc<Relay>>,
-    /// Whether transfers to each node are [bounded](RemoteChunkserver::bounded).
-    is_bounded: bool,
+    /// For the reads of a client that is no node.
+    downlink: Option<CongestionWindow>,
+    /// For its puts, unless it has a better way on a slow line.
+    uplink: Option<Arc<Uplink>>,
     remote: Mutex<BTreeMap<NodeId, (String, Arc<RemoteChunkserver>)>>,
 }
 
@@ -96,17 +115,39 @@ impl ChunkserverConnections {
         local: Option<LocalNode>,
     ) -> ChunkserverConnections {
         let remote = Mutex::new(BTreeMap::new());
-        ChunkserverConnections { transport, clock, random, local, relay: None, is_bounded: false, remote }
+        ChunkserverConnections { transport, clock, random, local, relay: None, downlink: None, uplink: None, remote }
     }
 
-    /// The same for a client that is no node, and so takes no more than one client's share of a chunkserver.
-    pub(crate) fn bounded(self) -> ChunkserverConnections {
-        ChunkserverConnections { is_bounded: true, ..self }
+    /// The same for a client that is no node. It takes no more than one client's share of a chunkserver, and its line may be slow.
+    pub(crate) fn outside(self) -> ChunkserverConnections {
+        let downlink = CongestionWindow::new(WindowBounds::for_chunks(1));
+        ChunkserverConnections { downlink: Some(downlink), uplink: Some(Arc::default()), ..self }
+    }
+
+    /// Whether it was made [`outside`](Self::outside).
+    pub(crate) fn is_outside(&self) -> bool {
+        self.downlink.is_some()
+    }
+
+    /// The line on which its puts queue.
+    pub(crate) fn uplink(&self) -> Option<&Uplink> {
+        self.uplink.as_deref()
+    }
+
+    /// Waits until the line has room for a read of `length` bytes, with its hedges. Cancel-safe.
+    pub(crate) async fn read_turn(&self, length: u32) -> ReadTurn<'_> {
+        let held = match &self.downlink {
+            Some(window) => Some((window, window.admit(length as usize).await, self.clock.monotonic())),
+            None => None,
+        };
+        ReadTurn { clock: &*self.clock, held }
     }
 
     /// The same for a client that has a relay.
     pub(crate) fn with_relay(self, relay: Arc<Relay>) -> ChunkserverConnections {
-        ChunkserverConnections { relay: Some(relay), ..self }
+        // The relay takes each chunk once. So a put that is slow had better fail, and go there.
+        let uplink = self.uplink.filter(|_| !relay.may_carry_chunks());
+        ChunkserverConnections { relay: Some(relay), uplink, ..self }
     }
 
     /// The relay, whichever way chunks go.
@@ -174,6 +215,12 @@ impl ChunkserverConnections {
         remote.get(&node).and_then(|(_, chunkserver)| chunkserver.liveness()).is_some_and(Liveness::hangs)
     }
 
+    /// A count that grows while bytes of a chunkserver arrive.
+    pub(crate) fn heard(&self, node: NodeId) -> u64 {
+        let remote = self.remote.lock().unwrap_or_else(PoisonError::into_inner);
+        remote.get(&node).and_then(|(_, chunkserver)| chunkserver.liveness()).map_or(0, Liveness::heard)
+    }
+
     /// The network.
     pub(crate) fn transport(&self) -> &dyn Transport {
         self.transport.as_ref()
@@ -202,7 +249,8 @@ impl ChunkserverConnections {
             PeerCredential::anonymous(),
             Some(view.membership.cluster),
         );
-        let chunkserver = Arc::new(if self.is_bounded { chunkserver.bounded() } else { chunkserver });
+        let chunkserver =
+            Arc::new(if self.is_outside() { chunkserver.bounded().behind(self.uplink.clone()) } else { chunkserver });
         remote.insert(node, (address.clone(), Arc::clone(&chunkserver)));
         Some(chunkserver)
     }

@@ -229,7 +229,7 @@ async fn reach_quorum(
             may_renew,
         };
         let outcome = match relay {
-            Some(relay) => attempt.through(relay, job).await,
+            Some(relay) => attempt.through(relay, job).await?,
             None => attempt.direct(job).await,
         };
         let (copies, wanted) = (usize::from(target.replicas), attempt.wanted());
@@ -357,8 +357,32 @@ impl Attempt<'_> {
         }
     }
 
-    /// Has a relay do the same. The masters check the receipts that it returns, as they check all.
-    async fn through(&self, relay: &Relay, job: &ReplicaOp) -> Result<Receipts, Failures> {
+    /// Has a relay do the same. The masters check the receipts that it returns, as they check all. `Err`: the relay was not reached.
+    async fn through(&self, relay: &Relay, job: &ReplicaOp) -> Result<Result<Receipts, Failures>, MasterError> {
+        let write = match self.relayed() {
+            Ok(write) => write,
+            Err(failures) => return Ok(Err(failures)),
+        };
+        if self.form.replicas().is_some() {
+            self.note(self.address);
+        }
+        let mut found = None;
+        if let ReplicaOp::PutIfMissing(chunk, _, sent) = job {
+            found = self.ask_relay(relay, write.clone(), chunk).await;
+            sent.fetch_or(found.is_none(), Ordering::Relaxed);
+        }
+        let outcome = match found {
+            Some(receipts) => Ok(receipts),
+            None => relay.write(&write, job.chunk().map(|chunk| chunk.data().clone())).await?,
+        };
+        if let Ok(QuorumReceipts::Stripe(written)) = &outcome {
+            self.note(written.stripe.id().address());
+        }
+        Ok(outcome.map(Receipts::from))
+    }
+
+    /// What a relay needs to know of it.
+    fn relayed(&self) -> Result<relay::QuorumWrite, Failures> {
         let slot = self.address.slot();
         let (mut nodes, copies) = match &self.form {
             WrittenForm::Replicas(copies) | WrittenForm::KnownReplicas(copies, _) => (Vec::new(), usize::from(*copies)),
@@ -371,28 +395,12 @@ impl Attempt<'_> {
             .into_iter()
             .filter(|node| seen.insert(*node))
             .filter_map(|node| Some((node, self.tokens.get(&node)?.clone())));
-        let write = relay::QuorumWrite {
+        Ok(relay::QuorumWrite {
             address: self.address,
             length: self.length,
             form: self.form.clone(),
             tokens: tokens.collect(),
-        };
-        if self.form.replicas().is_some() {
-            self.note(self.address);
-        }
-        let mut found = None;
-        if let ReplicaOp::PutIfMissing(chunk, _, sent) = job {
-            found = self.ask_relay(relay, write.clone(), chunk).await;
-            sent.fetch_or(found.is_none(), Ordering::Relaxed);
-        }
-        let receipts = match found {
-            Some(receipts) => receipts,
-            None => relay.write(&write, job.chunk().map(|chunk| chunk.data().clone())).await?,
-        };
-        if let QuorumReceipts::Stripe(written) = &receipts {
-            self.note(written.stripe.id().address());
-        }
-        Ok(receipts.into())
+        })
     }
 
     /// The receipts of a quorum that has the chunk already, or of a whole stripe. That is made here, to learn its name.
@@ -408,7 +416,7 @@ impl Attempt<'_> {
                 Box::pin(StripeWrite::new(self).ok()?.name(chunk, is_encrypted)).await?.into(),
             );
         }
-        match relay.write(&write, None).await.ok()? {
+        match relay.write(&write, None).await.ok()?.ok()? {
             // A write that a full disk has refused leaves a quorum behind.
             QuorumReceipts::Stripe(found) if !StripeWrite::new(self).ok()?.is_whole(&found) => None,
             found => Some(found),

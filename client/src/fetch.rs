@@ -6,6 +6,7 @@
 
 use crate::client::{Asker, Backoff, ClientInner};
 use crate::error::GetError;
+use crate::late::read_is_late;
 use crate::stripes;
 use bytes::Bytes;
 use cairn_common::auth::{OpenTicket, ReadToken};
@@ -13,6 +14,7 @@ use cairn_common::chunk::{ChunkAddress, GroupRange};
 use cairn_common::error::ErrorKind;
 use cairn_common::ids::NodeId;
 use cairn_common::name::FilePath;
+use cairn_common::net::Pace;
 use cairn_common::seam::seeded_bug;
 use cairn_common::wire::chunk::{ChunkError, ChunkService, ChunkSlice, GetChunk, StatChunk};
 use cairn_common::wire::coding::PlacedStripe;
@@ -148,8 +150,12 @@ pub(crate) async fn read_any_form(
         return Ok(Pieces::from([bytes]));
     }
     for stripe in &sources.stripes {
+        let turn = inner.directory.read_turn(wanted.end - wanted.start).await;
         match stripes::read(inner, wanted, stripe).await {
-            Ok(pieces) => return Ok(pieces.into()),
+            Ok(pieces) => {
+                turn.succeeded();
+                return Ok(pieces.into());
+            }
             Err(more) => {
                 for (node, error) in more {
                     if failures.get(&node).is_none_or(|known| *known == ChunkError::Absent || !is_final(&error)) {
@@ -199,6 +205,8 @@ async fn ask_all(
     mut replicas: Vec<(NodeId, ReadToken)>,
     failures: &mut BTreeMap<NodeId, ChunkError>,
 ) -> Option<Bytes> {
+    let (mut last_asked, length) = (replicas.first()?.0, wanted.end - wanted.start);
+    let turn = inner.directory.read_turn(length).await;
     let now = inner.clock.monotonic();
     inner.health.prefer(&mut replicas, |(node, _)| *node, now);
     // The order among the others stays.
@@ -206,21 +214,22 @@ async fn ask_all(
     replicas.sort_by_key(|(node, _)| Some(*node) != nearest || inner.health.is_suspect(*node, now));
     let mut waiting = replicas.into_iter();
     let mut running = FuturesUnordered::new();
-    let mut hedge_after = Duration::ZERO;
     loop {
         if running.is_empty() {
             let (node, token) = waiting.next()?;
-            hedge_after = inner.health.hedge_after(node);
+            last_asked = node;
             running.push(ask_one(inner, wanted, node, token));
         }
         let answer: Option<NodeAttempt> = tokio::select! {
             biased;
             answer = running.next() => answer,
-            // Through a relay it is mostly the client's own line that is slow, and a second read would share it.
-            () = inner.clock.sleep(hedge_after), if waiting.len() > 0 && inner.directory.relay().is_none() => None,
+            () = read_is_late(inner, last_asked, length), if waiting.len() > 0 => None,
         };
         match answer {
-            Some((_, Ok(bytes))) => return Some(bytes),
+            Some((_, Ok(bytes))) => {
+                turn.succeeded();
+                return Some(bytes);
+            }
             Some((node, Err(error))) => {
                 tracing::debug!(%node, chunk = ?wanted.address, %error, "a replica was not read");
                 failures.insert(node, error);
@@ -228,6 +237,7 @@ async fn ask_all(
             None => {
                 if let Some((node, token)) = waiting.next() {
                     metrics::counter!("cairn_client_hedged_reads_total").increment(1);
+                    last_asked = node;
                     running.push(ask_one(inner, wanted, node, token));
                 }
             }
@@ -261,7 +271,10 @@ pub(crate) fn note_read(
     result: &Result<Bytes, ChunkError>,
 ) {
     match result {
-        Ok(_) => inner.health.answered(node, took),
+        Ok(bytes) => {
+            inner.health.answered(node, took);
+            inner.health.read(Pace { bytes: bytes.len() as u32, took });
+        }
         // One of its disks: the node itself answers, and has others.
         Err(ChunkError::Volume(_)) => {}
         Err(error) if matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::Unknown) => {

@@ -52,6 +52,7 @@ mod files;
 mod get;
 mod health;
 mod iam;
+mod late;
 mod md5;
 mod membership;
 mod old_names;

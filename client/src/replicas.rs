@@ -8,6 +8,7 @@
 use crate::budget::MemoryPermit;
 use crate::client::ClientInner;
 use crate::durable::needs_new_tokens;
+use crate::late::{put_is_left_behind, write_is_late};
 use cairn_common::auth::{ReadToken, Receipt, WriteToken};
 use cairn_common::chunk::{ChunkAddress, VerifiedChunk};
 use cairn_common::error::ErrorKind;
@@ -15,7 +16,6 @@ use cairn_common::ids::{Epoch, NodeId};
 use cairn_common::limits::CHUNK_STALL_MS;
 use cairn_common::quorum::write_quorum;
 use cairn_common::ring::{Places, Ring};
-use cairn_common::seam::Clock;
 use cairn_common::wire::chunk::{ChunkError, ChunkService, PutChunk, RenewReceipt, StatChunk};
 use futures::FutureExt as _;
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,7 +24,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::mpsc;
 
-/// Without a quorum after this long, further nodes are tried as well.
+/// Beside nodes that are [late](crate::late), further ones are tried, after this long at the earliest.
 const HAND_OFF_AFTER: Duration = Duration::from_secs(1);
 /// A call that fails sooner was refused, and has not timed out.
 const TIMEOUT_MIN: Duration = Duration::from_secs(2);
@@ -137,16 +137,17 @@ impl ReplicaOp {
         }
     }
 
-    /// Does it on `node`, to something of `length` bytes. A node that hangs is waited for only until the write has gone on without it, which makes
-    /// it `unneeded`: its chunks would otherwise fill the memory of all transfers. It fetches them when it is back.
+    /// Does it on `node`, to something of `length` bytes. A node that hangs or lags is waited for only until the write, which has `begun` then, has gone
+    /// on without it. That makes it `unneeded`: its chunks would otherwise fill the memory of all transfers. It fetches them later.
     pub(crate) async fn send_while_needed<F: Future<Output = ()>>(
         self,
-        (service, clock): (&dyn ChunkService, &dyn Clock),
+        (inner, service): (&ClientInner, &dyn ChunkService),
         request: PutChunk,
         node: NodeId,
         length: u32,
-        unneeded: impl Fn() -> F,
+        (begun, unneeded): (Duration, impl Fn() -> F),
     ) -> Result<Receipt, ChunkError> {
+        let clock = &inner.clock;
         let Some(liveness) = service.liveness() else { return self.send(service, request, node, length).await };
         // The quorum may depend on a node that only pauses. The callers of a touch have their own patience.
         let patience = Duration::from_millis(if self.chunk().is_some() { CHUNK_STALL_MS } else { 0 });
@@ -154,6 +155,8 @@ impl ReplicaOp {
             let deadline = clock.monotonic() + patience;
             // Such a call fails with the others on its connection, however short its own wait was.
             let mut shares_timeout = matches!(self, ReplicaOp::PutIfMissing(..));
+            // When a line slows down, some of the many puts in flight starve. The next try has it less crowded.
+            let mut has_late_try = self.chunk().is_some() && inner.directory.uplink().is_some();
             loop {
                 if liveness.hangs() {
                     tokio::select! {
@@ -164,6 +167,16 @@ impl ReplicaOp {
                 }
                 let sent = clock.monotonic();
                 let error = match self.clone().send(service, request.clone(), node, length).await {
+                    // The last is the node's answer to a body that has stalled.
+                    Err(ChunkError::Unavailable(_) | ChunkError::Unknown(_) | ChunkError::BadRequest(_))
+                        if has_late_try
+                            && clock.monotonic() >= deadline
+                            && !liveness.hangs()
+                            && unneeded().now_or_never().is_none() =>
+                    {
+                        has_late_try = false;
+                        continue;
+                    }
                     Err(error @ (ChunkError::Unavailable(_) | ChunkError::Unknown(_))) => error,
                     answer => return answer,
                 };
@@ -179,6 +192,9 @@ impl ReplicaOp {
             biased;
             result = sending => result,
             () = unneeded().then(|()| liveness.hung()) => Err(ChunkError::Unknown("there is no answer".to_owned())),
+            _ = futures::future::join(unneeded(), put_is_left_behind(inner, begun, length)) => {
+                Err(ChunkError::Unknown("it is much slower than other nodes".to_owned()))
+            }
         }
     }
 
@@ -244,9 +260,10 @@ impl QuorumWrite<'_> {
         let (sender, mut answers) = mpsc::channel::<Answer>(self.tokens.len().max(1));
         let read_first = self.read_first();
         let mut waiting = self.ring.places(self.address.slot());
-        let mut running = 0usize;
+        let mut running = Vec::new();
         let mut failures = Vec::new();
-        let start = |count: usize, waiting: &mut Places<'_>, running: &mut usize| {
+        let now = self.inner.clock.monotonic();
+        let start = |count: usize, waiting: &mut Places<'_>, running: &mut Vec<NodeId>| {
             let enough = self.zone_with_enough(&receipts.lock().unwrap_or_else(PoisonError::into_inner));
             let is_of_use = |node: &NodeId| {
                 self.tokens.contains_key(node) && (enough.is_none() || self.ring.spec().zone_of(*node) != enough)
@@ -254,42 +271,42 @@ impl QuorumWrite<'_> {
             for _ in 0..count {
                 let Some(node) = waiting.find(is_of_use) else { break };
                 let job = if read_first == Some(node) { job.clone() } else { job.clone().cold() };
-                self.start(node, job, &sender, &receipts);
-                *running += 1;
+                self.start(node, (job, now), &sender, &receipts);
+                running.push(node);
             }
         };
         // A suspect owner is written all the same, and one more node beside it.
-        let now = self.inner.clock.monotonic();
         let first = job.begins_with(self.wanted, self.copies);
         let suspects = self.candidates().take(first).filter(|node| is_suspect(self.inner, *node, now)).count();
         start(first + suspects, &mut waiting, &mut running);
         loop {
-            if running == 0 {
+            if running.is_empty() {
                 start(1, &mut waiting, &mut running);
             }
-            if running == 0 {
+            if running.is_empty() {
                 return Err(failures);
             }
+            let bytes = job.chunk().map(VerifiedChunk::length);
             let answer = tokio::select! {
                 biased;
                 answer = answers.recv() => answer,
-                () = self.inner.clock.sleep(HAND_OFF_AFTER) => None,
+                () = write_is_late(self.inner, running.iter().copied(), (now, bytes), HAND_OFF_AFTER) => None,
             };
+            running.retain(|node| answer.as_ref().is_none_or(|(answered, _)| answered != node));
             match answer {
                 None => start(1, &mut waiting, &mut running),
                 Some((_, Ok(_))) => {
-                    running -= 1;
                     if self.is_quorum(&receipts.lock().unwrap_or_else(PoisonError::into_inner)) {
                         if job.was_missing() {
                             start(self.copies - first, &mut waiting, &mut running);
                         } else if self.inner.budget.used() > RUN_AHEAD_BYTES {
-                            self.linger(&mut answers, running, self.inner.clock.monotonic().saturating_sub(now)).await;
+                            self.linger(&mut answers, running.len(), self.inner.clock.monotonic().saturating_sub(now))
+                                .await;
                         }
                         return Ok(receipts);
                     }
                 }
                 Some((node, Err(error))) => {
-                    running -= 1;
                     tracing::debug!(%node, chunk = ?self.address, %error, "a replica was not written");
                     failures.push((node, error));
                     if self.may_renew && needs_new_tokens(&failures) {
@@ -328,7 +345,13 @@ impl QuorumWrite<'_> {
         owners.clone().find(|node| self.inner.directory.is_local(*node)).or_else(|| owners.next())
     }
 
-    fn start(&self, node: NodeId, job: ReplicaOp, answers: &mpsc::Sender<Answer>, receipts: &Arc<Mutex<Vec<Receipt>>>) {
+    fn start(
+        &self,
+        node: NodeId,
+        (job, write_begun): (ReplicaOp, Duration),
+        answers: &mpsc::Sender<Answer>,
+        receipts: &Arc<Mutex<Vec<Receipt>>>,
+    ) {
         let (answers, receipts) = (answers.clone(), Arc::clone(receipts));
         let view = self.inner.view();
         let service = self.inner.directory.chunkserver(&view, node);
@@ -340,8 +363,8 @@ impl QuorumWrite<'_> {
         let (inner, length) = (Arc::clone(self.inner), self.length);
         self.inner.background.spawn(async move {
             let begun = inner.clock.monotonic();
-            let result =
-                job.send_while_needed((&*service, &*inner.clock), request, node, length, || answers.closed()).await;
+            let write = (write_begun, || answers.closed());
+            let result = job.send_while_needed((&inner, &*service), request, node, length, write).await;
             note_health(&inner, node, begun, &result);
             if let Ok(receipt) = &result {
                 receipts.lock().unwrap_or_else(PoisonError::into_inner).push(receipt.clone());

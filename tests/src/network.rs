@@ -43,6 +43,23 @@ impl Cluster {
         self.ip(name, &["route", "del", "blackhole", &clients])
     }
 
+    /// Limits what the clients on this machine send to all processes together. `rate` is in the units of `tc`, such as `10mbit`.
+    pub fn slow_down_uploads(&self, rate: &str) -> Result<()> {
+        shape(&[], &format!("cairn-{}", self.saved("cluster.env", "SUBNET")?), rate)
+    }
+
+    /// The same for what one process sends.
+    pub fn slow_down(&self, name: &str, rate: &str) -> Result<()> {
+        shape(&["-n", &format!("cairn-{}-{name}", self.saved("cluster.env", "SUBNET")?)], "eth0", rate)
+    }
+
+    /// Bytes that the clients on this machine have sent to the cluster, and received from it, with the headers of packets.
+    pub fn client_traffic(&self) -> Result<(u64, u64)> {
+        let folder = format!("/sys/class/net/cairn-{}/statistics", self.saved("cluster.env", "SUBNET")?);
+        let count = |name: &str| anyhow::Ok(std::fs::read_to_string(format!("{folder}/{name}"))?.trim().parse()?);
+        Ok((count("tx_bytes")?, count("rx_bytes")?))
+    }
+
     /// Runs `ip` in the namespace of a process.
     fn ip(&self, name: &str, arguments: &[&str]) -> Result<()> {
         let space = format!("cairn-{}-{name}", self.saved("cluster.env", "SUBNET")?);
@@ -63,4 +80,11 @@ impl Cluster {
         let value = text.lines().find_map(|line| line.strip_prefix(variable)?.strip_prefix('='));
         Ok(value.with_context(|| format!("{} has no {variable}", path.display()))?.to_owned())
     }
+}
+
+fn shape(options: &[&str], device: &str, rate: &str) -> Result<()> {
+    let queue = ["qdisc", "add", "dev", device, "root", "tbf", "rate", rate, "burst", "32kb", "latency", "200ms"];
+    let output = Command::new("tc").args(options).args(queue).output().context("running tc")?;
+    ensure!(output.status.success(), "tc {options:?} {queue:?}: {}", String::from_utf8_lossy(&output.stderr).trim());
+    Ok(())
 }

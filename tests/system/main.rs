@@ -46,6 +46,7 @@ mod rust_object_store;
 mod secrets;
 mod seeded_bugs;
 mod settings;
+mod slow_line;
 mod small_files;
 mod status;
 mod tidy;

@@ -53,6 +53,7 @@ impl Jobs {
                 min_bytes: 128 << 10,
                 max_bytes: 16 << 20,
                 transfers_min: count,
+                transfer_min_bytes: 0,
                 slow: Duration::from_secs(1),
             }),
             connections,

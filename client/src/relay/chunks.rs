@@ -12,6 +12,7 @@ use cairn_common::wire::chunk::{
     StatChunk, header,
 };
 use cairn_common::wire::encode;
+use cairn_common::wire::master::MasterError;
 use cairn_common::wire::relay::{self, LIMITED_BYTES, NodeCall, NodeReply, QuorumOutcome, QuorumWrite};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -25,8 +26,9 @@ const RETRY_PAUSES_MS: [u64; 8] = [100, 1_000, 3_000, 6_000, 5_000, 5_000, 5_000
 
 impl Relay {
     /// Has the relay bring a chunk to a quorum; without `bytes`, ask a quorum for it. Repeating it is harmless.
-    pub(crate) async fn write(&self, write: &QuorumWrite, bytes: Option<Bytes>) -> QuorumOutcome {
-        let failed = |error| Err(Vec::from_iter(write.tokens.first().map(|(node, _)| (*node, error))));
+    /// `Err`: it did not get through, for which no node is to blame.
+    pub(crate) async fn write(&self, write: &QuorumWrite, bytes: Option<Bytes>) -> Result<QuorumOutcome, MasterError> {
+        let failed = |error| Ok(Err(Vec::from_iter(write.tokens.first().map(|(node, _)| (*node, error)))));
         let turns = if bytes.is_some() { &self.transfers } else { &self.touches };
         let _turn = turns.acquire().await.expect("never closed");
         if bytes.is_some() && self.refuses(write.length) {
@@ -35,11 +37,14 @@ impl Relay {
         let (mut pauses, mut breaks) = (RETRY_PAUSES_MS.into_iter().map(Duration::from_millis), 0);
         loop {
             let head = http::Request::post(relay::WRITE).header(header::TOKEN, token_to_header(write));
-            let error = match self.post(head, bytes.clone().unwrap_or_default(), PATIENCE).await {
-                Ok(outcome) => return outcome,
+            let answer = match &bytes {
+                Some(bytes) => self.post_in_turn(head, bytes.clone()).await,
+                None => self.post(head, Bytes::new(), PATIENCE).await,
+            };
+            let error = match answer {
+                Ok(outcome) => return Ok(outcome),
                 Err(error) => error,
             };
-            let is_passing = !matches!(error, RelayError::Denied | RelayError::TooLarge(_));
             // A proxy may close the connection on a body that is too large before its answer has been read, and then does so each time.
             breaks += u32::from(matches!(error, RelayError::Broken(_)));
             let is_limit = matches!(error, RelayError::TooLarge(_)) || breaks > 1;
@@ -47,11 +52,27 @@ impl Relay {
                 self.is_limited.store(true, Ordering::Relaxed);
                 return failed(ChunkError::BadRequest(ChunkError::from(error).to_string()));
             }
-            match pauses.next().filter(|_| is_passing) {
-                Some(pause) => self.clock.sleep(pause).await,
-                None => return failed(error.into()),
-            }
+            let (RelayError::Unavailable(reason) | RelayError::Lost(reason) | RelayError::Broken(reason)) = &error
+            else {
+                return failed(error.into());
+            };
+            let Some(pause) = pauses.next() else {
+                let tries = RETRY_PAUSES_MS.len() + 1;
+                return Err(MasterError::Unavailable(format!(
+                    "cannot reach the gateway with a chunk, in {tries} tries: {reason}"
+                )));
+            };
+            self.clock.sleep(pause).await;
         }
+    }
+
+    /// Posts a chunk when the line has room for it.
+    async fn post_in_turn(&self, head: http::request::Builder, bytes: Bytes) -> Result<QuorumOutcome, RelayError> {
+        let share = self.uplink.admit(bytes.len()).await;
+        let begun = self.clock.monotonic();
+        let answer = self.post(head, bytes, PATIENCE).await;
+        self.uplink.note(share, self.clock.monotonic().saturating_sub(begun), answer.is_ok());
+        answer
     }
 
     /// Whether a chunk of `length` bytes is known not to pass the proxy.

@@ -20,6 +20,7 @@ use buffers::Buffers;
 use bytes::Bytes;
 use cairn_common::ids::NodeId;
 use cairn_common::limits::FRAME_MAX_BYTES;
+use cairn_common::net::{CongestionWindow, WindowBounds};
 use cairn_common::seam::{CallError, Clock, HttpTransport, TlsTrust, Transport as _};
 use cairn_common::wire::relay::{LOCAL_NODE, MEDIA_TYPE};
 use cairn_common::wire::{DecodeError, decode};
@@ -33,7 +34,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::{OnceCell, Semaphore};
 
-/// Chunks that are on their way through the relay at a time. With more, each would crawl on a slow line.
+/// Chunks that are on their way through the relay at a time, however fast the line is.
 const TRANSFERS_MAX: usize = 12;
 /// Chunks that are asked for without their bytes at a time. On a slow line, receipts would expire if their renewals waited behind transfers.
 const TOUCHES_MAX: usize = 12;
@@ -87,6 +88,8 @@ pub(crate) struct Relay {
     transport: HttpTransport,
     clock: Arc<dyn Clock>,
     transfers: Semaphore,
+    /// For the chunks that are sent.
+    uplink: CongestionWindow,
     touches: Semaphore,
     calls: Semaphore,
     /// Whether a proxy has refused a chunk for its size.
@@ -142,6 +145,7 @@ impl Relay {
             outage: Mutex::new(Outage::ended_at(clock.monotonic())),
             clock,
             transfers: Semaphore::new(TRANSFERS_MAX),
+            uplink: CongestionWindow::new(WindowBounds::for_chunks(1)),
             touches: Semaphore::new(TOUCHES_MAX),
             calls: Semaphore::new(CALLS_MAX),
             is_limited: AtomicBool::new(false),
@@ -166,6 +170,11 @@ impl Relay {
     /// Whether chunks go through the relay now.
     pub(crate) fn carries_chunks(&self) -> bool {
         !self.is_bypassed.load(Ordering::Relaxed)
+    }
+
+    /// Whether they ever do.
+    pub(crate) fn may_carry_chunks(&self) -> bool {
+        self.mode != DirectMode::Always
     }
 
     /// Decides once whether chunks go past the relay, by whether `reaches` finds a chunkserver. Cancel-safe.

@@ -6,6 +6,7 @@
 use crate::client::ClientInner;
 use crate::fetch::{ChunkRange, note_read};
 use crate::health::HEDGE_MAX;
+use crate::late::read_is_late;
 use bytes::Bytes;
 use cairn_common::auth::ReadToken;
 use cairn_common::chunk::GroupRange;
@@ -62,7 +63,7 @@ impl StripeRead<'_> {
             return Ok(0..self.body_length * data);
         }
         let ask = |number, node| self.ask(number, node, 0..0, false);
-        gather(self.code.mirror(), None, self.candidates(None), ask, |node| self.patience(node)).await?;
+        gather(self.code.mirror(), None, self.candidates(None), ask, |node| self.patience(node, 0)).await?;
         Ok(self.head.get().ok_or_else(Vec::new)?.stored(start..end))
     }
 
@@ -77,7 +78,7 @@ impl StripeRead<'_> {
             let (wanted, ask) = (of.filter(|_| !self.code.is_mirror()), move |number, node| {
                 self.ask(number, node, range.clone(), checks_fragments)
             });
-            gather(self.code, wanted, self.candidates(wanted), ask, |node| self.patience(node))
+            gather(self.code, wanted, self.candidates(wanted), ask, |node| self.patience(node, range.end - range.start))
         });
         let bodies = futures::future::try_join_all(read.collect::<Vec<_>>()).await?;
         let (head, code, range) =
@@ -103,13 +104,9 @@ impl StripeRead<'_> {
         all
     }
 
-    async fn patience(&self, node: NodeId) {
-        // Through a relay it is mostly the client's own line that is slow, and a second read would share it.
-        if self.inner.directory.relay().is_some() {
-            std::future::pending::<()>().await;
-        }
+    async fn patience(&self, node: NodeId, length: u32) {
         let ClientInner { clock, health, directory, .. } = &**self.inner;
-        clock.sleep(health.hedge_after(node)).await;
+        read_is_late(self.inner, node, length).await;
         if !self.code.is_mirror() && !health.is_suspect(node, clock.monotonic()) && !health.may_hedge_stripe() {
             clock.sleep(HEDGE_MAX).await;
             // The question is dropped when others have answered, so a node that hangs would never fail one, and every read would wait.

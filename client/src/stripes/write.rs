@@ -7,6 +7,7 @@
 use super::hand_off::{hand_offs, is_enough};
 use crate::budget::MemoryPermit;
 use crate::durable::{Attempt, Receipts, is_over, needs_new_tokens};
+use crate::late::write_is_late;
 use crate::replicas::{ReplicaOp, is_suspect, note_health};
 use cairn_common::auth::Receipt;
 use cairn_common::backup::pieces;
@@ -21,7 +22,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::mpsc;
 
-/// Nodes that leave a write without any answer for so long are no longer counted on.
+/// Nodes that are [late](crate::late) are no longer counted on, after so long without any answer at the earliest.
 const SLOW_AFTER: Duration = Duration::from_secs(2);
 
 /// A fragment's number, and a node.
@@ -220,6 +221,7 @@ impl<'a> StripeWrite<'a> {
         job_of: impl Fn(u8) -> ReplicaOp,
         held: Option<&Arc<MemoryPermit>>,
     ) -> Result<Receipts, Failures> {
+        let bytes = held.map(|_| written.stripe.fragment_length);
         let (code, (sender, mut answers)) = (written.stripe.code, mpsc::unbounded_channel());
         self.attempt.note(written.stripe.id().address());
         let (written, doubtful) = (Arc::new(Mutex::new(written)), self.suspects(code));
@@ -229,7 +231,7 @@ impl<'a> StripeWrite<'a> {
         let begun = clock.monotonic();
         loop {
             for place in places.drain(..) {
-                self.start(place, (job_of(place.0), held.cloned()), &progress.written, sender.clone());
+                self.start(place, (job_of(place.0), held.cloned(), begun), &progress.written, sender.clone());
                 progress.running.push(place);
             }
             let mut expected = progress.stored();
@@ -260,6 +262,7 @@ impl<'a> StripeWrite<'a> {
                 expected.entry(*number).or_insert(Holder { node: *node, volume: None });
             }
             let may_be_copies = || held.is_some() && !code.is_mirror() && self.is_possible(code.mirror(), &failed);
+            let awaited = progress.running.iter().map(|(_, node)| *node);
             match self.hand_offs(code, expected, &progress.refused, &failed) {
                 Some(more) if !more.is_empty() => places = more,
                 _ if progress.running.is_empty() => return Err(progress.failures),
@@ -267,7 +270,9 @@ impl<'a> StripeWrite<'a> {
                 _ => tokio::select! {
                     biased;
                     Some((place, answer)) = answers.recv() => progress.note(place, answer),
-                    () = clock.sleep(SLOW_AFTER) => progress.doubtful.extend(progress.running.iter().map(|(_, node)| *node)),
+                    () = write_is_late(self.attempt.inner, awaited, (begun, bytes), SLOW_AFTER) => {
+                        progress.doubtful.extend(progress.running.iter().map(|(_, node)| *node));
+                    }
                 },
             }
         }
@@ -277,7 +282,7 @@ impl<'a> StripeWrite<'a> {
     fn start(
         self,
         (number, node): Place,
-        (job, held): (ReplicaOp, Option<Arc<MemoryPermit>>),
+        (job, held, write_begun): (ReplicaOp, Option<Arc<MemoryPermit>>, Duration),
         written: &Arc<Mutex<StripeReceipts>>,
         answers: mpsc::UnboundedSender<(Place, Result<(), ChunkError>)>,
     ) {
@@ -291,8 +296,8 @@ impl<'a> StripeWrite<'a> {
         let (inner, written) = (Arc::clone(inner), Arc::clone(written));
         self.attempt.inner.background.spawn(async move {
             let (begun, _held) = (inner.clock.monotonic(), held);
-            let (length, unneeded) = (stripe.fragment_length, || answers.closed());
-            let result = job.send_while_needed((&*service, &*inner.clock), request, node, length, unneeded).await;
+            let (length, write) = (stripe.fragment_length, (write_begun, || answers.closed()));
+            let result = job.send_while_needed((&inner, &*service), request, node, length, write).await;
             // One of its disks: the node itself answers, and has others.
             if !matches!(result, Err(ChunkError::Full | ChunkError::Volume(_))) {
                 note_health(&inner, node, begun, &result);

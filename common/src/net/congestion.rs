@@ -2,6 +2,7 @@
 //!
 //! Calls and chunks have time limits, and are sent again after them. With more in flight than a slow line carries in that time, few would end.
 
+use crate::limits::CHUNK_STALL_MS;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::{Semaphore, SemaphorePermit};
@@ -15,8 +16,26 @@ pub struct WindowBounds {
     pub max_bytes: u32,
     /// So many transfers fit, however long they are. At least 1.
     pub transfers_min: usize,
+    /// What a transfer counts as, however short it is.
+    pub transfer_min_bytes: usize,
     /// A transfer that takes longer shrinks it. Until the first does, it may double once more.
     pub slow: Duration,
+}
+
+impl WindowBounds {
+    /// For the chunks that a client sends or receives, each of which crosses its line `copies` times.
+    pub const fn for_chunks(copies: u8) -> WindowBounds {
+        WindowBounds {
+            // Two chunks: more would all end together, and be lost together.
+            min_bytes: copies as u32 * (2 << 20),
+            // The client's memory is the real bound.
+            max_bytes: 1 << 30,
+            transfers_min: copies as usize,
+            // Each has a connection, and on a slow line some of many would starve.
+            transfer_min_bytes: 256 << 10,
+            slow: Duration::from_millis(CHUNK_STALL_MS * 2 / 5),
+        }
+    }
 }
 
 /// Each transfer adds its own share to it, or takes that away if it was slow.
@@ -36,7 +55,8 @@ impl CongestionWindow {
 
     /// Waits for the share of a transfer of `length` bytes, in the order of the calls. Dropping that leaves the size as it is. Cancel-safe.
     pub async fn admit(&self, length: usize) -> SemaphorePermit<'_> {
-        let share = length.min(*self.bytes() / self.bounds.transfers_min).min(self.bounds.min_bytes as usize);
+        let WindowBounds { min_bytes, transfers_min, transfer_min_bytes, .. } = self.bounds;
+        let share = length.max(transfer_min_bytes).min(*self.bytes() / transfers_min).min(min_bytes as usize);
         self.free.acquire_many(share as u32).await.expect("it is never closed")
     }
 
@@ -60,6 +80,68 @@ impl CongestionWindow {
     }
 }
 
+/// How long one transfer has taken.
+#[derive(Clone, Copy, Debug)]
+pub struct Pace {
+    /// Its length.
+    pub bytes: u32,
+    /// Its time.
+    pub took: Duration,
+}
+
+impl Pace {
+    /// Whether it was more than four times as fast as `other`.
+    pub fn outpaces(self, other: Pace) -> bool {
+        // A shorter transfer is not quicker in proportion, since it has the same round trip.
+        other.took > self.took * other.bytes.div_ceil(self.bytes.max(1)).max(1) * 4
+    }
+}
+
+/// The line on which a client sends chunks to all chunkservers. Times are those of its monotonic clock.
+#[derive(Debug)]
+pub struct Uplink {
+    pub(super) window: CongestionWindow,
+    /// The put that has succeeded last.
+    last: Mutex<Option<FinishedPut>>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct FinishedPut {
+    pub(super) bytes: u32,
+    /// When it began to wait for the window.
+    pub(super) asked: Duration,
+    pub(super) admitted: Duration,
+    pub(super) ended: Duration,
+}
+
+impl Default for Uplink {
+    fn default() -> Uplink {
+        Uplink { window: CongestionWindow::new(WindowBounds::for_chunks(3)), last: Mutex::default() }
+    }
+}
+
+impl Uplink {
+    /// Whether a put that was asked for at `asked`, and is `pending`, waits for something else than the line: a later one was much faster.
+    pub fn is_overtaken(&self, asked: Duration, pending: Pace) -> bool {
+        self.compare(|last| last.asked, asked, pending)
+    }
+
+    /// The same without the time that both have waited for the window.
+    pub(super) fn is_overtaken_in_flight(&self, admitted: Duration, pending: Pace) -> bool {
+        self.compare(|last| last.admitted, admitted, pending)
+    }
+
+    pub(super) fn note_success(&self, put: FinishedPut) {
+        *self.last.lock().unwrap_or_else(PoisonError::into_inner) = Some(put);
+    }
+
+    fn compare(&self, start_of: fn(FinishedPut) -> Duration, start: Duration, pending: Pace) -> bool {
+        let Some(last) = *self.last.lock().unwrap_or_else(PoisonError::into_inner) else { return false };
+        let pace = Pace { bytes: last.bytes, took: last.ended.saturating_sub(start_of(last)) };
+        start_of(last) >= start && pace.outpaces(pending)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -73,6 +155,7 @@ mod tests {
         min_bytes: MIN_BYTES as u32,
         max_bytes: MAX_BYTES as u32,
         transfers_min: 8,
+        transfer_min_bytes: 0,
         slow: Duration::from_secs(1),
     };
 
@@ -94,6 +177,19 @@ mod tests {
         for bytes_a_second in [32_000, 125_000, 1_000_000] {
             let (longest, files) = send(&CongestionWindow::new(BOUNDS), bytes_a_second);
             assert!(longest < 5 * BOUNDS.slow && files >= 8, "{longest:?}, {files} files");
+        }
+    }
+
+    #[test]
+    fn a_put_is_overtaken_only_by_a_later_one_that_was_much_faster() {
+        let (uplink, at) = (Uplink::default(), Duration::from_millis);
+        let is_overtaken = |asked, bytes, ms| uplink.is_overtaken(at(asked), Pace { bytes, took: at(ms) });
+        assert!(!is_overtaken(5, 1000, 60_000));
+        uplink.note_success(FinishedPut { bytes: 1000, asked: at(5), admitted: at(95), ended: at(105) });
+        assert!(uplink.is_overtaken_in_flight(at(95), Pace { bytes: 1000, took: at(41) }));
+        assert!(!is_overtaken(6, 1000, 60_000));
+        for (bytes, limit_ms) in [(0, 400), (1000, 400), (3000, 1200)] {
+            assert!(!is_overtaken(5, bytes, limit_ms) && is_overtaken(5, bytes, limit_ms + 1));
         }
     }
 

@@ -56,6 +56,18 @@ impl Liveness {
         let _ = self.hangs.subscribe().wait_for(|hangs| !hangs).await;
     }
 
+    /// Returns once it has hung for `time` without a break. Cancel-safe.
+    pub(super) async fn hung_for(&self, time: Duration) {
+        loop {
+            self.hung().await;
+            tokio::select! {
+                biased;
+                () = self.responsive() => {}
+                () = self.clock.sleep(time) => return,
+            }
+        }
+    }
+
     /// Waits for an `answer` of the peer, and has the peer probed whenever nothing is heard from it meanwhile.
     pub(super) async fn observe<T>(
         self: &Arc<Self>,
@@ -107,7 +119,8 @@ impl Liveness {
         }
     }
 
-    fn heard(&self) -> u64 {
+    /// A count that grows with every answer of the peer, and with every piece of a body.
+    pub fn heard(&self) -> u64 {
         self.heard.load(Ordering::Relaxed)
     }
 }
@@ -172,34 +185,19 @@ impl Drop for Probe {
 
 #[cfg(test)]
 mod tests {
+    use super::super::RemoteChunkserver;
     use super::super::handshake::PeerCredential;
-    use super::super::testing::{QuickClock, StoppableServer};
-    use super::super::{FrameHandler, Peer, RemoteChunkserver};
+    use super::super::testing::{Busy, QuickClock, StoppableServer};
     use super::*;
     use crate::limits::{CALL_TIMEOUT_MS, CONNECT_TIMEOUT_MS};
     use crate::seam::{BodyStream, BoxedIo, OsRandom};
     use crate::wire::chunk::{ChunkError, ChunkService as _};
-    use crate::wire::master::Caller;
     use async_trait::async_trait;
     use futures::FutureExt as _;
     use std::collections::VecDeque;
     use std::sync::Mutex;
 
     const NEVER_MS: u64 = 1 << 40;
-
-    /// Answers nothing but pings.
-    struct Busy;
-
-    #[async_trait]
-    impl FrameHandler for Busy {
-        async fn request(&self, _: &Caller, _: Option<Peer>, _: Service, _: Bytes) -> Option<Bytes> {
-            None
-        }
-
-        async fn message(&self, _: &Caller, _: Service, _: Bytes) -> Option<()> {
-            None
-        }
-    }
 
     /// The first connections fail, each after so many milliseconds. Later ones reach a busy node.
     struct Network(Mutex<VecDeque<u64>>, QuickClock, StoppableServer);

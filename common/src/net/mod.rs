@@ -17,8 +17,8 @@ mod server;
 mod testing;
 
 pub use client::FrameClient;
-pub use congestion::{CongestionWindow, WindowBounds};
+pub use congestion::{CongestionWindow, Pace, Uplink, WindowBounds};
 pub use liveness::Liveness;
-pub use remote_chunk::{RemoteChunkserver, Uplink, token_from_header, token_to_header};
+pub use remote_chunk::{RemoteChunkserver, token_from_header, token_to_header};
 pub use remote_master::RemoteMaster;
 pub use server::{FrameHandler, Peer, serve};

@@ -1,11 +1,15 @@
 //! A chunkserver, reached over the network: bodies by HTTP, everything else in frames.
 
+use super::congestion::FinishedPut;
 use super::handshake::PeerCredential;
-use super::{FrameClient, Liveness};
+use super::{FrameClient, Liveness, Pace, Uplink};
 use crate::auth::Receipt;
 use crate::chunk::{ChunkAddress, VerifiedChunk};
 use crate::ids::{BootCount, ClusterId, NodeId, Slot};
-use crate::limits::{CALL_TIMEOUT_MS, CHUNK_MAX_BYTES, CHUNK_STALL_MS, CLIENT_TRANSFERS_MAX, GROUP_BYTES};
+use crate::limits::{
+    CALL_TIMEOUT_MS, CHUNK_MAX_BYTES, CHUNK_STALL_MS, CLIENT_TRANSFERS_MAX, GROUP_BYTES, SILENCE_MAX_MS, SILENCE_MS,
+    incoming_body_ms,
+};
 use crate::seam::{BodyStream, CallError, Clock, Random, Transport};
 use crate::wire::backup_search::{BackupAnswer, BackupQuery};
 use crate::wire::chunk::{
@@ -31,6 +35,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 
 /// Longest body of an error answer.
 const ERROR_MAX_BYTES: usize = 16 << 10;
+const STALL: Duration = Duration::from_millis(CHUNK_STALL_MS);
 
 /// A chunkserver elsewhere.
 pub struct RemoteChunkserver {
@@ -40,6 +45,8 @@ pub struct RemoteChunkserver {
     clock: Arc<dyn Clock>,
     /// `None`: transfers are not bounded.
     turns: Option<Semaphore>,
+    /// `None`: a whole put has no more time than any other step.
+    uplink: Option<Arc<Uplink>>,
     /// Grows whenever a transfer makes progress.
     steps: AtomicU64,
 }
@@ -57,12 +64,17 @@ impl RemoteChunkserver {
         let (transport_, clock_) = (Arc::clone(&transport), Arc::clone(&clock));
         let frames = Arc::new(FrameClient::new(address, transport_, clock_, random, credential, cluster));
         let liveness = Liveness::new(Arc::clone(&frames), Arc::clone(&transport), Arc::clone(&clock));
-        RemoteChunkserver { frames, liveness, transport, clock, turns: None, steps: AtomicU64::new(0) }
+        RemoteChunkserver { frames, liveness, transport, clock, turns: None, uplink: None, steps: AtomicU64::new(0) }
     }
 
     /// The same with at most [`CLIENT_TRANSFERS_MAX`] puts and gets at a time. More wait, for as long as those make progress.
     pub fn bounded(self) -> RemoteChunkserver {
         RemoteChunkserver { turns: Some(Semaphore::new(CLIENT_TRANSFERS_MAX)), ..self }
+    }
+
+    /// The same with puts that wait for room on `uplink`, and then have as long as the node allows for a body.
+    pub fn behind(self, uplink: Option<Arc<Uplink>>) -> RemoteChunkserver {
+        RemoteChunkserver { uplink, ..self }
     }
 
     /// Its base URL.
@@ -114,7 +126,7 @@ impl RemoteChunkserver {
             tokio::select! {
                 biased;
                 turn = &mut turn => return Ok(Some(turn.expect("it is never closed"))),
-                () = self.clock.sleep(Duration::from_millis(CHUNK_STALL_MS)) => {}
+                () = self.clock.sleep(STALL) => {}
             }
             if self.steps.load(Ordering::Relaxed) == before {
                 return Err(ChunkError::Unavailable(format!("{} made no progress", self.frames.address())));
@@ -124,20 +136,84 @@ impl RemoteChunkserver {
 
     /// Waits for `step` of an exchange, at most the stall limit.
     async fn unless_stalled<T>(&self, step: impl Future<Output = Result<T, CallError>>) -> Result<T, ChunkError> {
+        self.unless(self.clock.sleep(STALL), step).await
+    }
+
+    /// Waits for `step` of an exchange, at most until that has `stalled`.
+    async fn unless<T>(
+        &self,
+        stalled: impl Future<Output = ()>,
+        step: impl Future<Output = Result<T, CallError>>,
+    ) -> Result<T, ChunkError> {
         tokio::select! {
             biased;
             result = self.liveness.observe(step) => {
                 self.steps.fetch_add(1, Ordering::Relaxed);
                 result.map_err(call_error)
             }
-            () = self.clock.sleep(Duration::from_millis(CHUNK_STALL_MS)) => {
-                Err(ChunkError::Unknown(format!("{} made no progress", self.frames.address())))
+            () = stalled => Err(ChunkError::Unknown(format!("{} made no progress", self.frames.address()))),
+        }
+    }
+
+    /// Sends a put when the line has room for it. A sender cannot see how much of a body has arrived, but the node can, and refuses one that
+    /// stalls. So the put has all the time that the node allows, unless the node hangs.
+    async fn send_in_turn(
+        &self,
+        uplink: &Uplink,
+        request: Request<Bytes>,
+    ) -> Result<http::Response<BodyStream>, ChunkError> {
+        let (length, asked) = (request.body().len(), self.clock.monotonic());
+        let mut share = uplink.window.admit(length).await;
+        // The caller's patience with a pause may be used up by now, and all that have queued would fail at once.
+        while self.liveness.hangs() {
+            drop(share);
+            tokio::select! {
+                biased;
+                () = self.liveness.responsive() => {}
+                () = self.clock.sleep(STALL) => self.must_not_hang()?,
+            }
+            share = uplink.window.admit(length).await;
+        }
+        let (bytes, admitted) = (length as u32, self.clock.monotonic());
+        let stalled = async {
+            // Finding out that it hangs has taken the rest.
+            let hung = self.liveness.hung_for(STALL - Duration::from_millis(SILENCE_MAX_MS));
+            tokio::select! {
+                biased;
+                _ = futures::future::join(hung, self.clock.sleep(STALL)) => {}
+                () = self.clock.sleep(Duration::from_millis(incoming_body_ms(length)) + STALL) => {}
+            }
+        };
+        let mut sending = pin!(async {
+            let _turn = self.turn().await?;
+            let answer = self.http(request, stalled).await?;
+            uplink.note_success(FinishedPut { bytes, asked, admitted, ended: self.clock.monotonic() });
+            Ok(answer)
+        });
+        loop {
+            tokio::select! {
+                biased;
+                answer = &mut sending => {
+                    uplink.window.note(share, self.clock.monotonic().saturating_sub(admitted), answer.is_ok());
+                    return answer;
+                }
+                () = self.clock.sleep(Duration::from_millis(SILENCE_MS)) => {}
+            }
+            let took = self.clock.monotonic().saturating_sub(admitted);
+            // It is the node that is slow, so puts to other nodes need not wait for this one.
+            if self.liveness.hangs() || uplink.is_overtaken_in_flight(admitted, Pace { bytes, took }) {
+                drop(share);
+                return sending.await;
             }
         }
     }
 
-    async fn http(&self, request: Request<Bytes>) -> Result<http::Response<BodyStream>, ChunkError> {
-        let answer = self.unless_stalled(self.transport.http(self.frames.address(), request)).await?;
+    async fn http(
+        &self,
+        request: Request<Bytes>,
+        stalled: impl Future<Output = ()>,
+    ) -> Result<http::Response<BodyStream>, ChunkError> {
+        let answer = self.unless(stalled, self.transport.http(self.frames.address(), request)).await?;
         if answer.status() == StatusCode::OK {
             return Ok(answer);
         }
@@ -196,7 +272,7 @@ impl ChunkService for RemoteChunkserver {
     }
 
     async fn put(&self, request: PutChunk, chunk: VerifiedChunk) -> Result<Receipt, ChunkError> {
-        let _turn = self.turn().await?;
+        self.must_not_hang()?;
         let head = Request::builder()
             .method(Method::PUT)
             .uri(format!("/v1/chunks/{}", request.address))
@@ -208,7 +284,14 @@ impl ChunkService for RemoteChunkserver {
             false => head,
         };
         let request = head.body(chunk.data().clone()).expect("all parts are printable");
-        let answer = self.http(request).await?;
+        let answer = match &self.uplink {
+            // Boxed: a gateway's puts need not carry its state.
+            Some(uplink) => Box::pin(self.send_in_turn(uplink, request)).await?,
+            None => {
+                let _turn = self.turn().await?;
+                self.http(request, self.clock.sleep(STALL)).await?
+            }
+        };
         let body = self.collect(answer.into_body(), ERROR_MAX_BYTES).await?;
         decode(&body).map_err(|error| ChunkError::Unknown(error.to_string()))
     }
@@ -219,7 +302,8 @@ impl ChunkService for RemoteChunkserver {
             .method(Method::GET)
             .uri(format!("/v1/chunks/{}?start={}&end={}", request.address, request.start, request.end))
             .header(header::TOKEN, token_to_header(&request.token));
-        let answer = self.http(head.body(Bytes::new()).expect("all parts are printable")).await?;
+        let answer =
+            self.http(head.body(Bytes::new()).expect("all parts are printable"), self.clock.sleep(STALL)).await?;
         let chunk_length = number(answer.headers(), header::CHUNK_LENGTH)?;
         let start = number(answer.headers(), header::SLICE_START)?;
         if chunk_length > CHUNK_MAX_BYTES || start > request.start {
@@ -298,10 +382,11 @@ impl ChunkService for RemoteChunkserver {
 
 #[cfg(test)]
 mod tests {
-    use super::super::testing::QuickClock;
+    use super::super::testing::{Busy, QuickClock, StoppableServer};
     use super::*;
-    use crate::seam::{HttpTransport, OsRandom, TlsTrust};
-    use futures::FutureExt as _;
+    use crate::seam::{BoxedIo, HttpTransport, OsRandom, TlsTrust};
+    use futures::future::join_all;
+    use futures::{FutureExt as _, StreamExt as _};
 
     #[tokio::test]
     async fn a_transfer_waits_for_its_turn_as_long_as_others_make_progress() {
@@ -324,5 +409,76 @@ mod tests {
         };
         let (turn, ()) = tokio::join!(node.turn(), slow_line);
         assert!(matches!(turn, Ok(Some(_))));
+    }
+
+    /// Carries one body after the other, each in `body_time`, to a node that answers pings.
+    struct SlowLine {
+        clock: QuickClock,
+        node: StoppableServer,
+        body_time: Duration,
+        wire: tokio::sync::Mutex<()>,
+        /// Nothing connects before then.
+        down_until: Duration,
+    }
+
+    #[async_trait]
+    impl Transport for SlowLine {
+        async fn connect(&self, address: &str) -> Result<BoxedIo, CallError> {
+            self.clock.sleep(self.down_until.saturating_sub(self.clock.monotonic())).await;
+            self.node.connect(address).await
+        }
+
+        async fn http(&self, _: &str, _: Request<Bytes>) -> Result<http::Response<BodyStream>, CallError> {
+            let _wire = self.wire.lock().await;
+            self.clock.sleep(self.down_until.saturating_sub(self.clock.monotonic()) + self.body_time).await;
+            Ok(http::Response::new(futures::stream::empty().boxed()))
+        }
+    }
+
+    /// Times are in milliseconds.
+    fn node_on_line(clock: &QuickClock, body_time: u64, down_until: u64) -> RemoteChunkserver {
+        let [body_time, down_until] = [body_time, down_until].map(Duration::from_millis);
+        let node = StoppableServer::new(Arc::new(Busy));
+        let line = Arc::new(SlowLine { clock: clock.clone(), node, body_time, wire: Default::default(), down_until });
+        let (random, nobody) = (Arc::new(OsRandom), PeerCredential::anonymous());
+        RemoteChunkserver::new("node".into(), line, Arc::new(clock.clone()), random, nobody, None)
+    }
+
+    /// Sends `count` MiB as puts that all begin at once. Returns how many succeed, and when the last has ended. Times are in seconds.
+    async fn puts(count: usize, body_time: u64, down_until: u64) -> (usize, u64) {
+        let clock = QuickClock::default();
+        let node = node_on_line(&clock, body_time * 1_000, down_until * 1_000);
+        let (uplink, body) = (Uplink::default(), Bytes::from(vec![0; 1 << 20]));
+        let answers = join_all((0..count).map(|_| node.send_in_turn(&uplink, Request::new(body.clone())))).await;
+        (answers.iter().filter(|answer| answer.is_ok()).count(), clock.monotonic().as_secs())
+    }
+
+    #[tokio::test]
+    async fn puts_to_a_slow_node_leave_the_line_to_others() {
+        let clock = QuickClock::default();
+        let (slow, fast) = (node_on_line(&clock, 60_000, 0), node_on_line(&clock, 10, 0));
+        let (uplink, body) = (Uplink::default(), Bytes::from(vec![0; 1 << 20]));
+        let puts = futures::stream::FuturesUnordered::new();
+        for node in [&slow, &slow, &fast].repeat(20) {
+            puts.push(node.send_in_turn(&uplink, Request::new(body.clone())));
+        }
+        assert_eq!(puts.take(20).filter(|answer| std::future::ready(answer.is_ok())).count().await, 20);
+        assert!(clock.monotonic() < STALL, "{:?}", clock.monotonic());
+    }
+
+    #[tokio::test]
+    async fn puts_wait_for_a_slow_line_without_using_up_their_time() {
+        assert_eq!(puts(8, 20, 0).await, (8, 160));
+    }
+
+    #[tokio::test]
+    async fn puts_that_have_queued_outlast_a_pause() {
+        assert_eq!(puts(8, 1, 5).await.0, 8);
+    }
+
+    #[tokio::test]
+    async fn a_put_ends_if_its_node_hangs_or_never_answers() {
+        assert_eq!(puts(1, 1, 1_000).await, (0, 10));
+        assert_eq!(puts(1, 1_000, 0).await, (0, 134));
     }
 }

@@ -1,9 +1,10 @@
 //! Test doubles for framed connections: time that passes as fast as it can, and a server that can be stopped.
 
 use super::handshake::{SecretLookup, Verifier};
-use super::{FrameHandler, serve};
+use super::{FrameHandler, Peer, serve};
 use crate::ids::{ClusterId, Generation};
 use crate::seam::{BodyStream, BoxedIo, CallError, Clock, OsRandom, SystemClock, Transport};
+use crate::wire::frame::Service;
 use crate::wire::master::Caller;
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -87,6 +88,20 @@ impl Clock for QuickClock {
                 }
             }
         })
+    }
+}
+
+/// Answers nothing but pings.
+pub(super) struct Busy;
+
+#[async_trait]
+impl FrameHandler for Busy {
+    async fn request(&self, _: &Caller, _: Option<Peer>, _: Service, _: Bytes) -> Option<Bytes> {
+        None
+    }
+
+    async fn message(&self, _: &Caller, _: Service, _: Bytes) -> Option<()> {
+        None
     }
 }
 
