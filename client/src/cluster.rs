@@ -7,7 +7,7 @@ use cairn_common::coding::Coding;
 use cairn_common::ids::{Epoch, NodeId};
 use cairn_common::membership::{Membership, Node};
 use cairn_common::net::handshake::PeerCredential;
-use cairn_common::net::{CongestionWindow, FrameClient, Liveness, RemoteChunkserver, Uplink, WindowBounds};
+use cairn_common::net::{Downlink, FrameClient, Liveness, RemoteChunkserver, Uplink, WindowTurn};
 use cairn_common::ring::{Ring, RingError};
 use cairn_common::seam::{Clock, Random, Transport};
 use cairn_common::wire::chunk::ChunkService;
@@ -16,7 +16,6 @@ use futures::stream::FuturesUnordered;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
-use tokio::sync::SemaphorePermit;
 
 /// How long a client that has a relay waits for a chunkserver to answer directly. One that takes longer is no better way.
 const GREETING_PATIENCE: Duration = Duration::from_secs(1);
@@ -76,22 +75,6 @@ impl ClusterView {
     }
 }
 
-/// The room of one read on a client's line.
-pub(crate) struct ReadTurn<'a> {
-    clock: &'a dyn Clock,
-    /// With the time when it began. `None`: the line is not watched.
-    held: Option<(&'a CongestionWindow, SemaphorePermit<'a>, Duration)>,
-}
-
-impl ReadTurn<'_> {
-    /// The bytes have arrived.
-    pub(crate) fn succeeded(self) {
-        if let Some((window, share, begun)) = self.held {
-            window.note(share, self.clock.monotonic().saturating_sub(begun), true);
-        }
-    }
-}
-
 /// Connections to chunkservers, kept for as long as their addresses stay the same.
 pub(crate) struct ChunkserverConnections {
     transport: Arc<dyn Transport>,
@@ -101,7 +84,7 @@ pub(crate) struct ChunkserverConnections {
     /// Of a client that knows the cluster by one address.
     relay: Option<Arc<Relay>>,
     /// For the reads of a client that is no node.
-    downlink: Option<CongestionWindow>,
+    downlink: Option<Downlink>,
     /// For its puts, unless it has a better way on a slow line.
     uplink: Option<Arc<Uplink>>,
     remote: Mutex<BTreeMap<NodeId, (String, Arc<RemoteChunkserver>)>>,
@@ -120,13 +103,12 @@ impl ChunkserverConnections {
 
     /// The same for a client that is no node. It takes no more than one client's share of a chunkserver, and its line may be slow.
     pub(crate) fn outside(self) -> ChunkserverConnections {
-        let downlink = CongestionWindow::new(WindowBounds::for_chunks(1));
-        ChunkserverConnections { downlink: Some(downlink), uplink: Some(Arc::default()), ..self }
+        ChunkserverConnections { downlink: Some(Downlink::default()), uplink: Some(Arc::default()), ..self }
     }
 
-    /// Whether it was made [`outside`](Self::outside).
-    pub(crate) fn is_outside(&self) -> bool {
-        self.downlink.is_some()
+    /// The line on which its reads queue, if it was made [`outside`](Self::outside).
+    pub(crate) fn downlink(&self) -> Option<&Downlink> {
+        self.downlink.as_ref()
     }
 
     /// The line on which its puts queue.
@@ -134,13 +116,9 @@ impl ChunkserverConnections {
         self.uplink.as_deref()
     }
 
-    /// Waits until the line has room for a read of `length` bytes, with its hedges. Cancel-safe.
-    pub(crate) async fn read_turn(&self, length: u32) -> ReadTurn<'_> {
-        let held = match &self.downlink {
-            Some(window) => Some((window, window.admit(length as usize).await, self.clock.monotonic())),
-            None => None,
-        };
-        ReadTurn { clock: &*self.clock, held }
+    /// Waits until the line has room for a read of `length` bytes, with its hedges. `None`: in a node. Cancel-safe.
+    pub(crate) async fn read_turn(&self, length: u32) -> Option<WindowTurn<'_>> {
+        Some(self.downlink()?.window.admit(length as usize, &*self.clock).await)
     }
 
     /// The same for a client that has a relay.
@@ -250,7 +228,7 @@ impl ChunkserverConnections {
             Some(view.membership.cluster),
         );
         let chunkserver =
-            Arc::new(if self.is_outside() { chunkserver.bounded().behind(self.uplink.clone()) } else { chunkserver });
+            Arc::new(if self.downlink.is_some() { chunkserver.bounded().behind(self.uplink.clone()) } else { chunkserver });
         remote.insert(node, (address.clone(), Arc::clone(&chunkserver)));
         Some(chunkserver)
     }

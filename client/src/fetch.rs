@@ -153,7 +153,9 @@ pub(crate) async fn read_any_form(
         let turn = inner.directory.read_turn(wanted.end - wanted.start).await;
         match stripes::read(inner, wanted, stripe).await {
             Ok(pieces) => {
-                turn.succeeded();
+                if let Some(turn) = turn {
+                    turn.end(true);
+                }
                 return Ok(pieces.into());
             }
             Err(more) => {
@@ -227,7 +229,9 @@ async fn ask_all(
         };
         match answer {
             Some((_, Ok(bytes))) => {
-                turn.succeeded();
+                if let Some(turn) = turn {
+                    turn.end(true);
+                }
                 return Some(bytes);
             }
             Some((node, Err(error))) => {
@@ -273,7 +277,9 @@ pub(crate) fn note_read(
     match result {
         Ok(bytes) => {
             inner.health.answered(node, took);
-            inner.health.read(Pace { bytes: bytes.len() as u32, took });
+            if let Some(downlink) = inner.directory.downlink() {
+                downlink.note_success(Pace { bytes: bytes.len() as u32, took });
+            }
         }
         // One of its disks: the node itself answers, and has others.
         Err(ChunkError::Volume(_)) => {}

@@ -1,7 +1,6 @@
 //! What a client has learnt about chunkservers by talking to them: which are fast, and which to leave alone for a while.
 
 use cairn_common::ids::NodeId;
-use cairn_common::net::Pace;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -28,8 +27,6 @@ pub(crate) struct NodeHealth {
     nodes: Mutex<BTreeMap<NodeId, NodeStats>>,
     /// Reads of stripes that hedges have not used up.
     hedge_credit: AtomicU32,
-    /// Of the read that has ended last.
-    last_read: Mutex<Option<Pace>>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -70,16 +67,6 @@ impl NodeHealth {
         let nodes = self.nodes.lock().unwrap_or_else(PoisonError::into_inner);
         let usual = nodes.get(&node).map_or(HEDGE_MAX / HEDGE_FACTOR, |record| record.usual);
         (usual * HEDGE_FACTOR).clamp(HEDGE_MIN, HEDGE_MAX)
-    }
-
-    /// A read has ended.
-    pub(crate) fn read(&self, pace: Pace) {
-        *self.last_read.lock().unwrap_or_else(PoisonError::into_inner) = Some(pace);
-    }
-
-    /// Whether a `pending` read is much slower than the last one to end.
-    pub(crate) fn is_outpaced(&self, pending: Pace) -> bool {
-        self.last_read.lock().unwrap_or_else(PoisonError::into_inner).is_some_and(|last| last.outpaces(pending))
     }
 
     /// Counts a read of a stripe.

@@ -51,15 +51,13 @@ pub(crate) async fn read_is_late(inner: &ClientInner, node: NodeId, length: u32)
     if directory.relay().is_some() {
         return std::future::pending().await;
     }
-    if !directory.is_outside() {
-        return clock.sleep(health.hedge_after(node)).await;
-    }
+    let Some(downlink) = directory.downlink() else { return clock.sleep(health.hedge_after(node)).await };
     let begun = clock.monotonic();
     loop {
         let heard = directory.heard(node);
         clock.sleep(health.hedge_after(node)).await;
         let took = clock.monotonic().saturating_sub(begun);
-        if directory.heard(node) == heard || health.is_outpaced(Pace { bytes: length, took }) {
+        if directory.heard(node) == heard || downlink.is_outpaced(Pace { bytes: length, took }) {
             return;
         }
     }

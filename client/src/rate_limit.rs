@@ -1,7 +1,7 @@
 //! Limits the combined transfer rate of several files.
 //!
 //! Files are slowed where they are read and where they are written, not on the wire: a transfer to a chunkserver that was begun runs at full
-//! speed, so that no network timeout mistakes throttling for a fault. The price: bytes flow in bursts of a chunk, and what the replicas of a
+//! speed, so that no network timeout mistakes throttling for a fault. The price: bytes flow in bursts of several chunks, and what the replicas of a
 //! chunk cost on the wire is not counted.
 
 use crate::ByteSource;

@@ -4,7 +4,7 @@ use crate::context::CommandContext;
 use crate::failure::{Exit, Failure};
 use crate::jobs::{CALL_BYTES, THIRD_OF_JOB_MAX_BYTES};
 use crate::output::OutputRecord;
-use cairn_common::seam::{Clock as _, SystemClock};
+use cairn_common::seam::SystemClock;
 use futures::future::OptionFuture;
 use futures::{Stream, StreamExt as _};
 
@@ -195,12 +195,12 @@ where
         let _turn = session.jobs.admit(length).await;
         // A large file is slow on any line, and takes a whole job.
         let share = OptionFuture::from(
-            length.filter(|it| *it <= THIRD_OF_JOB_MAX_BYTES).map(|it| window.admit(it as usize + CALL_BYTES)),
+            length.filter(|it| *it <= THIRD_OF_JOB_MAX_BYTES).map(|it| window.admit(it as usize + CALL_BYTES, clock)),
         );
-        let (share, begun) = (share.await, clock.monotonic());
+        let share = share.await;
         let outcome = work(item).await;
         if let Some(share) = share {
-            window.note(share, clock.monotonic().saturating_sub(begun), matches!(outcome, Ok(ItemOutcome::Done(1..))));
+            share.end(matches!(outcome, Ok(ItemOutcome::Done(1..))));
         }
         outcome
     };

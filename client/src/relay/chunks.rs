@@ -68,10 +68,9 @@ impl Relay {
 
     /// Posts a chunk when the line has room for it.
     async fn post_in_turn(&self, head: http::request::Builder, bytes: Bytes) -> Result<QuorumOutcome, RelayError> {
-        let share = self.uplink.admit(bytes.len()).await;
-        let begun = self.clock.monotonic();
+        let turn = self.uplink.admit(bytes.len(), &*self.clock).await;
         let answer = self.post(head, bytes, PATIENCE).await;
-        self.uplink.note(share, self.clock.monotonic().saturating_sub(begun), answer.is_ok());
+        turn.end(answer.is_ok());
         answer
     }
 

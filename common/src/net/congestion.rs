@@ -3,6 +3,7 @@
 //! Calls and chunks have time limits, and are sent again after them. With more in flight than a slow line carries in that time, few would end.
 
 use crate::limits::CHUNK_STALL_MS;
+use crate::seam::Clock;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::{Semaphore, SemaphorePermit};
@@ -53,15 +54,19 @@ impl CongestionWindow {
         CongestionWindow { bounds, free: Semaphore::new(bytes), bytes: Mutex::new(bytes) }
     }
 
-    /// Waits for the share of a transfer of `length` bytes, in the order of the calls. Dropping that leaves the size as it is. Cancel-safe.
-    pub async fn admit(&self, length: usize) -> SemaphorePermit<'_> {
+    /// Waits for the turn of a transfer of `length` bytes, in the order of the calls. Cancel-safe.
+    pub async fn admit<'a>(&'a self, length: usize, clock: &'a dyn Clock) -> WindowTurn<'a> {
+        let share = self.share(length).await;
+        WindowTurn { window: self, share, clock, admitted: clock.monotonic() }
+    }
+
+    async fn share(&self, length: usize) -> SemaphorePermit<'_> {
         let WindowBounds { min_bytes, transfers_min, transfer_min_bytes, .. } = self.bounds;
         let share = length.max(transfer_min_bytes).min(*self.bytes() / transfers_min).min(min_bytes as usize);
         self.free.acquire_many(share as u32).await.expect("it is never closed")
     }
 
-    /// The transfer of `share` `took` so long. One that was skipped or has failed says nothing by being quick.
-    pub fn note(&self, mut share: SemaphorePermit<'_>, took: Duration, was_transferred: bool) {
+    fn note(&self, mut share: SemaphorePermit<'_>, took: Duration, was_transferred: bool) {
         let mut bytes = self.bytes();
         if took < self.bounds.slow {
             // Tiny transfers leave most of it unused, and do not show that the line carries more.
@@ -80,6 +85,21 @@ impl CongestionWindow {
     }
 }
 
+/// The room of one transfer in a [`CongestionWindow`]. Dropping it leaves the window's size as it is.
+pub struct WindowTurn<'a> {
+    window: &'a CongestionWindow,
+    share: SemaphorePermit<'a>,
+    clock: &'a dyn Clock,
+    pub(super) admitted: Duration,
+}
+
+impl WindowTurn<'_> {
+    /// The transfer has ended. One that was skipped or has failed says nothing by being quick.
+    pub fn end(self, was_transferred: bool) {
+        self.window.note(self.share, self.clock.monotonic().saturating_sub(self.admitted), was_transferred);
+    }
+}
+
 /// How long one transfer has taken.
 #[derive(Clone, Copy, Debug)]
 pub struct Pace {
@@ -91,9 +111,36 @@ pub struct Pace {
 
 impl Pace {
     /// Whether it was more than four times as fast as `other`.
-    pub fn outpaces(self, other: Pace) -> bool {
+    fn outpaces(self, other: Pace) -> bool {
         // A shorter transfer is not quicker in proportion, since it has the same round trip.
         other.took > self.took * other.bytes.div_ceil(self.bytes.max(1)).max(1) * 4
+    }
+}
+
+/// The line on which a client receives chunks from all chunkservers.
+#[derive(Debug)]
+pub struct Downlink {
+    /// A read has one turn, with its hedges.
+    pub window: CongestionWindow,
+    /// The read that has succeeded last.
+    last: Mutex<Option<Pace>>,
+}
+
+impl Default for Downlink {
+    fn default() -> Downlink {
+        Downlink { window: CongestionWindow::new(WindowBounds::for_chunks(1)), last: Mutex::default() }
+    }
+}
+
+impl Downlink {
+    /// A read from one node has succeeded.
+    pub fn note_success(&self, read: Pace) {
+        *self.last.lock().unwrap_or_else(PoisonError::into_inner) = Some(read);
+    }
+
+    /// Whether a `pending` read is much slower than the last one to succeed.
+    pub fn is_outpaced(&self, pending: Pace) -> bool {
+        self.last.lock().unwrap_or_else(PoisonError::into_inner).is_some_and(|last| last.outpaces(pending))
     }
 }
 
@@ -163,7 +210,7 @@ mod tests {
     fn send(window: &CongestionWindow, bytes_a_second: u32) -> (Duration, usize) {
         let (mut now, mut line, mut most) = (Duration::ZERO, VecDeque::new(), (Duration::ZERO, 0));
         for _ in 0..5_000 {
-            line.extend(std::iter::from_fn(|| window.admit(LENGTH).now_or_never()).map(|share| (share, now)));
+            line.extend(std::iter::from_fn(|| window.share(LENGTH).now_or_never()).map(|share| (share, now)));
             now += Duration::from_secs(LENGTH as u64) / bytes_a_second;
             let (share, begun) = line.pop_front().unwrap();
             window.note(share, now - begun, true);
@@ -196,7 +243,7 @@ mod tests {
     #[test]
     fn it_does_not_grow_while_it_is_not_used() {
         let window = CongestionWindow::new(BOUNDS);
-        window.note(window.admit(100).now_or_never().unwrap(), Duration::ZERO, true);
+        window.note(window.share(100).now_or_never().unwrap(), Duration::ZERO, true);
         assert_eq!(*window.bytes(), MIN_BYTES);
     }
 

@@ -17,7 +17,7 @@ mod server;
 mod testing;
 
 pub use client::FrameClient;
-pub use congestion::{CongestionWindow, Pace, Uplink, WindowBounds};
+pub use congestion::{CongestionWindow, Downlink, Pace, Uplink, WindowBounds, WindowTurn};
 pub use liveness::Liveness;
 pub use remote_chunk::{RemoteChunkserver, token_from_header, token_to_header};
 pub use remote_master::RemoteMaster;

@@ -163,7 +163,7 @@ impl RemoteChunkserver {
         request: Request<Bytes>,
     ) -> Result<http::Response<BodyStream>, ChunkError> {
         let (length, asked) = (request.body().len(), self.clock.monotonic());
-        let mut share = uplink.window.admit(length).await;
+        let mut share = uplink.window.admit(length, &*self.clock).await;
         // The caller's patience with a pause may be used up by now, and all that have queued would fail at once.
         while self.liveness.hangs() {
             drop(share);
@@ -172,9 +172,9 @@ impl RemoteChunkserver {
                 () = self.liveness.responsive() => {}
                 () = self.clock.sleep(STALL) => self.must_not_hang()?,
             }
-            share = uplink.window.admit(length).await;
+            share = uplink.window.admit(length, &*self.clock).await;
         }
-        let (bytes, admitted) = (length as u32, self.clock.monotonic());
+        let (bytes, admitted) = (length as u32, share.admitted);
         let stalled = async {
             // Finding out that it hangs has taken the rest.
             let hung = self.liveness.hung_for(STALL - Duration::from_millis(SILENCE_MAX_MS));
@@ -194,7 +194,7 @@ impl RemoteChunkserver {
             tokio::select! {
                 biased;
                 answer = &mut sending => {
-                    uplink.window.note(share, self.clock.monotonic().saturating_sub(admitted), answer.is_ok());
+                    share.end(answer.is_ok());
                     return answer;
                 }
                 () = self.clock.sleep(Duration::from_millis(SILENCE_MS)) => {}
