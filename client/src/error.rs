@@ -137,11 +137,7 @@ pub enum GetError {
         length: u64,
     },
     /// No good replica of a chunk could be read. What was yielded before is right; the rest is missing.
-    #[error(
-        "{path}: {}no good replica of chunk {address:?} at offset {offset} could be read{}",
-        if is_lost(tried) { "the file is damaged: " } else { "" },
-        reasons(tried)
-    )]
+    #[error("{path}: {}{}", unreadable(address, *offset, tried), reasons(tried))]
     ChunkUnreadable {
         /// Which file.
         path: FilePath,
@@ -183,6 +179,15 @@ fn is_lost(tried: &[(NodeId, ChunkError)]) -> bool {
     !tried.is_empty() && tried.iter().all(|(_, error)| gone(error))
 }
 
+fn unreadable(address: &ChunkAddress, offset: u64, tried: &[(NodeId, ChunkError)]) -> String {
+    let chunk = format!("chunk {address:?} at offset {offset}");
+    if is_lost(tried) {
+        format!("the file is damaged: no good replica of {chunk} could be read")
+    } else {
+        format!("{chunk} cannot be read at the moment, and is not known to be lost")
+    }
+}
+
 impl GetError {
     /// What the caller can do.
     pub fn kind(&self) -> ErrorKind {
@@ -199,6 +204,14 @@ impl GetError {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_node_that_does_not_answer_is_no_loss_of_data() {
+        let address = ChunkAddress::of(cairn_common::ids::Domain(0), b"a");
+        let says = |error| unreadable(&address, 0, &[(NodeId(1), ChunkError::Absent), (NodeId(2), error)]);
+        assert!(says(ChunkError::Damaged).starts_with("the file is damaged"));
+        assert!(says(ChunkError::Unavailable("the connection broke".to_owned())).ends_with("not known to be lost"));
+    }
 
     #[test]
     fn a_search_of_many_nodes_names_the_one_that_matters_first() {
