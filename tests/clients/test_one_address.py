@@ -1,5 +1,6 @@
 """The command line through one address: nginx at its defaults, below a path, in front of two gateways; Caddy; a company's proxy."""
 
+import collections
 import contextlib
 import http.server
 import io
@@ -230,17 +231,18 @@ def test_a_download_ends_when_the_masters_lose_their_majority(base, tmp_path):
 
 
 @contextlib.contextmanager
-def behind_a_faulty_proxy(cluster, folder, fault_of):
-    """A laptop whose calls, numbered from 0, are answered as `fault_of` says: "cut" off, with a status, or by the gateway."""
+def behind_a_faulty_proxy(cluster, folder, fault_of, by_body=False):
+    """A laptop whose calls, numbered from 0 or known by their bodies, are answered as `fault_of` says: "cut" off, with a status, or by the gateway."""
 
     class Faulty(http.server.BaseHTTPRequestHandler):
         calls = itertools.count()
 
         def do_POST(self):
-            body, fault = self.rfile.read(int(self.headers["content-length"])), fault_of(next(self.calls))
+            body = self.rfile.read(int(self.headers["content-length"]))
+            fault = fault_of(body if by_body else next(self.calls))
             status, headers, answered = fault, {}, b""
             if fault in (None, "cut"):
-                request = urllib.request.Request(cluster.api + self.path, body, {"Authorization": self.headers["authorization"]})
+                request = urllib.request.Request(cluster.api + self.path, body, dict(self.headers))
                 with urllib.request.urlopen(request) as answer:
                     status, headers, answered = 200, {"Content-Type": answer.headers["content-type"]}, answer.read()
             self.send_response(status)
@@ -263,6 +265,25 @@ def behind_a_faulty_proxy(cluster, folder, fault_of):
 def test_a_first_call_that_is_cut_off_or_finds_no_gateway_ready_is_repeated(behind, tmp_path, faults):
     with behind_a_faulty_proxy(behind, tmp_path, dict(enumerate(faults)).get) as laptop:
         laptop.run("ls")
+
+
+def test_chunks_that_a_poor_line_cuts_off_are_stored_whole(behind, tmp_path):
+    behind.cli("mb", "poor")
+    (tmp_path / "file").write_bytes(os.urandom(32 << 20))
+    tries = collections.Counter()
+
+    def cut_later_ones_twice(body):
+        if len(body) <= 1 << 20:
+            return None
+        is_later = body in tries or len(tries) >= 4
+        tries[body] += 1
+        return "cut" if is_later and tries[body] <= 2 else None
+
+    with behind_a_faulty_proxy(behind, tmp_path, cut_later_ones_twice, by_body=True) as laptop:
+        laptop.relayed("put", tmp_path / "file", "cairn://poor/relayed")
+    behind.cli("put", tmp_path / "file", "cairn://poor/direct")
+    relayed, direct = (json.loads(behind.cli("--json", "stat", f"cairn://poor/{key}").stdout.splitlines()[0]) for key in ("relayed", "direct"))
+    assert relayed["etag"] == direct["etag"] and max(tries.values()) == 3
 
 
 def test_asking_where_a_file_is_takes_no_more_connections_than_a_small_gateway_allows(behind, tmp_path):

@@ -35,6 +35,7 @@ impl Relay {
             return failed(ChunkError::BadRequest("the chunk is too large for the proxy".to_owned()));
         }
         let (mut pauses, mut breaks) = (RETRY_PAUSES_MS.into_iter().map(Duration::from_millis), 0);
+        let is_long = bytes.is_some() && write.length > LIMITED_BYTES;
         loop {
             let head = http::Request::post(relay::WRITE).header(header::TOKEN, token_to_header(write));
             let answer = match &bytes {
@@ -42,13 +43,17 @@ impl Relay {
                 None => self.post(head, Bytes::new(), PATIENCE).await,
             };
             let error = match answer {
-                Ok(outcome) => return Ok(outcome),
+                Ok(outcome) => {
+                    self.has_passed_long.fetch_or(is_long, Ordering::Relaxed);
+                    return Ok(outcome);
+                }
                 Err(error) => error,
             };
             // A proxy may close the connection on a body that is too large before its answer has been read, and then does so each time.
             breaks += u32::from(matches!(error, RelayError::Broken(_)));
-            let is_limit = matches!(error, RelayError::TooLarge(_)) || breaks > 1;
-            if is_limit && bytes.is_some() && write.length > LIMITED_BYTES {
+            // Once a long one has passed, a poor line is the likelier cause.
+            let breaks_max = if self.has_passed_long.load(Ordering::Relaxed) { 4 } else { 1 };
+            if is_long && (matches!(error, RelayError::TooLarge(_)) || breaks > breaks_max) {
                 self.is_limited.store(true, Ordering::Relaxed);
                 return failed(ChunkError::BadRequest(ChunkError::from(error).to_string()));
             }

@@ -94,6 +94,8 @@ pub(crate) struct Relay {
     calls: Semaphore,
     /// Whether a proxy has refused a chunk for its size.
     is_limited: AtomicBool,
+    /// Whether a chunk has reached the gateway that such a proxy usually refuses.
+    has_passed_long: AtomicBool,
     mode: DirectMode,
     /// Whether chunks go past the relay now.
     is_bypassed: AtomicBool,
@@ -149,6 +151,7 @@ impl Relay {
             touches: Semaphore::new(TOUCHES_MAX),
             calls: Semaphore::new(CALLS_MAX),
             is_limited: AtomicBool::new(false),
+            has_passed_long: AtomicBool::new(false),
             mode,
             is_bypassed: AtomicBool::new(mode == DirectMode::Always),
             probed: OnceCell::new(),
