@@ -227,8 +227,11 @@ impl ChunkserverConnections {
             PeerCredential::anonymous(),
             Some(view.membership.cluster),
         );
-        let chunkserver =
-            Arc::new(if self.downlink.is_some() { chunkserver.bounded().behind(self.uplink.clone()) } else { chunkserver });
+        let chunkserver = Arc::new(if self.downlink.is_some() {
+            chunkserver.bounded().behind(self.uplink.clone())
+        } else {
+            chunkserver
+        });
         remote.insert(node, (address.clone(), Arc::clone(&chunkserver)));
         Some(chunkserver)
     }

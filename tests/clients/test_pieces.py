@@ -153,16 +153,48 @@ def test_a_policy_that_demands_a_condition_takes_a_stream_with_one(cluster, buck
     assert_stored_once(cluster, bucket, DATA)
 
 
-def test_an_interrupted_stream_leaves_no_upload(cluster, bucket):
-    command = [TOP / "scripts/cluster", "cli", cluster.folder, "put", "-", f"cairn://{bucket}/dump"]
+@pytest.mark.parametrize(("how", "code"), [(signal.SIGINT, 130), (signal.SIGTERM, -signal.SIGTERM), (signal.SIGHUP, -signal.SIGHUP)])
+def test_an_interrupted_stream_leaves_no_upload(cluster, bucket, how, code):
+    command = ["env", "--default-signal", TOP / "scripts/cluster", "cli", cluster.folder, "put", "-", f"cairn://{bucket}/dump"]
     with subprocess.Popen(command, stdin=subprocess.PIPE) as put:
         # More than a pipe holds, so the upload has begun when this returns.
         put.stdin.write(bytes(1 << 20))
         put.stdin.flush()
         assert open_uploads(cluster, bucket)
-        put.send_signal(signal.SIGINT)
-        assert put.wait() == 130
+        put.send_signal(how)
+        assert put.wait() == code
     eventually(lambda: not open_uploads(cluster, bucket), seconds=10)
+
+
+@pytest.mark.parametrize("encrypts", ["true", "false"])
+@pytest.mark.parametrize("how", [signal.SIGINT, signal.SIGTERM])
+def test_a_pipeline_that_is_interrupted_replaces_no_file(cluster, bucket, how, encrypts):
+    cluster.cli("bucket", "set", bucket, "--encrypt", encrypts)
+    cluster.cli("put", "-", f"cairn://{bucket}/dump", stdin=None, input=b"whole")
+    command = [TOP / "scripts/cluster", "cli", cluster.folder, "put", "-", f"cairn://{bucket}/dump"]
+    for _ in range(3):
+        with subprocess.Popen(command, stdin=subprocess.PIPE) as put:
+            put.stdin.write(bytes(1 << 20))
+            put.stdin.flush()
+            # So that the signal and the end of its input are both there when it goes on.
+            put.send_signal(signal.SIGSTOP)
+            os.waitid(os.P_PID, put.pid, os.WSTOPPED)
+            put.send_signal(how)
+            put.stdin.close()
+            put.send_signal(signal.SIGCONT)
+        assert put.returncode in (130, -how)
+    assert cluster.cli("cat", f"cairn://{bucket}/dump").stdout == b"whole"
+
+
+def test_a_stream_under_nohup_outlasts_its_terminal(cluster, bucket):
+    command = ["nohup", TOP / "scripts/cluster", "cli", cluster.folder, "put", "-", f"cairn://{bucket}/dump"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL) as put:
+        put.stdin.write(DATA[: 1 << 20])
+        put.stdin.flush()
+        put.send_signal(signal.SIGHUP)
+        put.communicate(DATA[1 << 20 :])
+    assert put.returncode == 0
+    assert_stored_once(cluster, bucket, DATA)
 
 
 def test_a_stream_outlasts_a_node_that_is_killed(cluster, bucket):

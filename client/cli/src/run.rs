@@ -5,11 +5,14 @@ use crate::context::CommandContext;
 use crate::failure::{Exit, Failure};
 use crate::jobs::Jobs;
 use crate::output::{Output, OutputArgs, Summary, error_json};
+use crate::platform::Signals;
 use crate::transfer::Tally;
 use cairn_client::RateLimiter;
 use cairn_common::seam::{Clock as _, HTTP_LOG, SystemClock};
+use futures::FutureExt as _;
 use std::ffi::OsString;
 use std::process::ExitCode;
+use std::task::Poll;
 use std::time::Duration;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt as _;
@@ -44,13 +47,15 @@ pub fn main(arguments: Vec<OsString>) -> ExitCode {
             return ExitCode::from(Exit::Other as u8);
         }
     };
-    let exit = runtime.block_on(run(cli, verb, dry_run));
+    let signals = Signals::default();
+    let exit = runtime.block_on(run(cli, verb, dry_run, &signals));
+    signals.pass_on();
     // A read of standard input cannot be cancelled, and must not hold the process.
     runtime.shutdown_timeout(THREADS_PATIENCE);
     ExitCode::from(exit as u8)
 }
 
-async fn run(cli: Cli, name: &'static str, dry_run: bool) -> Exit {
+async fn run(cli: Cli, name: &'static str, dry_run: bool, signals: &Signals) -> Exit {
     let Cli { connection, output, jobs, limit_rate, literal, remarks, verb } = cli;
     let out = Output::new(output, verb.body_on_stdout());
     remarks.iter().for_each(|remark| out.note(remark));
@@ -63,13 +68,16 @@ async fn run(cli: Cli, name: &'static str, dry_run: bool) -> Exit {
     let watches = matches!(verb, Verb::Watch(_));
     let result = tokio::select! {
         biased;
-        result = execute(&session, verb) => result,
+        result = until_signalled(signals, Box::pin(execute(&session, verb))) => result,
         // Ctrl-C is the normal way to end `watch`, and nothing is in flight.
-        _ = tokio::signal::ctrl_c(), if !watches => {
+        () = signals.wait(!watches) => {
             tokio::select! {
                 biased;
                 _ = futures::future::join(session.clients.abandon_uploads(), session.gateways.abandon_streams()) => {}
                 () = clock.sleep(INTERRUPT_PATIENCE) => {}
+            }
+            if signals.is_terminated() {
+                return Exit::Interrupted;
             }
             let failure = Failure::new(Exit::Interrupted, "interrupted");
             Err(failure.advise("what was in flight may have been done too, though it is not shown or counted; repeating the command is safe"))
@@ -91,6 +99,12 @@ async fn run(cli: Cli, name: &'static str, dry_run: bool) -> Exit {
         Err(failure) if exit == Exit::Ok => failure.exit,
         _ => exit,
     }
+}
+
+/// Stops `work` for good once a signal has come. The signal also ends the program that writes to standard input, and the end of that must not
+/// be taken for the end of a file.
+async fn until_signalled<F: Future + Unpin>(signals: &Signals, mut work: F) -> F::Output {
+    std::future::poll_fn(|context| if signals.have_come() { Poll::Pending } else { work.poll_unpin(context) }).await
 }
 
 /// Runs the verb, and lets the third replicas of what it stored finish.

@@ -12,11 +12,29 @@ use crate::stdin;
 use crate::transfer::ItemOutcome;
 use bytes::Bytes;
 use cairn_client::{ByteSource, Client};
+use cairn_common::seam::{Clock as _, SystemClock};
 use futures::{Stream, TryStreamExt as _};
 use std::path::Path;
 use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::io::AsyncRead;
+
+/// How much sooner than this process a signal to a whole pipeline may end the writer.
+const SIGNAL_SKEW: Duration = Duration::from_millis(20);
+
+/// A stream whose end counts only once a signal that has caused it would have stopped the command.
+struct Pipe(Box<dyn AsyncRead + Send + Unpin>);
+
+impl ByteSource for Pipe {
+    async fn next(&mut self) -> std::io::Result<Option<Bytes>> {
+        let piece = ByteSource::next(&mut self.0).await?;
+        if piece.is_none() {
+            SystemClock::new().sleep(SIGNAL_SKEW).await;
+        }
+        Ok(piece)
+    }
+}
 
 /// Stores the stream at `from`; `None`: standard input.
 pub(super) async fn store(
@@ -46,7 +64,7 @@ pub(super) async fn store(
             Box::new(tokio::fs::File::open(path).await.map_err(|error| Failure::local(path, "read it", &error))?)
         }
     };
-    let source = session.pace.source(stream);
+    let source = session.pace.source(Pipe(stream));
     let (length, record) = match gateway {
         Some(gateway) => {
             let (attributes, only_new) = (options.attributes, sending.no_clobber);

@@ -1,11 +1,13 @@
-//! What differs between Unix and Windows in local files. Both modules offer the same items.
+//! What differs between Unix and Windows in local files and signals. Both modules offer the same items.
 
+#[cfg(unix)]
+mod signals;
 #[cfg_attr(unix, path = "unix.rs")]
 #[cfg_attr(windows, path = "windows.rs")]
 mod system;
 
 pub(crate) use system::{
-    change_marks, change_time, create_private_folder, entry_metadata, exclusive, file_system, folder_identity,
+    Signals, change_marks, change_time, create_private_folder, entry_metadata, exclusive, file_system, folder_identity,
     have_mounts_changed, identity, inherit_owner, is_of_another_user, is_only_ours, keep_output_private, lock_folder,
     mode, open_for_attributes, private, raise_open_files, read_at, release_pages, set_mode, sync_folder,
     takes_direct_writes, umask, write_directly_at,

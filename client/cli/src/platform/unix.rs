@@ -1,5 +1,6 @@
 //! Local files on Linux and macOS.
 
+pub(crate) use super::signals::Signals;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::fs::{DirBuilder, File, Metadata, OpenOptions, Permissions};
 use std::io;

@@ -11,6 +11,28 @@ const FILE_SHARE_DELETE: u32 = 0x4;
 /// Enough to set times, also of a file that is read-only.
 const FILE_WRITE_ATTRIBUTES: u32 = 0x100;
 
+/// There is only Ctrl-C, and only the runtime learns of it. `signals.rs` says what each function is for.
+#[derive(Debug, Default)]
+pub(crate) struct Signals(());
+
+impl Signals {
+    pub(crate) fn have_come(&self) -> bool {
+        false
+    }
+
+    pub(crate) fn is_terminated(&self) -> bool {
+        false
+    }
+
+    pub(crate) async fn wait(&self, catches_ctrl_c: bool) {
+        if !catches_ctrl_c || tokio::signal::ctrl_c().await.is_err() {
+            std::future::pending::<()>().await;
+        }
+    }
+
+    pub(crate) fn pass_on(&self) {}
+}
+
 pub(crate) fn mode(_file: &Metadata) -> Option<u32> {
     None
 }
