@@ -8,6 +8,7 @@ use crate::clients::connect;
 use crate::config_editor::ConfigEditor;
 use crate::context::{CommandContext, DryRun};
 use crate::failure::{Exit, Failure};
+use crate::platform::TerminalModes;
 use crate::profile::{ConfigFile, ConnectionSettings, Credential, KeySource, NewProfile, variable};
 use crate::transfer::Tally;
 use cairn_client::keeps_secrets;
@@ -62,6 +63,7 @@ pub(crate) async fn run(session: &CommandContext, args: LoginArgs) -> Result<Tal
         ca_file: ca_file.clone(),
     };
     let key_file = flags.key_file.clone();
+    let _restored = TerminalModes::save();
     let (access, secret) = match login_provider::sign_in(session, &settings, &args.provider).await? {
         Some(key) => key,
         None => session.pool.run(move || read_key(key_file)).await?,

@@ -7,10 +7,10 @@ mod signals;
 mod system;
 
 pub(crate) use system::{
-    Signals, change_marks, change_time, create_private_folder, entry_metadata, exclusive, file_system, folder_identity,
-    have_mounts_changed, identity, inherit_owner, is_of_another_user, is_only_ours, keep_output_private, lock_folder,
-    mode, open_for_attributes, private, raise_open_files, read_at, release_pages, set_mode, sync_folder,
-    takes_direct_writes, umask, write_directly_at,
+    Signals, TerminalModes, change_marks, change_time, create_private_folder, entry_metadata, exclusive, file_system,
+    folder_identity, have_mounts_changed, identity, inherit_owner, is_of_another_user, is_only_ours,
+    keep_output_private, lock_folder, mode, open_for_attributes, private, raise_open_files, read_at, release_pages,
+    set_mode, sync_folder, takes_direct_writes, umask, write_directly_at,
 };
 
 use std::ffi::OsStr;

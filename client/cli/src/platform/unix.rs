@@ -2,6 +2,7 @@
 
 pub(crate) use super::signals::Signals;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use rustix::termios::{OptionalActions, Termios, tcgetattr, tcsetattr};
 use std::fs::{DirBuilder, File, Metadata, OpenOptions, Permissions};
 use std::io;
 use std::os::unix::fs::{
@@ -16,6 +17,27 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 const EXT4: u32 = 0xef53;
 #[cfg(target_os = "linux")]
 const XFS: u32 = 0x5846_5342;
+
+/// Those of the terminal at standard input, if it is one. Dropping them brings back an echo that an interrupted prompt has turned off.
+pub(crate) struct TerminalModes(Option<Termios>);
+
+impl TerminalModes {
+    pub(crate) fn save() -> TerminalModes {
+        TerminalModes(tcgetattr(io::stdin()).ok())
+    }
+}
+
+impl Drop for TerminalModes {
+    fn drop(&mut self) {
+        // Only after a change: setting them would stop a job in the background.
+        if let Some(saved) = &self.0
+            && tcgetattr(io::stdin()).is_ok_and(|now| now.local_modes != saved.local_modes)
+        {
+            // What was typed of the secret is dropped, so that the shell does not get it.
+            let _ = tcsetattr(io::stdin(), OptionalActions::Flush, saved);
+        }
+    }
+}
 
 /// Type and permissions; `None` on a system without them.
 pub(crate) fn mode(file: &Metadata) -> Option<u32> {

@@ -33,6 +33,15 @@ impl Signals {
     pub(crate) fn pass_on(&self) {}
 }
 
+/// A prompt for a secret reads single keys here, and leaves no echo turned off.
+pub(crate) struct TerminalModes;
+
+impl TerminalModes {
+    pub(crate) fn save() -> TerminalModes {
+        TerminalModes
+    }
+}
+
 pub(crate) fn mode(_file: &Metadata) -> Option<u32> {
     None
 }
