@@ -3,6 +3,7 @@
 use crate::address::Remote;
 use crate::discovery;
 use crate::failure::{Exit, Failure};
+use crate::output::tell;
 use crate::probe::{Probe, certificate_advice};
 use crate::profile::{ConfigFile, ConnectionArgs, ConnectionSettings, Direct, variable};
 use crate::units::printable;
@@ -57,7 +58,7 @@ impl Clients {
         let is = if self.dry_run { "would be" } else { "is" };
         // Also with --quiet and --json: those who read it so far now get 403.
         let client = client.noting_private(move |path| {
-            eprintln!("warning: {} {is} private: the bucket forbids the ACL that it had", printable(&path.to_string()));
+            tell!("warning: {} {is} private: the bucket forbids the ACL that it had", printable(&path.to_string()));
         });
         connected.insert(profile, client.clone());
         Ok(client)

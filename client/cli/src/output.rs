@@ -13,6 +13,14 @@ use std::io::{self, IsTerminal as _, Write as _};
 use std::sync::{Mutex, PoisonError};
 use unicode_width::UnicodeWidthStr as _;
 
+/// Like `eprintln!`, which panics if nobody reads. A closed terminal must neither end a command nor change its exit code.
+macro_rules! tell {
+    ($($argument:tt)*) => {
+        drop(std::io::Write::write_fmt(&mut std::io::stderr(), format_args!("{}\n", format_args!($($argument)*))))
+    };
+}
+pub(crate) use tell;
+
 /// Version of the JSON lines.
 const SCHEMA: u32 = 1;
 /// Rows of a table that are aligned together.
@@ -242,7 +250,7 @@ impl Output {
     /// Prints a note, not an error, on standard error.
     pub(crate) fn note(&self, text: &str) {
         if !self.flags.quiet && self.mode != Mode::Json {
-            self.bar().suspend(|| eprintln!("{}", units::printable(text)));
+            self.bar().suspend(|| tell!("{}", units::printable(text)));
         }
     }
 
@@ -253,12 +261,12 @@ impl Output {
             return;
         }
         self.bar().suspend(|| match self.mode {
-            Mode::Json => eprintln!("{}", error_json(failure)),
+            Mode::Json => tell!("{}", error_json(failure)),
             _ if io::stderr().is_terminal() => {
                 let head = if self.color { "\u{1b}[1;31merror:\u{1b}[0m" } else { "error:" };
-                eprint!("{}", failure.wrapped("error: ").replacen("error:", head, 1));
+                tell!("{}", failure.wrapped("error: ").replacen("error:", head, 1).trim_end_matches('\n'));
             }
-            _ => eprintln!("error: {failure}"),
+            _ => tell!("error: {failure}"),
         });
     }
 
@@ -272,7 +280,7 @@ impl Output {
         let moves = matches!(summary.verb, "put" | "get" | "cp" | "mv" | "rm" | "sync" | "import" | "verify");
         let wanted = self.flags.verbose > 0 || summary.failed > 0 || io::stderr().is_terminal();
         if moves && wanted && !self.flags.quiet {
-            eprintln!("{}", sentence(summary, self.flags.bytes));
+            tell!("{}", sentence(summary, self.flags.bytes));
         }
         Ok(())
     }
@@ -297,7 +305,7 @@ impl Output {
         let text = units::visible(text.to_owned());
         let written = self.bar().suspend(|| {
             if self.to_stderr {
-                eprintln!("{text}");
+                tell!("{text}");
                 return Ok(());
             }
             let mut stdout = io::stdout().lock();

@@ -1,6 +1,6 @@
 //! `--progress`: the progress of a command, for users and programs.
 
-use crate::output::json;
+use crate::output::{json, tell};
 use cairn_common::seam::{Clock as _, SystemClock};
 use clap::ValueEnum;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
@@ -96,7 +96,7 @@ impl TransferProgress {
     }
 
     fn tell(&self) {
-        eprintln!("{}", json("progress", &self.record(self.clock.monotonic().as_secs_f64())));
+        tell!("{}", json("progress", &self.record(self.clock.monotonic().as_secs_f64())));
     }
 
     fn record(&self, seconds: f64) -> ProgressRecord {

@@ -4,7 +4,7 @@ use crate::args::{Cli, Verb};
 use crate::context::CommandContext;
 use crate::failure::{Exit, Failure};
 use crate::jobs::Jobs;
-use crate::output::{Output, OutputArgs, Summary, error_json};
+use crate::output::{Output, OutputArgs, Summary, error_json, tell};
 use crate::platform::Signals;
 use crate::transfer::Tally;
 use cairn_client::RateLimiter;
@@ -30,7 +30,7 @@ pub fn main(arguments: Vec<OsString>) -> ExitCode {
     let (cli, verb, dry_run) = match Cli::read(arguments) {
         Ok(read) => read,
         Err(error) if error.use_stderr() && json => {
-            eprintln!("{}", error_json(&Failure::new(Exit::Usage, error.to_string())));
+            tell!("{}", error_json(&Failure::new(Exit::Usage, error.to_string())));
             return ExitCode::from(Exit::Usage as u8);
         }
         Err(error) => {
@@ -43,15 +43,15 @@ pub fn main(arguments: Vec<OsString>) -> ExitCode {
     let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => {
-            eprintln!("error: cannot start: {error}");
+            tell!("error: cannot start: {error}");
             return ExitCode::from(Exit::Other as u8);
         }
     };
     let signals = Signals::default();
     let exit = runtime.block_on(run(cli, verb, dry_run, &signals));
-    signals.pass_on();
     // A read of standard input cannot be cancelled, and must not hold the process.
-    runtime.shutdown_timeout(THREADS_PATIENCE);
+    runtime.shutdown_timeout(if signals.is_terminated() { THREADS_PATIENCE / 4 } else { THREADS_PATIENCE });
+    signals.pass_on();
     ExitCode::from(exit as u8)
 }
 
@@ -126,6 +126,8 @@ fn start_log(flags: &OutputArgs) {
     };
     let builder =
         tracing_subscriber::fmt().with_max_level(tracing::Level::TRACE).with_writer(std::io::stderr).with_target(false);
+    // It would report a closed standard error there, and panic.
+    let builder = builder.log_internal_errors(false);
     // It logs each untrusted certificate as an error of its own, at every attempt; ours says it once, and what to do.
     let untrusted = if level < tracing::Level::DEBUG { LevelFilter::OFF } else { LevelFilter::DEBUG };
     let filter = Targets::new().with_default(level).with_target("rustls_platform_verifier", untrusted);

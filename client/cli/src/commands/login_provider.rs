@@ -6,6 +6,7 @@ use super::console::open_browser;
 use crate::context::CommandContext;
 use crate::failure::{Exit, Failure};
 use crate::gateway_client::{GatewayClient, Provider};
+use crate::output::tell;
 use crate::profile::ConnectionSettings;
 use crate::units::printable;
 use clap::Args;
@@ -51,7 +52,7 @@ pub(super) async fn sign_in(
     }
     let url = gateway.login_url(&provider);
     // Also with --quiet: there is no going on without it.
-    eprintln!("Sign in at this address, in a browser on any machine:\n{url}");
+    tell!("Sign in at this address, in a browser on any machine:\n{url}");
     if session.out.is_terminal() && !args.no_browser {
         open_browser(&url);
     }

@@ -13,6 +13,7 @@ use crate::filter::FilterArgs;
 use crate::gateway_client::NewFile;
 use crate::hash_cache::HashCache;
 use crate::local::Upload;
+use crate::output::tell;
 use crate::route::must_encrypt;
 use crate::targets::refuse_shared_names;
 use crate::transfer::{ItemOutcome, Tally, each_file};
@@ -223,7 +224,7 @@ async fn growing(
     let committed = client.put(&to.file()?, session.pace.source(body), options).await?;
     // Also with --quiet and --json: it may be a dump that is not finished.
     let shown = printable(&path.display().to_string());
-    eprintln!("warning: {shown} grows; only its first {} bytes are stored", committed.length);
+    tell!("warning: {shown} grows; only its first {} bytes are stored", committed.length);
     ActionRecord { found: Some(sent.found()), ..record }.committed(&committed).print(session)?;
     Ok(ItemOutcome::Done(committed.length))
 }

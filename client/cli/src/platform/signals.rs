@@ -9,7 +9,7 @@ use std::task::Poll;
 use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
 
-/// After this long SIGTERM and SIGHUP end a command that does not heed them, as at a prompt or a full pipe.
+/// After this long SIGTERM and SIGHUP end a command that does not heed them, as at a full pipe.
 const PATIENCE: Duration = Duration::from_secs(2);
 
 /// The numbers of the signals that have come, or 0. The handlers set them, so they are known before the runtime wakes any task.

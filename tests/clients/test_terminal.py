@@ -1,0 +1,37 @@
+"""The command line when its terminal, or the reader of its messages, goes away."""
+
+import os
+import signal
+import subprocess
+import termios
+
+import pytest
+from conftest import TOP, eventually
+from laptop import PROGRAM
+
+
+@pytest.mark.parametrize("flags", [[], ["--json"], ["-vv"]])
+def test_messages_that_nobody_reads_leave_the_exit_code(cluster, bucket, flags):
+    reader, writer = os.pipe()
+    os.close(reader)
+    with open(writer, "wb") as unread:
+        command = [TOP / "scripts/cluster", "cli", cluster.folder, *flags, "cat", f"cairn://{bucket}/none"]
+        assert subprocess.run(command, stderr=unread, check=False).returncode == 5
+
+
+def test_an_interrupted_prompt_leaves_the_echo_on(tmp_path):
+    keyboard, terminal = os.openpty()
+
+    def echoes():
+        return termios.tcgetattr(terminal)[3] & termios.ECHO
+
+    command, environment = [PROGRAM, "login", "http://127.0.0.1:1"], {"HOME": str(tmp_path), "TERM": "xterm"}
+    with subprocess.Popen(command, stdin=terminal, stderr=terminal, env=environment) as login:
+        try:
+            os.write(keyboard, b"access\n")
+            eventually(lambda: not echoes(), seconds=30)
+        finally:
+            login.send_signal(signal.SIGTERM)
+    assert echoes()
+    os.close(keyboard)
+    os.close(terminal)
