@@ -1,6 +1,8 @@
 """The command line when its terminal, or the reader of its messages, goes away."""
 
 import os
+import pathlib
+import re
 import signal
 import subprocess
 import termios
@@ -25,11 +27,16 @@ def test_an_interrupted_prompt_leaves_the_echo_on(tmp_path):
     def echoes():
         return termios.tcgetattr(terminal)[3] & termios.ECHO
 
+    def catches_sigterm():
+        status = pathlib.Path(f"/proc/{login.pid}/status").read_text()
+        return int(re.search(r"SigCgt:\s+(\w+)", status)[1], 16) >> (signal.SIGTERM - 1) & 1
+
     command, environment = [PROGRAM, "login", "http://127.0.0.1:1"], {"HOME": str(tmp_path), "TERM": "xterm"}
     with subprocess.Popen(command, stdin=terminal, stderr=terminal, env=environment) as login:
         try:
             os.write(keyboard, b"access\n")
-            eventually(lambda: not echoes(), seconds=30)
+            # The prompt has a thread of its own, and may come first.
+            eventually(lambda: not echoes() and catches_sigterm(), seconds=30)
         finally:
             login.send_signal(signal.SIGTERM)
     assert echoes()
