@@ -20,6 +20,8 @@ pub(super) fn start(format: LogFormat, access_log: bool) {
     let filter = format!("{wanted},{},{}={access}", cairn_gateway::LOG_FILTER, cairn_gateway::ACCESS_LOG);
     let outputs = Outputs { journal: [is_journal(io::stdout()), is_journal(io::stderr())] };
     let builder = tracing_subscriber::fmt().with_env_filter(EnvFilter::new(filter)).with_writer(outputs);
+    // It would report a full or closed standard error there, and that panic would end the node.
+    let builder = builder.log_internal_errors(false);
     match format {
         LogFormat::Text => builder.with_ansi(false).init(),
         LogFormat::Json => builder.json().init(),

@@ -1,4 +1,4 @@
-"""The command line when its terminal, or the reader of its messages, goes away."""
+"""The program when its terminal, or the reader of its messages, goes away."""
 
 import os
 import pathlib
@@ -9,7 +9,7 @@ import termios
 
 import pytest
 from conftest import TOP, eventually
-from laptop import PROGRAM
+from laptop import PROGRAM, free_port
 
 
 @pytest.mark.parametrize("flags", [[], ["--json"], ["-vv"]])
@@ -19,6 +19,21 @@ def test_messages_that_nobody_reads_leave_the_exit_code(cluster, bucket, flags):
     with open(writer, "wb") as unread:
         command = [TOP / "scripts/cluster", "cli", cluster.folder, *flags, "cat", f"cairn://{bucket}/none"]
         assert subprocess.run(command, stderr=unread, check=False).returncode == 5
+
+
+def test_a_server_whose_log_is_on_a_full_disk_serves(tmp_path):
+    node, s3, api = (f"127.0.0.1:{free_port()}" for _ in range(3))
+    command = [PROGRAM, "server", "--data", tmp_path / "data", "--listen", node, "--s3-listen", s3, "--api-listen", api]
+
+    def is_ready():
+        assert server.poll() is None
+        return subprocess.run(["curl", "-q", "-sf", "--noproxy", "*", f"http://{api}/readyz"], capture_output=True, check=False).returncode == 0
+
+    with open("/dev/full", "wb") as full, subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=full) as server:
+        try:
+            eventually(is_ready, seconds=60)
+        finally:
+            server.kill()
 
 
 def test_an_interrupted_prompt_leaves_the_echo_on(tmp_path):
