@@ -1,4 +1,4 @@
-"""Uploads of the command line that go through a gateway in pieces, while requests and answers are lost."""
+"""Transfers of the command line that go through a gateway in pieces, while requests and answers are lost."""
 
 import collections
 import contextlib
@@ -35,7 +35,10 @@ def bucket(bucket, cluster):
 
 @contextlib.contextmanager
 def faulty_endpoint(cluster, faults):
-    """The URL of a proxy. `faults`: for each method, what becomes of its first requests: a status, "no request", "no answer" or None."""
+    """The URL of a proxy. `faults`: for each method, what becomes of its first requests: a status, "no request", "no answer" or None.
+
+    Or of their answers: "half" of the body; "unframed half", without its length; "whole file", whatever the range.
+    """
     left = collections.defaultdict(list, {method: list(theirs) for method, theirs in faults.items()})
 
     class Faulty(http.server.BaseHTTPRequestHandler):
@@ -43,19 +46,24 @@ def faulty_endpoint(cluster, faults):
             body = self.rfile.read(int(self.headers.get("content-length", 0)))
             fault = left[self.command].pop(0) if left[self.command] else None
             status, headers, answered = fault, [("Content-Length", "0")], b""
-            if fault in (None, "no answer"):
+            if fault == "whole file":
+                del self.headers["range"]
+            if fault != "no request" and not isinstance(fault, int):
                 with contextlib.closing(http.client.HTTPConnection(urllib.parse.urlsplit(cluster.api).netloc)) as gateway:
                     gateway.request(self.command, self.path, body, dict(self.headers))
                     answer = gateway.getresponse()
                     status, headers, answered = answer.status, answer.getheaders(), answer.read()
-            if not isinstance(fault, str):
+            if fault in ("half", "unframed half"):
+                answered = answered[: len(answered) // 2]
+                headers = [(name, value) for name, value in headers if fault == "half" or name.lower() != "content-length"]
+            if fault not in ("no request", "no answer"):
                 self.send_response_only(status)
                 for name, value in headers:
                     self.send_header(name, value)
                 self.end_headers()
                 self.wfile.write(answered)
 
-        do_POST = do_PATCH = do_HEAD = do_DELETE = forward
+        do_GET = do_POST = do_PATCH = do_HEAD = do_DELETE = forward
 
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Faulty) as proxy:
         threading.Thread(target=proxy.serve_forever, daemon=True).start()
@@ -104,6 +112,25 @@ def test_so_do_a_file_and_a_copy(cluster, bucket, tmp_path, monkeypatch):
             cluster.cli("--endpoint", endpoint, *command)
     for key in ("file", "dump"):
         assert_stored_once(cluster, bucket, DATA[: PIECE + 5], key)
+
+
+@pytest.mark.parametrize(
+    ("encrypts", "faults", "code"),
+    [
+        ("false", ["half", 502, "no request", None], 0),
+        ("true", ["unframed half", "half", None], 0),
+        ("true", ["half", "whole file"], 3),
+    ],
+)
+def test_a_download_continues_where_its_answer_broke_off(cluster, bucket, tmp_path, encrypts, faults, code):
+    cluster.cli("bucket", "set", bucket, "--encrypt", encrypts)
+    data, file = DATA[: 3 << 20], tmp_path / "dump"
+    cluster.boto3().put_object(Bucket=bucket, Key="dump", Body=data)
+    with faulty_endpoint(cluster, {"GET": faults}) as endpoint:
+        done = cluster.cli("--endpoint", endpoint, "--direct", "never", "get", f"cairn://{bucket}/dump", file, check=False)
+    assert done.returncode == code, done.stderr
+    is_right = file.read_bytes() == data if code == 0 else not file.exists()
+    assert is_right
 
 
 def test_a_refused_piece_is_not_repeated_and_leaves_no_upload(cluster, bucket):

@@ -71,6 +71,6 @@ pub(super) async fn decrypted(
     if info.length == 0 {
         return Ok((info, stream::empty().boxed()));
     }
-    let body = relay.get(client, path, 0, &info.tags.native()).await?;
+    let body = relay.get(client, path, 0..info.length, &info.tags.native()).await?;
     Ok((info, body))
 }

@@ -1,14 +1,15 @@
-//! Reading a file from a gateway, and finding out why an answer broke off.
+//! Reading a file from a gateway, and continuing where an answer broke off.
 
-use super::{GatewayClient, named, target};
+use super::retries::Retries;
+use super::{GatewayClient, MAY_HAVE_RESTARTED, PATIENCE, named, target};
 use crate::failure::{Exit, Failure};
 use bytes::Bytes;
 use cairn_client::Client;
 use cairn_common::name::FilePath;
 use cairn_common::seam::{BodyStream, Clock as _};
-use futures::TryStreamExt as _;
 use futures::stream::{self, BoxStream, StreamExt as _};
 use http::Method;
+use http::header::{CONTENT_RANGE, ETAG};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -23,43 +24,81 @@ const SEARCH_PATIENCE: Duration = Duration::from_secs(15);
 pub(crate) type FileBody = BoxStream<'static, Result<Bytes, Failure>>;
 
 /// One version of a file at a gateway.
-struct Download {
+struct Source {
     gateway: Arc<GatewayClient>,
     target: String,
     etag: String,
 }
 
+/// The bytes that are still to come of it.
+struct Download {
+    source: Source,
+    rest: std::ops::Range<u64>,
+    body: BodyStream,
+    /// Where `body` began.
+    opened_at: u64,
+}
+
 impl GatewayClient {
-    /// Reads a file as `client` sees it, from byte `from` on, if that is still the version with tag `etag`. The bytes are as the gateway
-    /// says: see [`verified()`](super::verified()). Cancel-safe.
+    /// Reads the `rest` of a file, in bytes up to its end, as `client` sees it, if that is still the version with tag `etag`. An answer that
+    /// breaks off is continued by another. The bytes are as the gateway says: see [`verified()`](super::verified()). Cancel-safe.
     pub(crate) async fn get(
         self: &Arc<Self>,
         client: &Client,
         path: &FilePath,
-        from: u64,
+        rest: std::ops::Range<u64>,
         etag: &str,
     ) -> Result<FileBody, Failure> {
         let at = client.as_of_stamp().map_or_else(String::new, |at| format!("&at={at}"));
         let target = format!("{}{at}", target("objects", path));
-        let download = Download { gateway: Arc::clone(self), target, etag: etag.to_owned() };
-        let body = download.open(from, None).await?;
-        let body = stream::try_unfold((download, body, from), |(download, mut body, at)| async move {
-            match body.try_next().await {
-                Ok(piece) => Ok(piece.map(|piece| {
-                    let at = at + piece.len() as u64;
-                    (piece, (download, body, at))
-                })),
-                Err(error) => {
-                    let damage = Box::pin(download.damage_after(at)).await;
-                    Err(damage.unwrap_or_else(|| Failure::new(Exit::Network, error.to_string())))
-                }
-            }
+        let source = Source { gateway: Arc::clone(self), target, etag: etag.to_owned() };
+        let body = source.open(rest.start, None).await?;
+        let download = Download { source, opened_at: rest.start, rest, body };
+        let body = stream::try_unfold(download, |mut download| async move {
+            let piece = download.next().await?;
+            Ok(piece.map(|piece| (piece, download)))
         });
         Ok(body.boxed())
     }
 }
 
 impl Download {
+    async fn next(&mut self) -> Result<Option<Bytes>, Failure> {
+        let mut retries = Retries::default();
+        while !self.rest.is_empty() {
+            let reason = tokio::select! {
+                biased;
+                piece = self.body.next() => match piece {
+                    Some(Ok(piece)) if piece.is_empty() => continue,
+                    Some(Ok(piece)) => {
+                        self.rest.start += piece.len() as u64;
+                        return Ok(Some(piece));
+                    }
+                    Some(Err(error)) => error.to_string(),
+                    None => "the response of the HTTP API ended early".to_owned(),
+                },
+                () = self.source.gateway.clock.sleep(PATIENCE) => "the response of the HTTP API stalled".to_owned(),
+            };
+            Box::pin(self.reopen(&mut retries, reason)).await?;
+        }
+        Ok(None)
+    }
+
+    async fn reopen(&mut self, retries: &mut Retries, reason: String) -> Result<(), Failure> {
+        let (source, at) = (&self.source, self.rest.start);
+        self.body = stream::empty().boxed();
+        if at == self.opened_at
+            && let Some(damage) = source.damage_after(at).await
+        {
+            return Err(damage);
+        }
+        retries.pause(&source.gateway, Failure::new(Exit::Network, reason).advise(MAY_HAVE_RESTARTED)).await?;
+        (self.body, self.opened_at) = (source.open(at, None).await?, at);
+        Ok(())
+    }
+}
+
+impl Source {
     /// The bytes from `from` on. With the `last` one given, the gateway has read them all when it answers.
     async fn open(&self, from: u64, last: Option<u64>) -> Result<BodyStream, Failure> {
         let mut headers = named([
@@ -69,7 +108,21 @@ impl Download {
             ("cache-control", "no-cache".to_owned()),
         ]);
         headers.extend(last.map(|_| ("want-content-digest".to_owned(), "sha-256=1".to_owned())));
-        Ok(self.gateway.call(Method::GET, &self.target, &headers, Bytes::new()).await?.into_body())
+        let answer = match self.gateway.call(Method::GET, &self.target, &headers, Bytes::new()).await {
+            Err(failure) if failure.exit == Exit::Conflict => return Err(replaced()),
+            answer => answer?,
+        };
+        // A proxy with a cache may drop both headers of the request, and no hash would show that in an encrypted file.
+        let text = |name| answer.headers().get(name).and_then(|value| value.to_str().ok());
+        if text(ETAG).is_some_and(|etag| !etag.contains(&self.etag)) {
+            return Err(replaced());
+        }
+        if from > 0 && !text(CONTENT_RANGE).is_some_and(|range| range.starts_with(&format!("bytes {from}-"))) {
+            let message = format!("a proxy in front of the HTTP API does not answer with the range from byte {from}");
+            let advice = "have it pass the header Range on. Until then, fetch the file anew under another name";
+            return Err(Failure::new(Exit::Network, message).advise(advice));
+        }
+        Ok(answer.into_body())
     }
 
     /// A gateway that meets damage can only break its answer off, as the network would. Its answers to short ranges from `at` on tell
@@ -91,4 +144,8 @@ impl Download {
             () = self.gateway.clock.sleep(SEARCH_PATIENCE) => None,
         }
     }
+}
+
+pub(super) fn replaced() -> Failure {
+    Failure::new(Exit::Conflict, "it was replaced while it was read").advise("repeat it")
 }

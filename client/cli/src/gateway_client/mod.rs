@@ -9,6 +9,7 @@ mod link;
 mod new_file;
 mod resumable;
 pub(crate) mod resume_file;
+mod retries;
 mod sign_in;
 mod stream;
 mod verified;
@@ -33,6 +34,7 @@ use futures::StreamExt as _;
 use http::{HeaderMap, Method, StatusCode};
 use new_file::Headers;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use retries::{Contact, Retries};
 use serde::Deserialize;
 use std::collections::BTreeSet;
 use std::sync::Mutex;
@@ -41,7 +43,7 @@ use std::time::Duration;
 /// Largest body sent in one request; longer ones are sent in pieces of this size, as a resumable upload.
 pub(crate) const PIECE_BYTES: u64 = 16 << 20;
 /// Timeout for a response, not counting the time to send the request body, and for a stalled response body.
-pub(super) const PATIENCE: Duration = Duration::from_secs(120);
+const PATIENCE: Duration = Duration::from_secs(120);
 /// Slowest that a body is sent, in bytes a second.
 const PACE_BYTES: u64 = 64 << 10;
 /// Bytes that are read of an answer that is no file.
@@ -50,12 +52,16 @@ const ANSWER_MAX_BYTES: usize = 1 << 20;
 /// The advice when a request that makes a file has no answer.
 const MAY_BE_STORED: &str = "what was sent may be stored all the same: see cairn stat, then repeat it";
 
+/// The advice when a connection has broken.
+const MAY_HAVE_RESTARTED: &str = "the gateway may have restarted: repeat the command. cairn doctor looks at everything";
+
 /// A gateway's HTTP API.
 pub(crate) struct GatewayClient {
     transport: HttpTransport,
     clock: SystemClock,
     endpoint: String,
     authorization: Option<String>,
+    contact: Mutex<Contact>,
     /// Where the uploads of streams are that have neither ended nor been aborted.
     unfinished_streams: Mutex<BTreeSet<String>>,
 }
@@ -111,6 +117,7 @@ impl GatewayClient {
             clock: SystemClock::new(),
             endpoint,
             authorization,
+            contact: Mutex::default(),
             unfinished_streams: Mutex::default(),
         })
     }
@@ -140,6 +147,7 @@ impl GatewayClient {
         }
     }
 
+    /// The answer, if it is a success. While the gateway is gone or busy, a request is [repeated](Retries) if it changes nothing or was not sent.
     async fn call(
         &self,
         method: Method,
@@ -148,11 +156,28 @@ impl GatewayClient {
         body: Bytes,
     ) -> Result<http::Response<BodyStream>, Failure> {
         let patience = PATIENCE + Duration::from_secs(body.len() as u64 / PACE_BYTES);
-        let request = self.request(method, target, headers, body)?;
-        tokio::select! {
-            biased;
-            answer = self.checked(self.transport.http(&self.endpoint, request)) => answer,
-            () = self.clock.sleep(patience) => Err(no_answer()),
+        let mut retries = Retries::default();
+        loop {
+            let request = self.request(method.clone(), target, headers, body.clone())?;
+            let mut was_sent = true;
+            let exchange = async {
+                let answer = self.transport.http(&self.endpoint, request).await;
+                was_sent = !answer.as_ref().is_err_and(CallError::nothing_was_sent);
+                checked(answer).await
+            };
+            let answer = tokio::select! {
+                biased;
+                answer = exchange => answer,
+                () = self.clock.sleep(patience) => Err(no_answer(&method)),
+            };
+            match answer {
+                Err(failure) if failure.exit == Exit::Network && was_sent && !method.is_safe() => return Err(failure),
+                Err(failure) if failure.exit == Exit::Network => retries.pause(self, failure).await?,
+                answer => {
+                    *self.contact() = Contact::Answering;
+                    return answer;
+                }
+            }
         }
     }
 
@@ -173,21 +198,18 @@ impl GatewayClient {
         }
         request.body(body).map_err(|error| Failure::new(Exit::Usage, error.to_string()))
     }
+}
 
-    /// The answer, if it is a success.
-    async fn checked(
-        &self,
-        answer: impl Future<Output = Result<http::Response<BodyStream>, CallError>>,
-    ) -> Result<http::Response<BodyStream>, Failure> {
-        let answer = answer.await.map_err(|error| {
-            let advice = match error.nothing_was_sent() {
-                true => "check --endpoint; cairn doctor looks at everything",
-                false => "the gateway may have restarted: repeat the command. cairn doctor looks at everything",
-            };
-            Failure::new(Exit::Network, error.to_string()).advise(advice)
-        })?;
-        if answer.status().is_success() { Ok(answer) } else { Err(refused(answer).await) }
-    }
+/// The answer, if it is a success.
+async fn checked(answer: Result<http::Response<BodyStream>, CallError>) -> Result<http::Response<BodyStream>, Failure> {
+    let answer = answer.map_err(|error| {
+        let advice = match error.nothing_was_sent() {
+            true => "check --endpoint, and that the gateway runs; cairn doctor looks at everything",
+            false => MAY_HAVE_RESTARTED,
+        };
+        Failure::new(Exit::Network, error.to_string()).advise(advice)
+    })?;
+    if answer.status().is_success() { Ok(answer) } else { Err(refused(answer).await) }
 }
 
 /// The transport to the servers that the settings name. Only the one address of a cluster is reached through `HTTPS_PROXY`.
@@ -207,9 +229,9 @@ pub(crate) async fn read_short(answer: http::Response<BodyStream>) -> Vec<u8> {
     text
 }
 
-fn no_answer() -> Failure {
+fn no_answer(method: &Method) -> Failure {
     let failure = Failure::new(Exit::Network, "the HTTP API does not answer");
-    failure.advise(MAY_BE_STORED)
+    failure.advise(if method.is_safe() { MAY_HAVE_RESTARTED } else { MAY_BE_STORED })
 }
 
 fn named<const N: usize>(headers: [(&str, String); N]) -> Headers {

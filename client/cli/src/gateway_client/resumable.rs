@@ -1,18 +1,14 @@
 //! Uploads in pieces (tus 1.0), which outlast a gateway that restarts.
 
+use super::retries::Retries;
 use super::{GatewayClient, MAY_BE_STORED, NewFile, PIECE_BYTES, StoredFile, named, receipt, sha256, target};
 use crate::failure::{Exit, Failure};
 use bytes::Bytes;
-use cairn_common::seam::{Clock as _, SystemClock};
 use http::header::ETAG;
 use http::{HeaderMap, Method};
-use std::time::Duration;
 
 /// Pieces that one upload may have, by the API's limit less a margin.
 const PIECES_MAX: u64 = cairn_common::limits::APPENDED_PARTS_MAX as u64 * 9 / 10;
-/// How long after its first failure a request is repeated. A gateway that restarts first finishes its running requests, with closed ports.
-const RETRY_PERIOD: Duration = Duration::from_secs(30);
-const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// How far an upload in pieces is.
 pub(crate) enum UploadProgress {
@@ -71,9 +67,9 @@ impl GatewayClient {
     }
 
     /// Makes a piece durable. The last one makes the file, on the conditions that the upload was begun with, and only its receipt says
-    /// anything. While the gateway is gone or busy, it is tried for [`RETRY_PERIOD`]. If the future is dropped, the piece may be stored.
+    /// anything. While the gateway is gone or busy, it is [repeated](Retries). If the future is dropped, the piece may be stored.
     pub(crate) async fn append(&self, place: &str, piece: &Piece) -> Result<StoredFile, Failure> {
-        let mut retries = Retries::new(&self.clock);
+        let mut retries = Retries::default();
         loop {
             let failure = match self.send(place, piece).await {
                 // An earlier request with this piece, also of a run that was killed, may have been stored only now.
@@ -85,20 +81,14 @@ impl GatewayClient {
                 Exit::NotFound => failure.advise("the upload was aborted, or has expired: repeat the command"),
                 _ => failure,
             };
-            let progress = loop {
-                match self.progress(place).await {
-                    Err(unanswered) if unanswered.exit == Exit::Network => retries.pause(failure.clone()).await?,
-                    progress => break progress,
-                }
-            };
-            match progress {
+            match self.progress(place).await {
                 Ok(Some(UploadProgress::Done(receipt))) if piece.is_last => return Ok(receipt),
                 Ok(Some(UploadProgress::At(offset))) if offset == piece.end() && !piece.is_last => {
                     return Ok(StoredFile::default());
                 }
                 _ if failure.exit != Exit::Network => return Err(failure),
-                Ok(Some(UploadProgress::At(offset))) if offset == piece.offset => retries.pause(failure).await?,
-                Ok(_) => return Err(failure),
+                Ok(Some(UploadProgress::At(offset))) if offset == piece.offset => retries.pause(self, failure).await?,
+                Ok(_) | Err(Failure { exit: Exit::Network, .. }) => return Err(failure),
                 Err(refusal) => return Err(refusal),
             }
         }
@@ -163,30 +153,6 @@ pub(crate) fn leaving_pieces(failure: Failure, file: &NewFile) -> Failure {
     }
     let advice = failure.advice.as_ref().map_or_else(|| left.clone(), |advice| format!("{advice}. Also, {left}"));
     failure.advise(advice)
-}
-
-/// The time that is left to repeat a request.
-struct Retries<'a> {
-    clock: &'a SystemClock,
-    /// By the monotonic clock; `None`: nothing has failed yet.
-    deadline: Option<Duration>,
-}
-
-impl<'a> Retries<'a> {
-    fn new(clock: &'a SystemClock) -> Retries<'a> {
-        Retries { clock, deadline: None }
-    }
-
-    /// Waits until the next attempt; returns `failure` if there is to be none.
-    async fn pause(&mut self, failure: Failure) -> Result<(), Failure> {
-        let now = self.clock.monotonic();
-        if now >= *self.deadline.get_or_insert(now + RETRY_PERIOD) {
-            return Err(failure);
-        }
-        tracing::debug!(reason = failure.message, "a request to the gateway is repeated");
-        self.clock.sleep(RETRY_PAUSE).await;
-        Ok(())
-    }
 }
 
 fn offset_of(headers: &HeaderMap) -> Option<u64> {

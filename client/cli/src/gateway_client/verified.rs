@@ -1,13 +1,13 @@
 //! Checks a body that came through a gateway against the manifest that the masters gave.
 
-use super::{FileBody, PATIENCE};
+use super::FileBody;
+use super::download::replaced;
 use crate::failure::{Exit, Failure};
 use bytes::{Bytes, BytesMut};
 use cairn_client::Client;
 use cairn_common::chunk::ChunkId;
 use cairn_common::manifest::{Entry, Extent, Root};
 use cairn_common::name::FilePath;
-use cairn_common::seam::{Clock as _, SystemClock};
 use futures::StreamExt as _;
 use std::collections::VecDeque;
 
@@ -19,8 +19,7 @@ pub(crate) fn verified(
     (root, length, at): (Root, u64, u64),
     body: FileBody,
 ) -> FileBody {
-    let (entries, buffer, clock) = (VecDeque::new(), BytesMut::new(), SystemClock::new());
-    let check = Check { client, path, root, length, at, body, entries, buffer, clock };
+    let check = Check { client, path, root, length, at, body, entries: VecDeque::new(), buffer: BytesMut::new() };
     futures::stream::try_unfold(check, |mut check| async move {
         let piece = check.next().await?;
         Ok(piece.map(|piece| (piece, check)))
@@ -37,7 +36,6 @@ struct Check {
     body: FileBody,
     entries: VecDeque<(u64, Entry)>,
     buffer: BytesMut,
-    clock: SystemClock,
 }
 
 impl Check {
@@ -57,13 +55,7 @@ impl Check {
         };
         let enough = if whole.is_some() { entry.length } else { 1 };
         while (self.buffer.len() as u64) < enough {
-            let piece = tokio::select! {
-                biased;
-                piece = self.body.next() => piece.transpose()?,
-                () = self.clock.sleep(PATIENCE) => {
-                    return Err(Failure::new(Exit::Network, "the response of the HTTP API stalled"));
-                }
-            };
+            let piece = self.body.next().await.transpose()?;
             let cut = || {
                 Failure::new(
                     Exit::Network,
@@ -93,7 +85,7 @@ impl Check {
             }
             let page = self.client.locate(&self.path, self.at).await?;
             if page.info.tags.root != self.root || page.entries.is_empty() {
-                return Err(Failure::new(Exit::Conflict, "it was replaced while it was read").advise("repeat it"));
+                return Err(replaced());
             }
             self.entries = page.entries.into_iter().map(|placed| (placed.offset, placed.entry)).collect();
         }
