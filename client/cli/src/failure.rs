@@ -153,9 +153,16 @@ impl Failure {
 
     /// The same as its text, for a terminal: in short lines, each with its line break, behind `head`.
     pub(crate) fn wrapped(&self, head: &str) -> String {
-        let path = self.path.as_ref().filter(|path| !self.message.starts_with(path.as_str()));
-        let text = path.map_or_else(|| self.message.clone(), |path| format!("{path}: {}", self.message));
-        wrapped(head, &text) + &self.advice.as_ref().map_or_else(String::new, |advice| wrapped("  ", advice))
+        wrapped(head, &self.text()) + &self.advice.as_ref().map_or_else(String::new, |advice| wrapped("  ", advice))
+    }
+
+    /// Path and message. The library's messages begin with `bucket/key`, which is said once.
+    fn text(&self) -> String {
+        let Some(path) = self.path.as_ref().filter(|path| !self.message.starts_with(path.as_str())) else {
+            return self.message.clone();
+        };
+        let name = Remote::parse(path).ok().map(|remote| format!("{}/{}: ", remote.bucket, remote.key));
+        format!("{path}: {}", name.and_then(|name| self.message.strip_prefix(&name)).unwrap_or(&self.message))
     }
 
     fn of_kind(kind: ErrorKind, message: String) -> Failure {
@@ -195,10 +202,7 @@ impl<T, E: Into<Failure>> AtPath<T> for Result<T, E> {
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Some(path) = self.path.as_ref().filter(|path| !self.message.starts_with(path.as_str())) {
-            write!(f, "{}: ", crate::units::printable(path))?;
-        }
-        f.write_str(&crate::units::printable(&self.message))?;
+        f.write_str(&crate::units::printable(&self.text()))?;
         match &self.advice {
             Some(advice) => write!(f, "\n  {}", crate::units::printable(advice)),
             None => Ok(()),
@@ -369,6 +373,13 @@ mod tests {
         let shown = Failure::new(Exit::Network, "word ".repeat(60)).at("a\nb").advise("cairn ls").wrapped("error: ");
         assert!(shown.starts_with("error: a\\nb: word") && shown.ends_with("\n  cairn ls\n"), "{shown}");
         assert!(shown.lines().all(|line| line.len() <= 100), "{shown}");
+    }
+
+    #[test]
+    fn a_file_is_named_once() {
+        let damaged = GetError::InlineDamaged { path: FilePath::new("abc", "file").unwrap() };
+        let shown = Failure::from(damaged).at("cairn://abc/file").to_string();
+        assert!(shown.starts_with("cairn://abc/file: the body"), "{shown}");
     }
 
     #[test]
