@@ -2,7 +2,6 @@
 
 use super::open::end_process;
 use super::{MasterServer, PeerConnections};
-use crate::query::QueryError;
 use crate::raft::{ConfState, is_answer_to_tick};
 use crate::server::disk_reserve::SpaceLevel;
 use crate::server::peers::{LogProgress, MemberReport, PeerReply, SnapshotTag};
@@ -191,7 +190,7 @@ impl MasterServer {
     /// A picture of the state as it is now, to be given away. Blocks another thread while it is taken.
     pub(crate) async fn begin_snapshot(&self) -> Result<SnapshotTag, MasterError> {
         let snapshots = Arc::clone(&self.snapshots);
-        Ok(self.scans.run(move || snapshots.begin()).await.map_err(QueryError::from)?)
+        self.scans.run(move || snapshots.begin()).await
     }
 
     /// Whether a snapshot is now given as files. Blocks another thread while they are flushed.

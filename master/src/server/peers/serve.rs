@@ -5,12 +5,14 @@
 //! A member may ask for the files of the database in place of its rows.
 
 use super::message::{PeerReply, SnapshotTag};
+use crate::query::QueryError;
 use crate::raft::{ConfState, SnapshotSource, TakenSnapshot};
 use crate::server::stores::Stores;
 use crate::store::{Checkpoint, MetaStore as _, RocksStore, StoreError, export};
 use cairn_common::ids::NodeId;
 use cairn_common::seam::{Clock, Pool, spawn_thread};
 use cairn_common::wire;
+use cairn_common::wire::master::MasterError;
 use std::collections::BTreeMap;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -152,15 +154,18 @@ impl SnapshotServer {
         true
     }
 
-    /// Takes a snapshot for a backup.
-    pub(crate) fn begin(&self) -> Result<SnapshotTag, StoreError> {
+    /// Takes a snapshot for a backup. Fails with [`MasterError::Unavailable`] while there are too many.
+    pub(crate) fn begin(&self) -> Result<SnapshotTag, MasterError> {
         let mut kept = self.kept();
         let now = self.clock.monotonic();
         if !make_room(&mut kept, now) {
-            return Err(StoreError::Failed("the state is being given to others already; try again".to_owned()));
+            return Err(MasterError::Unavailable(format!(
+                "{KEPT_MAX} backups or copies of the masters' state are under way. One that was interrupted counts for {} seconds more",
+                IDLE.as_secs()
+            )));
         }
         let id = next_id(&kept, now);
-        let snapshot = self.take(id, None)?;
+        let snapshot = self.take(id, None).map_err(QueryError::from)?;
         let tag = snapshot.tag.clone();
         kept.insert(id, snapshot);
         Ok(tag)
@@ -462,7 +467,10 @@ mod tests {
             read_to_the_end(&server, server.begin().unwrap().id);
         }
         let under_way: Vec<u64> = (0..KEPT_MAX).map(|_| server.begin().unwrap().id).collect();
-        assert!(server.begin().is_err(), "one that is under way was dropped for another");
+        assert!(
+            matches!(server.begin(), Err(MasterError::Unavailable(_))),
+            "one that is under way was dropped for another"
+        );
         under_way.into_iter().for_each(|id| read_to_the_end(&server, id));
     }
 }
