@@ -2,6 +2,8 @@
 //!
 //! Roles have a parser of their own, so that `cairn server --help` shows nothing that only a client knows.
 
+#![deny(clippy::print_stdout, clippy::print_stderr, reason = "they panic if nobody reads: see `tell!`")]
+
 #[cfg(any(feature = "jemalloc", test))]
 mod huge_pages;
 mod man_pages;
@@ -10,18 +12,19 @@ mod memory;
 mod no_data;
 mod roles;
 
+use cairn_cli::tell;
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
     let arguments: Vec<_> = std::env::args_os().collect();
     if lacks_instructions() {
-        eprintln!(
+        tell!(
             "cairn: this processor lacks SSE4.2 or PCLMULQDQ, which this build needs; `cargo build` makes one without them"
         );
         return ExitCode::from(2);
     }
     if let Err(reason) = cairn_common::seam::check_seeded_bug() {
-        eprintln!("cairn: {reason}");
+        tell!("cairn: {reason}");
         return ExitCode::from(2);
     }
     match arguments.get(1) {

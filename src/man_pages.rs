@@ -3,6 +3,7 @@
 //! Packagers call it once, so `cairn --help` does not name it.
 
 use crate::roles;
+use cairn_cli::tell;
 use std::ffi::OsString;
 use std::io;
 use std::path::Path;
@@ -14,13 +15,13 @@ pub(crate) const NAME: &str = "man-pages";
 /// Writes the pages into the directory that the arguments name.
 pub(crate) fn main(arguments: &[OsString]) -> ExitCode {
     let [folder] = arguments else {
-        eprintln!("usage: cairn {NAME} DIR");
+        tell!("usage: cairn {NAME} DIR");
         return ExitCode::from(2);
     };
     match write(Path::new(folder)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            eprintln!("cairn: cannot write manual pages to {}: {error}", folder.display());
+            tell!("cairn: cannot write manual pages to {}: {error}", folder.display());
             ExitCode::FAILURE
         }
     }

@@ -3,6 +3,7 @@
 //! A node that does not answer may have the cluster's data, so silence must not lead to a new one. Instead a node without data says so on its node
 //! port while it waits, and the first node asks the others. Only `cairn-member` of the image calls it, so `cairn --help` does not name it.
 
+use cairn_cli::tell;
 use cairn_common::seam::{Clock as _, SystemClock};
 use futures::future::join_all;
 use std::ffi::OsString;
@@ -45,7 +46,7 @@ pub(crate) fn main(arguments: &[OsString]) -> ExitCode {
         })
     });
     ExitCode::from(ended.unwrap_or_else(|error| {
-        eprintln!("cairn {NAME}: {error}");
+        tell!("cairn {NAME}: {error}");
         1
     }))
 }

@@ -8,6 +8,7 @@ use super::backup_sources::Source;
 use anyhow::{Context as _, anyhow, bail, ensure};
 use bytes::Bytes;
 use cairn_cli::moment;
+use cairn_cli::tell;
 use cairn_common::auth::ClusterKey;
 use cairn_common::backup::BackupReader;
 use cairn_common::backup::pieces::{self, BackupId, PieceHeader};
@@ -46,7 +47,7 @@ impl BackupFinder {
         for (source, heads) in sources.into_iter().zip(listed) {
             match heads {
                 Ok(heads) => finder.note(source, heads),
-                Err(error) => eprintln!("cairn: {} does not say what it holds: {error:#}", source.called),
+                Err(error) => tell!("cairn: {} does not say what it holds: {error:#}", source.called),
             }
         }
         ensure!(
@@ -93,7 +94,7 @@ impl BackupFinder {
             match self.write(*of, claims, file).await {
                 Ok(reader) => return Ok(reader),
                 Err(error) => {
-                    eprintln!(
+                    tell!(
                         "cairn: the backup of {} (stamp {}) cannot be used: {error:#}",
                         moment(of.stamp.ms()),
                         of.stamp.0
@@ -116,7 +117,7 @@ impl BackupFinder {
             }
             match self.segment(address).await {
                 Ok((span, segment)) => _ = state.apply(span, &segment)?,
-                Err(error) => eprintln!("cairn: the log up to {} cannot be used: {error:#}", moment(until.ms())),
+                Err(error) => tell!("cairn: the log up to {} cannot be used: {error:#}", moment(until.ms())),
             }
         }
         Ok(())

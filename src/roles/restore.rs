@@ -11,6 +11,7 @@ use super::restore_journal::Journals;
 use super::restore_plan::{Plan, next_steps};
 use anyhow::{Context as _, bail, ensure};
 use cairn_chunkserver::store::volume::{VolumeIdentity, identity_of};
+use cairn_cli::tell;
 use cairn_client::settings::parse_key as parse_access_key;
 use cairn_common::auth::ClusterKey;
 use cairn_common::backup::BackupReader;
@@ -25,6 +26,7 @@ use cairn_master::{
 use clap::Parser;
 use futures::future::join_all;
 use std::fs::DirBuilder;
+use std::io::{self, Write as _};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -73,7 +75,7 @@ pub(super) struct RestoreArgs {
 
 /// Says what it is about to do, restores the state, then gives the directory its identity: without one it is not started as this cluster's.
 pub(super) fn run(args: RestoreArgs) -> anyhow::Result<()> {
-    let say = |warning| eprintln!("cairn: {warning}");
+    let say = |warning| tell!("cairn: {warning}");
     hanging_disks::watch([&args.data].into_iter().chain(&args.disk).cloned().collect(), say);
     if args.disk.is_empty() {
         let inside = RealDisk.list(&args.data).unwrap_or_default().into_iter().filter(|name| name.starts_with("disk-"));
@@ -141,7 +143,7 @@ pub(super) fn run(args: RestoreArgs) -> anyhow::Result<()> {
             volumes,
             stamps,
         };
-        eprint!("{plan}");
+        let _ = write!(io::stderr(), "{plan}");
         let had_journal = uses_log && disks.iter().any(|(disk, _)| has_key_share(&RealDisk, disk));
         // The next start would remove it.
         if had_journal && !args.without_journal && journal_end.is_none_or(|end| end > state.header.stamp) {
@@ -164,7 +166,7 @@ pub(super) fn run(args: RestoreArgs) -> anyhow::Result<()> {
     if args.dry_run {
         let scratch = Scratch::new(data.file("gathered.state"))?;
         let stamp = rehearse(&scratch.0, &backup, |state| decide(state).map(|_| state.header.stamp))?;
-        println!("the backup of stamp {} is whole; nothing was restored", stamp.0);
+        let _ = writeln!(io::stdout(), "the backup of stamp {} is whole; nothing was restored", stamp.0);
         return Ok(());
     }
     modes::narrow(&args.data);
@@ -186,12 +188,15 @@ pub(super) fn run(args: RestoreArgs) -> anyhow::Result<()> {
     }
     data.store_identity(&RealDisk, &identity)?;
     let (generation, node) = (restored.membership.generation.0, restored.node);
-    println!(
-        "restored generation {generation} of cluster {} as node {} ({node}), from stamp {stamp}",
-        header.cluster, restored.name
-    );
     let has_others = restored.membership.nodes.values().any(|other| other.id != node && !other.is_restore_marker());
-    print!("{}", next_steps(has_others));
+    // It is restored, whether or not anybody reads this.
+    let _ = write!(
+        io::stdout(),
+        "restored generation {generation} of cluster {} as node {} ({node}), from stamp {stamp}\n{}",
+        header.cluster,
+        restored.name,
+        next_steps(has_others)
+    );
     Ok(())
 }
 
@@ -225,7 +230,7 @@ fn disks(args: &RestoreArgs) -> anyhow::Result<Vec<(PathBuf, VolumeIdentity)>> {
                 "{} is no disk of a cluster. If it is not mounted, mount it; if it is lost, leave it out",
                 path.display()
             ),
-            Err(error) => eprintln!("cairn: a disk cannot be searched: {error}"),
+            Err(error) => tell!("cairn: a disk cannot be searched: {error}"),
         }
     }
     Ok(found)
@@ -293,7 +298,7 @@ async fn connect(args: &RestoreArgs, key: &ClusterKey) -> anyhow::Result<Vec<Sou
     for (address, source) in addresses.iter().zip(connected) {
         match source {
             Ok(source) => sources.push(source),
-            Err(error) => eprintln!("cairn: {address} cannot be asked: {error:#}"),
+            Err(error) => tell!("cairn: {address} cannot be asked: {error:#}"),
         }
     }
     Ok(sources)
@@ -340,12 +345,12 @@ fn give_admin_key(data: &DataFolder, state: &Replay<'_>) -> anyhow::Result<()> {
                 // It may be the key of a newer backup.
                 let kept = data.file(&format!("admin.key.replaced-{}", &blake3::hash(&text).to_hex()[..8]));
                 RealDisk.replace(&kept, &text).context("cannot keep the other admin.key")?;
-                eprintln!("cairn: the backup does not have the key in admin.key, which is kept as {}", kept.display());
+                tell!("cairn: the backup does not have the key in admin.key, which is kept as {}", kept.display());
             }
             let path = cluster::write_admin_key(data, &access, &secret)?;
-            eprintln!("The administrator's access key {access} is now in {}.", path.display());
+            tell!("The administrator's access key {access} is now in {}.", path.display());
         }
-        None => eprintln!("cairn: the backup has no administrator's key that does not expire; use one that you have"),
+        None => tell!("cairn: the backup has no administrator's key that does not expire; use one that you have"),
     }
     Ok(())
 }
@@ -356,7 +361,7 @@ fn replace_key(data: &DataFolder, key: &ClusterKey) -> anyhow::Result<()> {
         // Named for what it holds, so that a later restore under a third key does not overwrite it.
         let kept = data.file(&format!("cluster.key.replaced-{}", &blake3::hash(other.expose()).to_hex()[..8]));
         RealDisk.replace(&kept, hex::encode(other.expose()).as_bytes()).context("cannot keep the other cluster.key")?;
-        eprintln!("cairn: the backup has another key than this directory had, which is kept as {}", kept.display());
+        tell!("cairn: the backup has another key than this directory had, which is kept as {}", kept.display());
     }
     write_key(data, key.expose())
 }

@@ -21,6 +21,12 @@ def test_messages_that_nobody_reads_leave_the_exit_code(cluster, bucket, flags):
         assert subprocess.run(command, stderr=unread, check=False).returncode == 5
 
 
+@pytest.mark.parametrize(("arguments", "code"), [(["man-pages"], 2), (["no-data"], 1)])
+def test_so_do_those_of_the_programs_other_parts(arguments, code):
+    with open("/dev/full", "wb") as full:
+        assert subprocess.run([PROGRAM, *arguments], stderr=full, check=False).returncode == code
+
+
 def test_a_server_whose_log_is_on_a_full_disk_serves(tmp_path):
     node, s3, api = (f"127.0.0.1:{free_port()}" for _ in range(3))
     command = [PROGRAM, "server", "--data", tmp_path / "data", "--listen", node, "--s3-listen", s3, "--api-listen", api]

@@ -3,9 +3,9 @@
 use crate::address::Remote;
 use crate::discovery;
 use crate::failure::{Exit, Failure};
-use crate::output::tell;
 use crate::probe::{Probe, certificate_advice};
 use crate::profile::{ConfigFile, ConnectionArgs, ConnectionSettings, Direct, variable};
+use crate::tell;
 use crate::units::printable;
 use cairn_client::{Client, ClientConfig, ConnectError, DirectMode};
 use cairn_common::text::shell_word;

@@ -2,6 +2,8 @@
 //!
 //! It knows no server. The program adds the roles, which have a parser of their own.
 
+#![deny(clippy::print_stdout, clippy::print_stderr, reason = "they panic if nobody reads: see `tell!`")]
+
 mod address;
 mod args;
 mod attributes;

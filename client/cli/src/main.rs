@@ -1,5 +1,8 @@
 //! The command line alone, for machines that serve nothing: it builds without RocksDB and without a C++ compiler.
 
+#![deny(clippy::print_stdout, clippy::print_stderr, reason = "they panic if nobody reads: see `tell!`")]
+
+use cairn_cli::tell;
 use std::process::ExitCode;
 
 /// What the main thread has on Linux. On Windows it has an eighth of that.
@@ -10,7 +13,7 @@ fn main() -> ExitCode {
     if let Some(role @ ("server" | "master" | "chunkserver" | "gateway")) =
         arguments.get(1).and_then(|verb| verb.to_str())
     {
-        eprintln!("error: this build is the client alone; `cairn {role}` needs the whole program (docs/install.md)");
+        tell!("error: this build is the client alone; `cairn {role}` needs the whole program (docs/install.md)");
         return ExitCode::from(2);
     }
     #[allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "it stands for the main thread")]

@@ -14,12 +14,12 @@ use std::sync::{Mutex, PoisonError};
 use unicode_width::UnicodeWidthStr as _;
 
 /// Like `eprintln!`, which panics if nobody reads. A closed terminal must neither end a command nor change its exit code.
+#[macro_export]
 macro_rules! tell {
     ($($argument:tt)*) => {
         drop(std::io::Write::write_fmt(&mut std::io::stderr(), format_args!("{}\n", format_args!($($argument)*))))
     };
 }
-pub(crate) use tell;
 
 /// Version of the JSON lines.
 const SCHEMA: u32 = 1;

@@ -1,6 +1,7 @@
 //! `--progress`: the progress of a command, for users and programs.
 
-use crate::output::{json, tell};
+use crate::output::json;
+use crate::tell;
 use cairn_common::seam::{Clock as _, SystemClock};
 use clap::ValueEnum;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
