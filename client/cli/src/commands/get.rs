@@ -350,7 +350,7 @@ async fn either_way(
     let Some(relay) = relay else { return Ok(rest.map_err(Failure::from).boxed()) };
     let path = from.file()?;
     let turn = session.jobs.admit_to_gateway().await;
-    let body = relay.get(client, &path, kept..info.length, &info.tags.native()).await?;
+    let body = relay.get(client, &path, kept..info.length, &info.tags.native()).await.at(from)?;
     // The turn lasts as long as the body.
     let body = body.inspect(move |_| {
         let _held = &turn;

@@ -93,7 +93,11 @@ impl Download {
             return Err(damage);
         }
         retries.pause(&source.gateway, Failure::new(Exit::Network, reason).advise(MAY_HAVE_RESTARTED)).await?;
-        (self.body, self.opened_at) = (source.open(at, None).await?, at);
+        self.body = source.open(at, None).await.map_err(|failure| match failure.exit {
+            Exit::NotFound => Failure::new(Exit::NotFound, "it was removed while it was read"),
+            _ => failure,
+        })?;
+        self.opened_at = at;
         Ok(())
     }
 }
@@ -147,5 +151,6 @@ impl Source {
 }
 
 pub(super) fn replaced() -> Failure {
-    Failure::new(Exit::Conflict, "it was replaced while it was read").advise("repeat it")
+    Failure::new(Exit::Conflict, "it was replaced while it was read")
+        .advise("repeat it. If that changes nothing, a proxy answers from its cache")
 }

@@ -52,7 +52,7 @@ const ANSWER_MAX_BYTES: usize = 1 << 20;
 /// The advice when a request that makes a file has no answer.
 const MAY_BE_STORED: &str = "what was sent may be stored all the same: see cairn stat, then repeat it";
 
-/// The advice when a connection has broken.
+/// The advice when a connection has broken, or a proxy reaches no gateway.
 const MAY_HAVE_RESTARTED: &str = "the gateway may have restarted: repeat the command. cairn doctor looks at everything";
 
 /// A gateway's HTTP API.
@@ -270,7 +270,12 @@ async fn refused(answer: http::Response<BodyStream>) -> Failure {
     }
     let kind = problem.as_ref().and_then(|problem| problem.r#type.as_deref()).unwrap_or_default();
     let is_about_key = matches!(kind, "urn:cairn:problem:unauthorized" | "urn:cairn:problem:forbidden");
-    let advice = (kind == "urn:cairn:problem:precondition-failed").then(|| CONDITION_FAILED.to_owned());
+    let advice = match kind {
+        "urn:cairn:problem:precondition-failed" => Some(CONDITION_FAILED.to_owned()),
+        // A proxy's own answer.
+        _ if problem.is_none() && status.is_server_error() => Some(MAY_HAVE_RESTARTED.to_owned()),
+        _ => None,
+    };
     let exit = if kind == "urn:cairn:problem:file-damaged" { Exit::Corrupt } else { exit_of(status) };
     let said = problem.and_then(|problem| problem.detail.or(problem.title));
     let said = said.map(|said| format!(": {said}")).unwrap_or_default();

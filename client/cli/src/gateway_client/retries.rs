@@ -30,8 +30,12 @@ pub(super) struct Retries {
 impl Retries {
     /// Waits until the next attempt; returns `failure` if there is to be none. Cancel-safe.
     pub(super) async fn pause(&mut self, gateway: &GatewayClient, failure: Failure) -> Result<(), Failure> {
-        if !self.note_failure(&mut gateway.contact(), gateway.clock.monotonic()) {
+        if matches!(*gateway.contact(), Contact::Never) {
             return Err(failure);
+        }
+        if !self.note_failure(&mut gateway.contact(), gateway.clock.monotonic()) {
+            let message = format!("{}; requests have failed for {} seconds", failure.message, RETRY_PERIOD.as_secs());
+            return Err(Failure { message, ..failure });
         }
         tracing::debug!(reason = failure.message, "a request to the gateway is repeated");
         gateway.clock.sleep(RETRY_PAUSE).await;
@@ -40,11 +44,7 @@ impl Retries {
 
     /// Returns whether another attempt is due.
     fn note_failure(&mut self, contact: &mut Contact, now: Duration) -> bool {
-        let lost_at = match *contact {
-            Contact::Never => return false,
-            Contact::Answering => now,
-            Contact::LostAt(then) => then,
-        };
+        let lost_at = if let Contact::LostAt(then) = *contact { then } else { now };
         *contact = Contact::LostAt(lost_at);
         now < *self.first_failure.get_or_insert(lost_at) + RETRY_PERIOD
     }
@@ -61,8 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_files_together_wait_one_period_for_a_gateway_that_has_answered() {
-        assert!(!Retries::default().note_failure(&mut Contact::Never, Duration::ZERO));
+    fn all_files_together_wait_one_period() {
         let mut contact = Contact::Answering;
         let mut another_file = |now| Retries::default().note_failure(&mut contact, now);
         assert!(another_file(Duration::ZERO) && another_file(RETRY_PERIOD / 2));
