@@ -150,6 +150,11 @@ impl SlotSums {
         Ok(sums)
     }
 
+    /// Whether the slot has no references.
+    pub(super) fn is_empty(&self) -> bool {
+        self.digests.is_empty() && self.totals.is_empty()
+    }
+
     /// The row of a chunk or a stripe was `before`, and is `after`.
     pub(super) fn change(&mut self, key: ReferenceKey, before: Option<AnyReference>, after: Option<AnyReference>) {
         if let Some(row) = after {

@@ -9,12 +9,14 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// Rows that are read together.
 const PAGE_ROWS: usize = 4096;
+/// Slots behind an empty one that one seek may find empty too. A small store would otherwise spend a seek on each of them.
+const SLOTS_AHEAD: usize = 64;
 
 /// Those of one index, all of whose writes go through [`KeptDigests::write`].
 #[derive(Debug, Default)]
 pub(crate) struct KeptDigests(Mutex<Vec<KeptSlot>>);
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum KeptSlot {
     /// With the number of rows written so far, which shows a reader that its result is stale.
     Unknown(u32),
@@ -22,6 +24,15 @@ enum KeptSlot {
         chunks: u32,
         digest: [u8; 16],
     },
+}
+
+impl KeptSlot {
+    /// Keeps what was read, unless the slot was written since it was as `before`.
+    fn learn(&mut self, before: KeptSlot, chunks: u32, digest: [u8; 16]) {
+        if *self == before && matches!(before, KeptSlot::Unknown(_)) {
+            *self = KeptSlot::Known { chunks, digest };
+        }
+    }
 }
 
 impl KeptDigests {
@@ -39,11 +50,22 @@ impl KeptDigests {
             let Some((last, _)) = rows.get(PAGE_ROWS - 1) else { break };
             after = ScanStart::Chunk(slot, *last);
         }
-        let kept = &mut self.lock()[at];
-        if matches!(*kept, KeptSlot::Unknown(now) if now == writes) {
-            *kept = KeptSlot::Known { chunks: sum.chunks, digest: sum.digest };
+        self.lock()[at].learn(KeptSlot::Unknown(writes), sum.chunks, sum.digest);
+        if sum.chunks == 0 && at + 1 < SLOTS {
+            self.note_empty_from(index, at + 1)?;
         }
         Ok(sum)
+    }
+
+    fn note_empty_from(&self, index: &dyn ChunkIndex, first: usize) -> Result<(), IndexError> {
+        let end = (first + SLOTS_AHEAD).min(SLOTS);
+        let before = self.lock()[first..end].to_vec();
+        let next = index.scan(ScanStart::SlotStart(Slot(first as u16)), Slot(end as u16 - 1), 1)?;
+        let end = next.first().map_or(end, |(address, _)| usize::from(address.slot().0));
+        for (kept, before) in self.lock()[..end].iter_mut().skip(first).zip(before) {
+            kept.learn(before, 0, [0; 16]);
+        }
+        Ok(())
     }
 
     /// Writes a batch. If that fails, its effect is unknown, and its slots are read again.
@@ -104,5 +126,22 @@ mod tests {
             assert_eq!(kept.get(&index, address.slot()), read, "step {step}");
             assert_eq!(kept.get(&MemoryIndex::default(), address.slot()), read, "it reads no row again");
         }
+    }
+
+    #[test]
+    fn empty_slots_are_found_together_up_to_the_next_row() {
+        let row = ChunkRow { position: Position::ZERO, length: 1, touched: Stamp(1), verified_ms: 0 };
+        let index_with_row_in = |slot| {
+            let mut addresses = (0_u32..).map(|number| ChunkAddress::of(Domain(1), &number.to_be_bytes()));
+            let rows = vec![(addresses.find(|address| address.slot() == slot).unwrap(), Some(row))];
+            let index = MemoryIndex::default();
+            index.write(&IndexBatch { rows, ..IndexBatch::default() }).unwrap();
+            index
+        };
+        let (index, kept) = (index_with_row_in(Slot(9)), KeptDigests::default());
+        assert_eq!(kept.get(&index, Slot(0)).unwrap().chunks, 0);
+        assert_eq!(kept.get(&index_with_row_in(Slot(8)), Slot(8)).unwrap().chunks, 0, "it is not read again");
+        let chunks: u32 = (0..SLOTS as u16).map(|slot| kept.get(&index, Slot(slot)).unwrap().chunks).sum();
+        assert_eq!(chunks, 1);
     }
 }

@@ -1,11 +1,15 @@
 //! The sums of slots, kept in memory from the first query on and updated with each batch. So the rounds of chunkservers read no references, however many there
 //! are. They are no part of the state: a restart reads each slot once. Memory: 200 to 600 bytes a slot.
 
-use crate::store::key::{AnyReference, AnyReferenceKey, Record as _, ReferenceKey, ScannedKey as _};
-use crate::store::{MetaView, SlotSums, StoreError, Table, WriteBatch};
+use crate::store::key::{AnyReference, AnyReferenceKey, Record as _, ReferenceKey, ScannedKey as _, decode_row};
+use crate::store::{KeyRange, MetaView, ScanDirection, SlotSums, StoreError, Table, WriteBatch};
 use cairn_common::ids::Slot;
+use cairn_common::ring::SLOTS;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// Slots behind an empty one that one seek may find empty too. A small cluster would otherwise spend a seek on each of them.
+const SLOTS_AHEAD: u16 = 64;
 
 #[derive(Default)]
 pub(super) struct SumsCache(Mutex<BTreeMap<Slot, KeptSlot>>);
@@ -28,7 +32,28 @@ impl SumsCache {
         if let Some(kept) = self.lock().get_mut(&slot).filter(|kept| kept.writes == writes) {
             kept.sums = Some(sums.clone());
         }
+        if sums.is_empty() {
+            self.note_empty_from(now, slot.0.saturating_add(1))?;
+        }
         Ok(sums)
+    }
+
+    fn note_empty_from(&self, now: &dyn MetaView, first: u16) -> Result<(), StoreError> {
+        let end = first.saturating_add(SLOTS_AHEAD).min(SLOTS as u16);
+        let before: Vec<u64> = {
+            let mut slots = self.lock();
+            (first..end).map(|slot| slots.entry(Slot(slot)).or_default().writes).collect()
+        };
+        let range = KeyRange { start: ReferenceKey::of_slot(Slot(first)), end: Some(ReferenceKey::of_slot(Slot(end))) };
+        let next = decode_row(&*now.scan(Table::References, range, ScanDirection::Forward)?)?;
+        let end = next.map_or(end, |(AnyReferenceKey(key), _)| key.slot.0);
+        let mut slots = self.lock();
+        for (slot, writes) in (first..end).zip(before) {
+            if let Some(kept) = slots.get_mut(&Slot(slot)).filter(|kept| kept.writes == writes) {
+                kept.sums.get_or_insert_default();
+            }
+        }
+        Ok(())
     }
 
     /// Writes a batch. If that fails, its effect is unknown, and all cached sums are dropped.

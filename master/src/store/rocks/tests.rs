@@ -364,9 +364,11 @@ fn kept_sums_of_slots_follow_every_batch_while_they_are_asked_for() {
     let wanted = |sums: SlotSums| {
         [0, 1, 2, 3].map(|place| sums.wanted(|holding| matches!(holding, crate::store::slot_sums::Holding::Replicas(copies) if copies.count(3) > place)))
     };
-    for slot in (0..50).map(Slot) {
+    for (round, slot) in (0..50).map(|round| (round, Slot(300 * round + 1))) {
         std::thread::scope(|scope| {
-            scope.spawn(|| (0..20).for_each(|_| drop(store.slot_sums(slot).unwrap())));
+            // Or the empty one before it, which looks ahead.
+            let (store, asked) = (&store, Slot(slot.0 - round % 2));
+            scope.spawn(move || (0..20).for_each(|_| drop(store.slot_sums(asked).unwrap())));
             for step in 0..40_u8 {
                 let key = ReferenceKey { slot, address: crate::state::tests::address((step % 7).into()) }.encode();
                 let last = cairn_common::ids::ManifestId(1);
@@ -392,6 +394,25 @@ fn kept_sums_of_slots_follow_every_batch_while_they_are_asked_for() {
         let nothing = crate::store::MemoryStore::new();
         assert_eq!(wanted(store.sums.get(&nothing, slot).unwrap()), read, "no row is read for it");
     }
+}
+
+#[test]
+fn empty_slots_are_found_together_up_to_the_next_reference() {
+    use crate::store::key::{Record as _, ReferenceKey, ReferenceRow, RowKey as _};
+    let with_row_in = |slot| {
+        let (last, forms) = (cairn_common::ids::ManifestId(1), Default::default());
+        let row = ReferenceRow { count: 1, length: 1, last, asked: 1, follows: false, forms };
+        let (key, mut batch) = (ReferenceKey { slot, address: crate::state::tests::address(1) }, WriteBatch::new());
+        batch.put(Table::References, key.encode(), row.to_bytes(&mut Vec::new()));
+        let temporary = temporary();
+        temporary.store.write(&batch, &at(1)).unwrap();
+        temporary
+    };
+    let (Temporary { store, _folder }, other) = (with_row_in(Slot(9)), with_row_in(Slot(8)));
+    assert!(store.slot_sums(Slot(0)).unwrap().is_empty());
+    assert!(store.sums.get(&other.store, Slot(8)).unwrap().is_empty(), "it is not read again");
+    let slots = (0..cairn_common::ring::SLOTS as u16).map(Slot);
+    assert_eq!(Vec::from_iter(slots.filter(|slot| !store.slot_sums(*slot).unwrap().is_empty())), [Slot(9)]);
 }
 
 #[test]
