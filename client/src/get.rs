@@ -10,6 +10,7 @@ use bytes::Bytes;
 use cairn_common::auth::OpenTicket;
 use cairn_common::chunk::ChunkId;
 use cairn_common::file::FileInfo;
+use cairn_common::future::boxed;
 use cairn_common::manifest::{Extent, ManifestHead};
 use cairn_common::name::FilePath;
 use cairn_common::system_attributes::{ObjectInfo, SystemAttributes};
@@ -197,7 +198,7 @@ async fn fetch_apart(
     is_short: bool,
 ) -> Result<Pieces, GetError> {
     let tries_here = inner.directory.has_local() && (is_short || READERS.load(Ordering::Relaxed) >= inner.cores);
-    let mut fetching = Box::pin(async move {
+    let mut fetching = boxed(|| async move {
         let _held = inner.fetch_budget.hold((wanted.range.end - wanted.range.start) as usize).await;
         let Some(cache) = cache else { return fetch::fetch(&inner, &wanted).await };
         let asked = wanted.range;

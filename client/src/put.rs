@@ -18,6 +18,7 @@ use bytes::{Bytes, BytesMut};
 use cairn_common::chunk::{ChunkAddress, Chunking};
 use cairn_common::encryption::Encryption;
 use cairn_common::file::{Checksum, S3ETag};
+use cairn_common::future::boxed;
 use cairn_common::ids::{Domain, UploadId};
 use cairn_common::limits::{CHUNK_MAX_BYTES, INLINE_ALWAYS_BYTES, INLINE_MAX_BYTES, SEGMENT_ENTRIES};
 use cairn_common::manifest::{Entry, Root, RootHasher};
@@ -142,7 +143,7 @@ impl Client {
         let is_part = reading.replaces.is_none();
         if is_part || !self.keeps_inline(head.len() as u64).await? {
             // Boxed: its state is larger than most small files.
-            return Box::pin(self.store_chunks(bucket, (head, intake), reading)).await;
+            return boxed(|| self.store_chunks(bucket, (head, intake), reading)).await;
         }
         let digests = digests_of(&head, reading.md5, reading.inspector)?;
         if let Some(mut sealer) = reading.sealer {

@@ -19,6 +19,7 @@ pub mod encryption;
 pub mod error;
 pub mod event;
 pub mod file;
+pub mod future;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
 pub mod held_bytes;

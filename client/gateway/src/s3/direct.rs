@@ -11,6 +11,7 @@ use super::signed::SignedRequest;
 use super::{buckets, delete, get, put, rename, route};
 use crate::access_log::RequestLog;
 use crate::features::Features;
+use cairn_common::future::boxed;
 use cairn_common::name::{FilePath, Key};
 use http::Method;
 use http::request::Parts;
@@ -58,7 +59,7 @@ impl DirectRequest<'_> {
         let Some(key) = key else { return Box::pin(buckets::head_bucket(&caller, &bucket)).await };
         let request = ObjectRequest { path: FilePath { bucket, key }, query };
         match parts.method {
-            _ if operation.body == BodyKind::Content => Box::pin(put::put_object(&caller, request.path)).await,
+            _ if operation.body == BodyKind::Content => boxed(|| put::put_object(&caller, request.path)).await,
             Method::PUT => Box::pin(rename::rename_object(&caller, request.path)).await,
             Method::DELETE => delete::delete_object(&caller, request).await,
             Method::HEAD => get::head_object(&caller, request).await,

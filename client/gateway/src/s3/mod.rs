@@ -86,6 +86,7 @@ use crate::upload::ExpectedDigests;
 use axum::Router;
 use axum::extract::{Request, State};
 use axum::response::Response;
+use cairn_common::future::boxed;
 use cairn_common::name::BucketName;
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, Method, header};
@@ -153,7 +154,7 @@ async fn serve(State(door): State<Arc<S3State>>, request: Request) -> Response {
     let region = door.features.context.options.region();
     let busy = |log: &RequestLog| render::refusal(error::busy(), region, log);
     // In a box: the future has kilobytes, and every layer around it would move them.
-    observe(&door.features.access_log, Api::S3, request, |request, log| Box::pin(receive(&door, request, log)), busy)
+    observe(&door.features.access_log, Api::S3, request, |request, log| boxed(|| receive(&door, request, log)), busy)
         .await
 }
 
@@ -213,7 +214,7 @@ async fn admit(door: &S3State, mut parts: Parts, body: axum::body::Body, log: &A
             document_digests(&signed.headers, head, operation)?;
         }
         let direct = DirectRequest { features: &door.features, domains: &door.domains, operation, query: &query, log };
-        let answer = Box::pin(signed.answer(parts, |signed, parts| direct.answer(signed, parts))).await;
+        let answer = boxed(|| signed.answer(parts, |signed, parts| direct.answer(signed, parts))).await;
         return Ok(render::answer(answer, region, log));
     }
     for name in NUMBER_HEADERS {
@@ -240,7 +241,7 @@ async fn admit(door: &S3State, mut parts: Parts, body: axum::body::Body, log: &A
             failure = Some(failed);
         }
     }
-    let answer = Box::pin(signed.answer(parts, |signed, parts| door.service.call(signed.for_s3s(parts)))).await;
+    let answer = boxed(|| signed.answer(parts, |signed, parts| door.service.call(signed.for_s3s(parts)))).await;
     failure.and_then(|failure| failure.take()).map_or_else(|| Ok(render::answer(answer, region, log)), Err)
 }
 

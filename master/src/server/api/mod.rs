@@ -59,6 +59,7 @@ use crate::server::MasterServer;
 use crate::store::MetaView;
 use access::Requirement;
 use audit::AuditOptions;
+use cairn_common::future::boxed;
 use cairn_common::limits::CHANGED_NAMES_MAX;
 use cairn_common::net::Peer;
 use cairn_common::policy::{Decision, Principal};
@@ -88,7 +89,7 @@ impl Master for MasterServer {
         'caller: 'call,
         Self: 'call,
     {
-        Box::pin(self.call_from(None, caller, call))
+        boxed(|| self.call_from(None, caller, call))
     }
 }
 
@@ -163,7 +164,7 @@ impl MasterServer {
                 self.open(request, (&path, version), &condition, range)
             }
             // Its future is as large as that of the largest request, and reads would copy it for nothing.
-            body => Box::pin(self.answer(request, body)).await,
+            body => boxed(|| self.answer(request, body)).await,
         };
         if let Err(MasterError::Refused(refusal)) = &answer
             && let Some(path) = refusal.missing()
