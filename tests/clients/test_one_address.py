@@ -193,6 +193,38 @@ def test_the_one_address_is_reached_through_https_proxy(cluster, tmp_path):
     Laptop(tmp_path, cluster.api, **laptop.variables, NO_PROXY="127.0.0.1,localhost").run("ls", "by-tunnel")
 
 
+CACHING_NGINX = """
+daemon off; pid nginx.pid; error_log stderr; user root; events {{}}
+http {{
+    access_log off; client_body_temp_path body; proxy_temp_path proxy; proxy_cache_path cache keys_zone=all:1m;
+    server {{
+        listen 127.0.0.1:{port}; proxy_cache all; proxy_cache_valid 200 10m; add_header X-Cache $upstream_cache_status always;
+        location /v1/ {{ proxy_pass {api}; }}
+        location / {{ proxy_pass {s3}; proxy_set_header Host $http_host; }}
+    }}
+}}
+"""
+
+
+def test_a_proxy_with_a_cache_gives_no_private_file_to_others(behind, tmp_path):
+    behind.cli("mb", "cached")
+    behind.boto3().put_object(Bucket="cached", Key="file", Body=b"private")
+    port = free_port()
+    (tmp_path / "nginx.conf").write_text(CACHING_NGINX.format(port=port, api=behind.api, s3=behind.s3))
+    key = ["-u", f"{behind.access}:{behind.secret}"]
+    signed = [*key, "--aws-sigv4", "aws:amz:us-east-1:s3", "-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD"]
+
+    def get(path, *options):
+        command = ["curl", "-q", "-si", "--noproxy", "*", *options, f"http://127.0.0.1:{port}{path}"]
+        return subprocess.run(command, capture_output=True, check=True).stdout
+
+    with serving(port, "/usr/sbin/nginx", "-p", tmp_path, "-c", tmp_path / "nginx.conf"):
+        for path, options in (("/v1/objects/cached/file", key), ("/cached/file", signed)):
+            assert get(path, *options).endswith(b"private")
+            assert not get(path).endswith(b"private"), path
+        assert b"X-Cache: HIT" in get("/v1/objects/cached/file", *key)
+
+
 def test_accidents_during_an_upload_are_named(laptop, behind, tmp_path):
     laptop.run("mb", "upset")
     made = json.loads(laptop.run("--json", "admin", "key", "create", "leaver", "--grant", "upset=read,write,list").stdout.splitlines()[0])

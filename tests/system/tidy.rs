@@ -179,7 +179,18 @@ fn every_seeded_bug_is_in_the_program_and_caught_by_a_test() {
 /// The top-level modules of the gateway, lowest first. Each may import only from earlier rows, so there is no cycle.
 const GATEWAY_LAYERS: &[&[&str]] = &[
     // What all share.
-    &["api", "checksum", "http_date", "limits", "named_keys", "request_facts", "request_ids", "shares", "testing"],
+    &[
+        "api",
+        "caching",
+        "checksum",
+        "http_date",
+        "limits",
+        "named_keys",
+        "request_facts",
+        "request_ids",
+        "shares",
+        "testing",
+    ],
     &["bucket_cache", "conditions", "credentials", "made_private", "options", "request_metrics"],
     &["context"],
     // Features, each with its own state.

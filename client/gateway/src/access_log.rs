@@ -8,6 +8,7 @@
 
 use crate::api::Api;
 use crate::bucket_log::{BucketLogs, FinishedRequest, RequestNotes};
+use crate::caching::vary_by_authorization;
 use crate::context::GatewayContext;
 use crate::credentials::AccessKey;
 use crate::limits::{LARGE_ANSWER_BYTES, LARGE_ANSWERS_MAX, SMALL_ANSWER_BYTES};
@@ -164,6 +165,7 @@ where
     let is_plain = !path.contains(char::is_control);
     let path = if is_plain { path.to_owned() } else { path.escape_debug().to_string() };
     let peer = request.extensions().get::<Peer>().copied();
+    let has_authorization = request.headers().contains_key(http::header::AUTHORIZATION);
     let place = running.try_acquire(Sharer::at(peer));
     let served = match place {
         Some(_) => Some(serve(request, Arc::clone(&log)).instrument(span).await),
@@ -176,6 +178,9 @@ where
     let mut response = served.filter(|_| !is_large || large.is_some()).unwrap_or_else(|| busy(&log));
     if let Ok(id) = HeaderValue::from_str(&log.id) {
         response.headers_mut().insert(api.id_header(), id);
+    }
+    if has_authorization {
+        vary_by_authorization(response.headers_mut());
     }
     if let Some(notes) = log.notes() {
         notes.set_answer(&response, context.clock.monotonic());

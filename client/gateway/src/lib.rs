@@ -31,6 +31,7 @@ mod access_log;
 mod api;
 mod bucket_cache;
 mod bucket_log;
+mod caching;
 mod checksum;
 mod conditions;
 mod context;
