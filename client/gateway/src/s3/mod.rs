@@ -214,7 +214,7 @@ async fn admit(door: &S3State, mut parts: Parts, body: axum::body::Body, log: &A
             document_digests(&signed.headers, head, operation)?;
         }
         let direct = DirectRequest { features: &door.features, domains: &door.domains, operation, query: &query, log };
-        let answer = boxed(|| signed.answer(parts, |signed, parts| direct.answer(signed, parts))).await;
+        let answer = signed.answer(parts, |signed, parts| direct.answer(signed, parts)).await;
         return Ok(render::answer(answer, region, log));
     }
     for name in NUMBER_HEADERS {
@@ -241,7 +241,7 @@ async fn admit(door: &S3State, mut parts: Parts, body: axum::body::Body, log: &A
             failure = Some(failed);
         }
     }
-    let answer = boxed(|| signed.answer(parts, |signed, parts| door.service.call(signed.for_s3s(parts)))).await;
+    let answer = signed.answer(parts, |signed, parts| door.service.call(signed.for_s3s(parts))).await;
     failure.and_then(|failure| failure.take()).map_or_else(|| Ok(render::answer(answer, region, log)), Err)
 }
 

@@ -12,6 +12,7 @@ use super::signature_v4::{SignedPlus, time_ms};
 use super::xml_body::XmlBody;
 use crate::context::GatewayContext;
 use crate::credentials::CredentialError;
+use cairn_common::future::boxed;
 use cairn_common::iam::TEMPORARY_KEY_PREFIX;
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
@@ -99,11 +100,11 @@ impl SignedRequest {
         serve: impl Fn(SignedRequest, Parts) -> F,
     ) -> Result<HttpResponse, HttpError> {
         let spaced = with_spaces(&parts.method, &parts.uri).map(|uri| Box::new((self.clone(), parts.clone(), uri)));
-        let answer = serve(self, parts).await?;
+        let answer = boxed(|| serve(self, parts)).await?;
         let Some(spaced) = spaced.filter(|_| is_missing(&answer)) else { return Ok(answer) };
         let (signed, mut parts, uri) = *spaced;
         parts.uri = uri;
-        let other = serve(signed, parts).await?;
+        let other = boxed(|| serve(signed, parts)).await?;
         Ok(if is_missing(&other) { answer } else { other })
     }
 
