@@ -120,6 +120,7 @@ def test_so_do_a_file_and_a_copy(cluster, bucket, tmp_path, monkeypatch):
         ("false", ["half", 502, "no request", None], 0),
         ("true", ["unframed half", "half", None], 0),
         ("true", ["half", "whole file"], 3),
+        ("false", ["half", 500], 3),
     ],
 )
 def test_a_download_continues_where_its_answer_broke_off(cluster, bucket, tmp_path, encrypts, faults, code):

@@ -1,6 +1,6 @@
 //! Reading a file from a gateway, and continuing where an answer broke off.
 
-use super::retries::Retries;
+use super::retries::{Contact, Retries};
 use super::{GatewayClient, MAY_HAVE_RESTARTED, PATIENCE, named, target};
 use crate::failure::{Exit, Failure};
 use bytes::Bytes;
@@ -87,9 +87,10 @@ impl Download {
     async fn reopen(&mut self, retries: &mut Retries, reason: String) -> Result<(), Failure> {
         let (source, at) = (&self.source, self.rest.start);
         self.body = stream::empty().boxed();
-        if at == self.opened_at
-            && let Some(damage) = source.damage_after(at).await
-        {
+        if at > self.opened_at {
+            // However long ago other files have failed.
+            *source.gateway.contact() = Contact::Answering;
+        } else if let Some(damage) = source.damage_after(at).await {
             return Err(damage);
         }
         retries.pause(&source.gateway, Failure::new(Exit::Network, reason).advise(MAY_HAVE_RESTARTED)).await?;

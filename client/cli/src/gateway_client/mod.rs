@@ -127,8 +127,10 @@ impl GatewayClient {
         let mut headers = named([("repr-digest", format!("sha-256=:{}:", sha256(&body)))]);
         headers.extend(file.common_headers());
         headers.extend(file.headers()?);
-        let answer = self.call(Method::PUT, &target("objects", &file.path), &headers, body).await?;
-        Ok(receipt(answer.headers()))
+        match self.call(Method::PUT, &target("objects", &file.path), &headers, body).await {
+            Err(failure) if failure.advice.as_deref() == Some(MAY_HAVE_RESTARTED) => Err(failure.advise(MAY_BE_STORED)),
+            answer => Ok(receipt(answer?.headers())),
+        }
     }
 
     /// Sends a request with the access key, and returns whatever is answered. It has no time limit.
@@ -159,20 +161,21 @@ impl GatewayClient {
         let mut retries = Retries::default();
         loop {
             let request = self.request(method.clone(), target, headers, body.clone())?;
-            let mut was_sent = true;
+            let (mut was_sent, mut is_lasting) = (true, false);
             let exchange = async {
                 let answer = self.transport.http(&self.endpoint, request).await;
                 was_sent = !answer.as_ref().is_err_and(CallError::nothing_was_sent);
+                is_lasting = answer.as_ref().is_ok_and(|answer| answer.status() == StatusCode::INTERNAL_SERVER_ERROR);
                 checked(answer).await
             };
             let answer = tokio::select! {
                 biased;
                 answer = exchange => answer,
-                () = self.clock.sleep(patience) => Err(no_answer(&method)),
+                () = self.clock.sleep(patience) => Err(no_answer()),
             };
             match answer {
                 Err(failure) if failure.exit == Exit::Network && was_sent && !method.is_safe() => return Err(failure),
-                Err(failure) if failure.exit == Exit::Network => retries.pause(self, failure).await?,
+                Err(failure) if failure.exit == Exit::Network && !is_lasting => retries.pause(self, failure).await?,
                 answer => {
                     *self.contact() = Contact::Answering;
                     return answer;
@@ -229,9 +232,8 @@ pub(crate) async fn read_short(answer: http::Response<BodyStream>) -> Vec<u8> {
     text
 }
 
-fn no_answer(method: &Method) -> Failure {
-    let failure = Failure::new(Exit::Network, "the HTTP API does not answer");
-    failure.advise(if method.is_safe() { MAY_HAVE_RESTARTED } else { MAY_BE_STORED })
+fn no_answer() -> Failure {
+    Failure::new(Exit::Network, "the HTTP API does not answer").advise(MAY_HAVE_RESTARTED)
 }
 
 fn named<const N: usize>(headers: [(&str, String); N]) -> Headers {
