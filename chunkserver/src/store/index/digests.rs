@@ -91,10 +91,12 @@ impl KeptDigests {
             };
         }
         let forget = |_: &IndexError| {
-            batch
-                .rows
-                .iter()
-                .for_each(|(address, _)| slots[usize::from(address.slot().0)] = KeptSlot::Unknown(u32::MAX));
+            for (address, _) in &batch.rows {
+                // An unknown one has counted this write. Its earlier count would let a reader keep what it read before.
+                if let kept @ KeptSlot::Known { .. } = &mut slots[usize::from(address.slot().0)] {
+                    *kept = KeptSlot::Unknown(u32::MAX);
+                }
+            }
         };
         index.write(batch).inspect_err(forget)
     }
