@@ -208,7 +208,8 @@ http {{
 
 def test_a_proxy_with_a_cache_gives_no_private_file_to_others(behind, tmp_path):
     behind.cli("mb", "cached")
-    behind.boto3().put_object(Bucket="cached", Key="file", Body=b"private")
+    s3 = behind.boto3()
+    s3.put_object(Bucket="cached", Key="file", Body=b"private")
     port = free_port()
     (tmp_path / "nginx.conf").write_text(CACHING_NGINX.format(port=port, api=behind.api, s3=behind.s3))
     key = ["-u", f"{behind.access}:{behind.secret}"]
@@ -222,7 +223,9 @@ def test_a_proxy_with_a_cache_gives_no_private_file_to_others(behind, tmp_path):
         for path, options in (("/v1/objects/cached/file", key), ("/cached/file", signed)):
             assert get(path, *options).endswith(b"private")
             assert not get(path).endswith(b"private"), path
-        assert b"X-Cache: HIT" in get("/v1/objects/cached/file", *key)
+        link = s3.generate_presigned_url("get_object", {"Bucket": "cached", "Key": "file"}).removeprefix(behind.s3)
+        host = ["-H", f"Host: {behind.s3.removeprefix('http://')}"]
+        assert get(link, *host).endswith(b"private") and b"X-Cache: HIT" in get(link, *host), "the proxy has a cache"
 
 
 def test_accidents_during_an_upload_are_named(laptop, behind, tmp_path):

@@ -356,7 +356,7 @@ async fn headers_come_back_and_users_pages_do_not_run_here() {
     assert_eq!(send(&gateway, page).await.status, 201);
     let answer = send(&gateway, request("GET", "/v1/objects/bucket/page.html")).await;
     assert_eq!((answer.header("content-type"), answer.header("cache-control")), ("text/html", "no-cache"));
-    assert_eq!(answer.header("vary"), "Origin, Authorization");
+    assert_eq!((answer.header("vary"), answer.header("x-accel-expires")), ("Origin", "0"));
     assert_eq!(gateway.stored("page.html").await.unwrap().attributes.user["author"], "Zoë");
     assert!(answer.header("content-security-policy").contains("sandbox"));
     assert_eq!(answer.header("x-content-type-options"), "nosniff");

@@ -165,7 +165,7 @@ where
     let is_plain = !path.contains(char::is_control);
     let path = if is_plain { path.to_owned() } else { path.escape_debug().to_string() };
     let peer = request.extensions().get::<Peer>().copied();
-    let secret_headers = caching::secret_headers(request.headers());
+    let has_secret = caching::has_secret(request.headers());
     let place = running.try_acquire(Sharer::at(peer));
     let served = match place {
         Some(_) => Some(serve(request, Arc::clone(&log)).instrument(span).await),
@@ -179,8 +179,8 @@ where
     if let Ok(id) = HeaderValue::from_str(&log.id) {
         response.headers_mut().insert(api.id_header(), id);
     }
-    if let Some(names) = secret_headers {
-        caching::vary_by(response.headers_mut(), names);
+    if has_secret {
+        caching::forbid(response.headers_mut());
     }
     if let Some(notes) = log.notes() {
         notes.set_answer(&response, context.clock.monotonic());
