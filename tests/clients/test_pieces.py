@@ -37,7 +37,7 @@ def bucket(bucket, cluster):
 def faulty_endpoint(cluster, faults):
     """The URL of a proxy. `faults`: for each method, what becomes of its first requests: a status, "no request", "no answer" or None.
 
-    Or of their answers: "half" of the body; "unframed half", without its length; "whole file", whatever the range.
+    Or of their answers: "half" of the body; "unframed half", without its length; "whole file", whatever the range; "other version"; a proxy's "page".
     """
     left = collections.defaultdict(list, {method: list(theirs) for method, theirs in faults.items()})
 
@@ -56,6 +56,10 @@ def faulty_endpoint(cluster, faults):
             if fault in ("half", "unframed half"):
                 answered = answered[: len(answered) // 2]
                 headers = [(name, value) for name, value in headers if fault == "half" or name.lower() != "content-length"]
+            if fault == "other version":
+                headers = [(name, '"other"' if name.lower() == "etag" else value) for name, value in headers]
+            if fault == "page":
+                status, headers, answered = 200, [("Content-Length", "7")], b"sign in"
             if fault not in ("no request", "no answer"):
                 self.send_response_only(status)
                 for name, value in headers:
@@ -121,6 +125,8 @@ def test_so_do_a_file_and_a_copy(cluster, bucket, tmp_path, monkeypatch):
         ("true", ["unframed half", "half", None], 0),
         ("true", ["half", "whole file"], 3),
         ("false", ["half", 500], 3),
+        ("true", ["half", "other version"], 6),
+        ("true", ["page"], 3),
     ],
 )
 def test_a_download_continues_where_its_answer_broke_off(cluster, bucket, tmp_path, encrypts, faults, code):

@@ -122,6 +122,11 @@ impl Source {
         if text(ETAG).is_some_and(|etag| !etag.contains(&self.etag)) {
             return Err(replaced());
         }
+        if text(ETAG).is_none() && text(CONTENT_RANGE).is_none() {
+            let failure =
+                Failure::new(Exit::Network, "the answer is not the file: it has neither ETag nor Content-Range");
+            return Err(failure.advise("a proxy may show a page of its own; check --endpoint, and run cairn doctor"));
+        }
         if from > 0 && !text(CONTENT_RANGE).is_some_and(|range| range.starts_with(&format!("bytes {from}-"))) {
             let message = format!("a proxy in front of the HTTP API does not answer with the range from byte {from}");
             let advice = "have it pass the header Range on. Until then, fetch the file anew under another name";
